@@ -1,19 +1,18 @@
 """A failure as one word, which can be pasted into a chat: `px1-…`.
 
 It holds the scenario, the check, the schedule and the digest of a failure, in compressed form. The
-dictionary of the compression is the default scenario, so another version may reject a token.
+dictionary of the compression must never change: no token could be read any more.
 """
 
 import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from dataclasses import replace
+from pathlib import Path
 
 import msgspec
 
 from paxos_des.errors import FailureError
 from paxos_des.failure import Failure
-from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import Choice, ChoiceKey, canonical_json
 
 PREFIX = "px1-"
 TOKEN_MAX = 700
@@ -59,15 +58,6 @@ def failure_of(token: str) -> Failure:
 
 
 def _dictionary() -> bytes:
-    """Return what most tokens have in common."""
-    message = {"type": "Prepare", "slot": 0, "ballot": [1, 0]}
-    key = ChoiceKey("drop", ("leader-0", "acceptor-0"), canonical_json(message), 1)
-    usual = Failure(
-        scenario=Scenario(),
-        check="agreement",
-        message="",
-        time_us=0,
-        schedule=(Choice(key, answer=True),),
-        digest="",
-    )
-    return msgspec.msgpack.encode([Scenario.named("own").to_dict(), usual.to_dict()])
+    """Return what most tokens have in common: a scenario and a failure."""
+    content = Path(__file__).with_name("px1-dictionary.json").read_bytes()
+    return msgspec.msgpack.encode(msgspec.json.decode(content))
