@@ -1,0 +1,128 @@
+"""All names and arguments that commit 0139ed0 offers are still there."""
+
+import inspect
+import json
+import re
+from functools import cache
+from pathlib import Path
+from pkgutil import resolve_name
+
+import pytest
+from hypothesis import settings
+from hypothesis.stateful import run_state_machine_as_test
+from shell import ROOT
+
+from docs.reference import PAGES
+from paxos_des import Node, Scenario, simulate
+from paxos_des.cli.commands import PROGRAM
+from paxos_des.scenario.protocols import protocol_named
+from paxos_des.sim.choices import KINDS
+from paxos_des.sweep import read_plan
+from paxos_des.testing import ClusterMachine, LiveCluster
+
+RELEASE = Path(__file__).with_name("0139ed0")
+LINES = (RELEASE / "public.txt").read_text(encoding="utf-8").splitlines()
+
+
+def released(kind):
+    names = [line.partition(":")[2] for line in LINES if line.startswith(f"{kind}:")]
+    assert names, kind
+    return names
+
+
+@cache
+def members_of_instances():
+    """Return, by class, the attributes of an instance while it is in use."""
+    found = {}
+
+    class Probe(Node):
+        def on_start(self):
+            found["Node"] = dir(self)
+
+    class Machine(ClusterMachine):
+        def teardown(self):
+            found["ClusterMachine"] = dir(self)
+
+    duel = Scenario.named("duel")
+    simulate(Scenario(protocol=Probe, requests=0))
+    run = simulate(duel, extend=lambda cluster: found.update(Cluster=dir(cluster)))
+    acceptor = resolve_name("paxos_des.paxos.acceptor:Acceptor")(duel.leader_names)
+    run_state_machine_as_test(Machine, settings=settings(max_examples=1, stateful_step_count=1))
+    return found | {
+        type(one).__name__: dir(one) for one in (run, duel, acceptor, LiveCluster(duel))
+    }
+
+
+def exists(name):
+    module, _, path = name.partition(":")
+    first, _, member = path.partition(".")
+    owner = getattr(__import__(module, fromlist=[first]), first)
+    fields = getattr(owner, "__dataclass_fields__", ())
+    return not member or member in (*dir(owner), *fields, *members_of_instances().get(first, ()))
+
+
+def test_python_names_are_at_their_import_paths():
+    names = [line for line in LINES if line.startswith("paxos_des")]
+
+    assert [name for name in names if not exists(name)] == []
+
+
+def test_functions_take_their_arguments_and_need_no_new_ones():
+    for old in map(json.loads, (RELEASE / "arguments.jsonl").read_bytes().splitlines()):
+        signature = inspect.signature(resolve_name(old["name"]))
+        positional = old["positional"]
+
+        assert list(signature.parameters)[: len(positional)] == positional, old["name"]
+        signature.bind(*positional, **dict.fromkeys(old["keywords"]))
+        signature.bind(**dict.fromkeys(old["required"]))
+
+
+def test_commands_have_their_options():
+    found = {flag for option in PROGRAM.params for flag in option.opts}
+    for name, command in PROGRAM.commands.items():
+        found |= {name, *(f"{name} {flag}" for option in command.params for flag in option.opts)}
+
+    assert set(released("cli")) <= found
+
+
+@pytest.mark.parametrize(
+    ("kind", "page"),
+    [
+        ("scenario-key", "scenario-keys"),
+        ("fault", "faults"),
+        ("fault-option", "faults"),
+        ("partition", "faults"),
+        ("check", "checks"),
+        ("strategy", "strategies"),
+        ("trace-event", "trace-events"),
+        ("sweep-column", "metrics"),
+    ],
+)
+def test_the_reference_finds_each_name_in_the_code(kind, page):
+    listed = re.findall(r"^\| `([^`]+)`", PAGES[f"reference/{page}.md"](), re.MULTILINE)
+
+    assert set(released(kind)) <= set(listed)
+
+
+def test_presets_and_protocols_have_their_names():
+    assert [Scenario.named(name).name for name in released("preset")] == released("preset")
+    assert [protocol_named(name).name for name in released("protocol")] == released("protocol")
+
+
+def test_the_nemesis_and_schedules_have_their_keys():
+    assert set(released("nemesis-key")) <= set(Scenario.named("own").to_dict()["nemesis"])
+    assert set(released("choice-kind")) <= set(KINDS)
+
+
+def test_a_plan_has_its_keys():
+    plan = read_plan(RELEASE / "plan.toml")
+
+    assert (plan["replications"], plan["scenario"].requests) == (2, 10)
+
+
+def test_make_pytest_and_hypothesis_have_their_names(pytestconfig):
+    targets = re.findall(r"^(\w+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
+
+    assert set(released("make")) <= set(targets)
+    assert all(map(settings.get_profile, released("hypothesis-profile")))
+    assert hasattr(pytestconfig.option, "paxos_failures")
