@@ -265,7 +265,7 @@ def test_refuses_what_is_no_file_or_too_large_without_reading_it(
 
 def test_a_run_that_does_not_end_is_refused(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A heartbeat every microsecond, for ten years."""
-    monkeypatch.setattr(paxos_des.failure, "ENTRIES_MAX", 5_000)
+    monkeypatch.setattr(paxos_des.failure.size_limits, "ENTRIES_MAX", 5_000)
     scenario = DUEL.replace(heartbeats="on", heartbeat_interval="1us", horizon="315360000s",
                             stop_when="horizon")  # fmt: skip
     endless = replace(duel_failure(), scenario=scenario, schedule=())
@@ -318,8 +318,8 @@ def assert_bears(file: Path, content: bytes, number: int) -> int:
 def test_fuzzed_files_are_refused_or_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(paxos_des.failure, "ENTRIES_MAX", 5_000)
-    monkeypatch.setattr("paxos_des.reproduction.SIMILAR_EVENTS", 1_000)
+    monkeypatch.setattr(paxos_des.failure.size_limits, "ENTRIES_MAX", 5_000)
+    monkeypatch.setattr("paxos_des.failure.verdict.SIMILAR_EVENTS", 1_000)
     contents = bases()
 
     codes = {
@@ -334,7 +334,7 @@ def test_fuzzed_files_are_refused_or_replayed(
 def test_ten_thousand_fuzzed_files_are_refused_or_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(paxos_des.failure, "ENTRIES_MAX", 20_000)
+    monkeypatch.setattr(paxos_des.failure.size_limits, "ENTRIES_MAX", 20_000)
     contents = bases()
 
     for number in range(10_000):

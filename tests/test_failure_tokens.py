@@ -7,7 +7,7 @@ from failures import duel_failure
 from shell import assert_refuses, in_process
 
 from paxos_des.failure import Failure
-from paxos_des.failure_token import failure_of, token_of
+from paxos_des.failure.tokens import failure_of, token_of
 from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.mutant import saved_schedule
 

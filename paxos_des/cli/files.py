@@ -11,7 +11,7 @@ from pathlib import Path
 from paxos_des._files import write_text
 from paxos_des.errors import FailureError, InputError, ScenarioError, short_repr
 from paxos_des.failure import Failure
-from paxos_des.failure_token import failure_of, is_token
+from paxos_des.failure.tokens import failure_of, is_token
 from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.mutant import saved_schedule
 from paxos_des.names import did_you_mean

@@ -18,7 +18,7 @@ from paxos_des.cli.console import (
     rate,
 )
 from paxos_des.cli.files import save_with_test, scenario_of
-from paxos_des.failure_token import token_of
+from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.report.failure_text import with_import

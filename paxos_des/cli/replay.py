@@ -17,9 +17,9 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import limited_time, load_failure
 from paxos_des.errors import printable
+from paxos_des.failure.verdict import Replayed, replay_failure
 from paxos_des.report.comparison import comparison
 from paxos_des.report.failure_text import variation, with_import
-from paxos_des.reproduction import Replayed, replay_failure
 from paxos_des.sim.describe import describe
 
 

@@ -20,8 +20,9 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import scenario_of
 from paxos_des.errors import InputError, short_repr
+from paxos_des.failure.fresh_process import RunRequest
+from paxos_des.failure.reproducibility import find_difference
 from paxos_des.report.failure_text import with_import
-from paxos_des.reproduction import RunRequest, find_difference
 from paxos_des.result import Stats, quantiles
 from paxos_des.run import Run, checks_of, simulate
 from paxos_des.scenario.own_protocol import short_name

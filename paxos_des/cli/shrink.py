@@ -14,9 +14,9 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import load_failure, save_with_test
 from paxos_des.failure import Failure, is_same_bug
-from paxos_des.failure_token import is_token, token_of
+from paxos_des.failure.similar_runs import find_again
+from paxos_des.failure.tokens import is_token, token_of
 from paxos_des.report.failure_text import failure_page
-from paxos_des.reproduction import find_again
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.shrink.shrink import shrink as shrink_failure
 from paxos_des.shrink.shrink import signature

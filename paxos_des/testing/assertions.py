@@ -13,10 +13,11 @@ from typing import Any
 from paxos_des.checks.check import Violation
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.failure import Failure
+from paxos_des.failure.fresh_process import FreshProcess, RunRequest
+from paxos_des.failure.reproducibility import why_not_reproducible
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import save_page
-from paxos_des.reproduction import FreshProcess, RunRequest, why_not_reproducible
 from paxos_des.run import Run, simulate
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.shrink import shrink

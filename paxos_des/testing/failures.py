@@ -4,8 +4,8 @@ from pathlib import Path
 from shlex import quote
 
 from paxos_des.failure import Failure
+from paxos_des.failure.verdict import replay_failure
 from paxos_des.report.failure_text import failure_page
-from paxos_des.reproduction import replay_failure
 
 
 def assert_fixed(path: str | Path) -> None:

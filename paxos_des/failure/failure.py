@@ -14,7 +14,7 @@ file is opened, and the size of what they ask for is limited.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Annotated, Any
@@ -33,30 +33,16 @@ from paxos_des._files import (
     write_text,
 )
 from paxos_des.checks.check import Violation
-from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import FailureError, ScenarioError, short_repr
+from paxos_des.failure.size_limits import check_lists, check_size, limit_trace
 from paxos_des.names import did_you_mean
 from paxos_des.run import Run, check_choice, known_checks, simulate
-from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.own_protocol import search_above
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import Choice, Random
+from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe
 from paxos_des.sim.trace import Recording
-
-ENTRIES_MAX = 1_000_000
-ENCODED_MAX = 500_000_000
-"""Maximum length of a replay, in trace entries and in bytes: about twenty seconds."""
-
-REQUESTS_MAX = 100_000
-LINKS_MAX = 50_000
-STEPS_MAX = 100_000
-ITEMS_MAX = 2_000
-MATCHES_MAX = 100_000
-"""Maximum size of a scenario in a failure file: requests, directed links, steps of the nemesis,
-items in a list, and pairs of a link with a rule or fault. All this is set up before a run starts,
-which takes seconds at this size."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -256,23 +242,6 @@ _EXCEPTION = re.compile(
 )
 
 
-def shift_times(override: Choice, share: int, random: Random) -> Choice:
-    """Return an override with other times: each differs by at most one part in `share`."""
-
-    def shifted(time_us: int) -> int:
-        return time_us + random.randrange(2 * (time_us // share) + 1) - time_us // share
-
-    answer, fault = override.answer, fault_of(override)
-    if override.key.kind in ("delay", "duplicate-delay", "timer", "fsync"):
-        answer = shifted(int(answer))
-    elif fault is not None and override.key.kind == "fault":
-        times = {"at_us": shifted(fault.at_us)}
-        if fault.duration_us is not None:
-            times["duration_us"] = max(1, shifted(fault.duration_us))
-        answer = msgspec.structs.replace(fault, **times).to_text()
-    return Choice(override.key, answer)
-
-
 def replay(
     scenario: Scenario,
     schedule: tuple[Choice, ...],
@@ -285,59 +254,10 @@ def replay(
     return simulate(scenario, schedule=schedule, record=record, checks=(check,), extend=limit_trace)
 
 
-def limit_trace(cluster: Cluster) -> None:
-    """Limit the length of a run. Pass this function to `simulate` as `extend`."""
-    cluster.trace.check_length = _reject_long_run
-
-
-def _reject_long_run(entries: int, encoded: int) -> None:
-    if entries > ENTRIES_MAX or encoded > ENCODED_MAX:
-        message = (
-            f"replay: expected a violation within {ENTRIES_MAX:,} trace entries "
-            f"and {ENCODED_MAX:,} bytes, got a longer run"
-        )
-        raise FailureError(message)
-
-
-def check_size(scenario: Scenario, where: str, schedule: Iterable[Choice] = ()) -> None:
-    """Reject a scenario, or the faults of a schedule, that would take too long to set up."""
-    links = scenario.leaders * len(scenario.node_names)
-    model = scenario.nemesis
-    steps = 0 if model is None else (model.until_us - model.from_us) // model.every_us
-    faults = (*scenario.faults, *map(fault_of, schedule))
-    injections = sum(max(1, fault.count) for fault in faults if fault is not None)
-    for size, maximum, what in (
-        (scenario.requests, REQUESTS_MAX, "requests"),
-        (links, LINKS_MAX, "pairs of a leader and a node"),
-        (steps, STEPS_MAX, "steps of the nemesis"),
-        ((len(scenario.links) + injections) * links, MATCHES_MAX,
-         "pairs of a link and a rule or fault"),
-    ):  # fmt: skip
-        if size > maximum:
-            reject_file(
-                where, f"expected at most {maximum:,} {what} in a failure file, got {size:,}"
-            )
-    _check_lists(scenario.to_dict(), where)
-
-
-def _check_lists(keys: Mapping[str, Any], where: str) -> None:
-    for key, value in keys.items():
-        if isinstance(value, list | dict) and len(value) > ITEMS_MAX:
-            message = f"expected at most {ITEMS_MAX:,} items in a failure file, got {len(value):,}"
-            reject_file(f"{where}, {key[:60]}", message)
-
-
-def fault_of(choice: Choice) -> Fault | None:
-    """Return the fault that an override injects; None if it injects none."""
-    if choice.key.kind not in ("nemesis", "fault") or not str(choice.answer).startswith("{"):
-        return None
-    return Fault.from_text(str(choice.answer), "schedule")
-
-
 def _parse_scenario(document: _Document, where: str) -> Scenario:
     keys, protocol = document.scenario, document.protocol
     _reject_file_references(keys, f"{where}, scenario")
-    _check_lists(keys, f"{where}, scenario")
+    check_lists(keys, f"{where}, scenario")
     scenario = Scenario.from_dict(keys, where=f"{where}, scenario")
     if protocol != scenario.protocol:
         expected = f"expected {scenario.protocol!r}, as in the scenario"

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 
 from paxos_des.errors import FailureError
-from paxos_des.failure import Failure
+from paxos_des.failure.failure import Failure
 
 PREFIX = "px1-"
 TOKEN_MAX = 700

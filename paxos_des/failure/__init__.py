@@ -1,0 +1,10 @@
+"""Failures: their files and tokens, and what a replay says about today's code."""
+
+from paxos_des.failure.failure import Failure, exception_of, is_same_bug, replay
+from paxos_des.failure.similar_runs import shift_times
+from paxos_des.failure.size_limits import check_size, fault_of, limit_trace
+
+__all__ = [
+    "Failure", "check_size", "exception_of", "fault_of", "is_same_bug", "limit_trace", "replay",
+    "shift_times",
+]  # fmt: skip
