@@ -12,11 +12,14 @@ MODULES = sorted(PACKAGE.rglob("*.py"))
 SAME_SUBJECT = {
     "acceptor": "a role, also of the 2009 program",
     "availability": "a metric and its closed form",
+    "client": "the client of all protocols, also at its path in Paxos",
     "elections": "a metric and its closed form",
     "events": "events of a trace, also those that only Paxos has",
     "faults": "faults, and the Hypothesis strategy that draws them",
     "leader": "a role, also of the 2009 program",
     "message_count": "a metric and its closed form",
+    "messages": "messages of clients, and those that only Paxos has",
+    "storage": "what a node stores, and how that reaches a simulated disk",
 }
 """Module names that occur in several folders, and the one subject that they share."""
 

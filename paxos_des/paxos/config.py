@@ -1,26 +1,12 @@
-"""The settings of the roles of a cluster, and the workload of a client."""
+"""The settings of the roles of a cluster."""
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Literal
 
 from paxos_des.names import NodeId
 from paxos_des.paxos.quorum import Quorums
-from paxos_des.paxos.types import Operation
+from paxos_des.runtime.client import Workload as Workload  # noqa: PLC0414
 from paxos_des.sim.delays import Delay
-
-
-@dataclass(frozen=True, slots=True)
-class Workload:
-    """The requests of one client.
-
-    `operation_of` returns the operation of a request by its sequence number, and is called once for
-    each, in order. `first_leader` returns whom to ask first while the primary is not known.
-    """
-
-    count: int
-    operation_of: Callable[[int], Operation]
-    first_leader: Callable[[int], NodeId]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

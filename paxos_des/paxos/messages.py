@@ -4,21 +4,17 @@ A `Prepare` and its answers are about one slot (`slot`, as in 2009), or about al
 promise binds every slot, and the votes from `from_slot` on are reported.
 """
 
-from typing import Any, ClassVar
+from typing import Any
 
 import msgspec
 
 from paxos_des.names import NodeId
-from paxos_des.paxos.types import Ballot, Command, Slot, Value, Vote
-
-
-class Message(
-    msgspec.Struct, frozen=True, gc=False, tag_field="type", tag=True, omit_defaults=True
-):
-    """The content of a message. It must not change once it is sent."""
-
-    IDENTITY: ClassVar[tuple[str, ...] | None] = None
-    """The fields that identify a message in a schedule; None: all."""
+from paxos_des.paxos.types import Ballot, Slot, Value, Vote
+from paxos_des.runtime.messages import ClientMessage as ClientMessage  # noqa: PLC0414
+from paxos_des.runtime.messages import Message as Message  # noqa: PLC0414
+from paxos_des.runtime.messages import Redirect as Redirect  # noqa: PLC0414
+from paxos_des.runtime.messages import Reply as Reply  # noqa: PLC0414
+from paxos_des.runtime.messages import Request as Request  # noqa: PLC0414
 
 
 class Prepare(Message, frozen=True, gc=False):
@@ -78,29 +74,6 @@ class Heartbeat(Message, frozen=True, gc=False):
 
     learned: Slot = 0
     ballot: Ballot | None = None
-
-
-class Request(Message, frozen=True, gc=False):
-    """Asks a leader to have `command` chosen."""
-
-    command: Command
-
-
-class Reply(Message, frozen=True, gc=False):
-    """Tells a client the result and the first slot of its command. Leased reads take no slot."""
-
-    IDENTITY = ("sequence", "slot")
-
-    sequence: int
-    slot: Slot | None = None
-    result: Any = None
-
-
-class Redirect(Message, frozen=True, gc=False):
-    """Tells a client whom the sender takes for the primary."""
-
-    sequence: int
-    primary: NodeId
 
 
 class Session(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -186,8 +159,10 @@ LeaderMessage = (
     Request | Heartbeat | Promise | Accepted | Nack
     | CatchUpRequest | CatchUp | Standing | Forget | Gone | Granted
 )  # fmt: skip
-ClientMessage = Reply | Redirect
 AnyMessage = AcceptorMessage | LeaderMessage | ClientMessage
 
-KINDS: tuple[type[Message], ...] = tuple(Message.__subclasses__())
-"""All types of messages of this protocol, in the order of their definition."""
+KINDS: tuple[type[Message], ...] = (
+    Prepare, Promise, Accept, Accepted, Nack, Heartbeat, Request, Reply, Redirect,
+    CatchUpRequest, CatchUp, Standing, Forget, Gone, Renew, Granted,
+)  # fmt: skip
+"""All types of messages of this protocol."""

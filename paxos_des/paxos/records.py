@@ -6,6 +6,7 @@ import msgspec
 
 from paxos_des.node import DrawingHost, Node
 from paxos_des.paxos.types import Ballot, Slot, Value
+from paxos_des.runtime.timers import Timer as Timer  # noqa: PLC0414
 from paxos_des.sim.delays import Constant, Delay
 
 
@@ -29,13 +30,6 @@ class Voted(msgspec.Struct, frozen=True, gc=False, tag_field="type", tag=True):
     slot: Slot
     ballot: Ballot
     value: Value
-
-
-class Timer(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
-    """A timer's name; setting it again replaces it."""
-
-    name: str
-    slot: Slot | None = None
 
 
 def set_random_timer(node: Node, timer: Timer, delay: Delay) -> None:

@@ -1,0 +1,1 @@
+"""What the nodes of every protocol run in, and their clients. It knows no simulator."""

@@ -1,0 +1,67 @@
+"""What clients ask for."""
+
+from typing import Any, Literal
+
+import msgspec
+
+from paxos_des.names import NodeId
+
+Slot = int
+"""A position in the log, from 0."""
+
+Operation = str | int | bool | None | tuple["Operation", ...]
+"""What the state machine is to do: JSON without floats and objects."""
+
+INTEGER_MAX = 2**53
+"""Beyond it, some readers of JSON round integers."""
+
+
+class Command(msgspec.Struct, frozen=True, array_like=True, gc=False, cache_hash=True):
+    """A request of a client, identified by `(client, sequence)`."""
+
+    client: NodeId
+    sequence: int
+    operation: Any  # an Operation: msgspec cannot decode a type that names itself
+
+    def __post_init__(self) -> None:
+        operation = self.operation
+        if type(operation) is tuple:
+            for part in operation:
+                # The common operation is flat: names and small numbers need no second look.
+                if type(part) is not str and (
+                    type(part) is not int or not -INTEGER_MAX <= part <= INTEGER_MAX
+                ):
+                    break
+            else:
+                return
+        operation = freeze(self.operation)
+        if operation is not self.operation:
+            msgspec.structs.force_setattr(self, "operation", operation)
+
+
+NOOP: Literal["noop"] = "noop"
+"""Fills a gap: chosen like a command, and changes nothing."""
+
+Value = Command | Literal["noop"]
+"""What a slot holds."""
+
+
+def freeze(operation: object) -> Operation:
+    """Return `operation` with tuples for lists, so that a command can be a key. A float, an object,
+    or an integer that JSON readers may round is a ValueError.
+    """
+    if operation is None or isinstance(operation, str | bool):
+        return operation
+    if isinstance(operation, int):
+        if abs(operation) > INTEGER_MAX:
+            message = f"operation: expected integers within ±2**53, got {operation}"
+            raise ValueError(message)
+        return operation
+    if isinstance(operation, list | tuple):
+        parts = tuple(freeze(part) for part in operation)
+        return operation if parts == operation and isinstance(operation, tuple) else parts
+    message = (
+        "operation: expected strings, integers, booleans, null and lists of these, "
+        f"got {type(operation).__name__}"
+    )
+    raise ValueError(message)

@@ -1,0 +1,71 @@
+"""The trace events that nodes report. Those of the network and of faults are in `sim.events`."""
+
+from typing import Annotated, Any
+
+import msgspec
+
+from paxos_des.names import NodeId
+
+
+class TraceEvent(
+    msgspec.Struct, frozen=True, gc=False, omit_defaults=True, tag_field="event", tag="event"
+):
+    """Something that happened: the `index`-th event of the run, at `time_us`, at `node`.
+
+    A message is sent at its sender, and delivered or dropped at its receiver.
+    """
+
+    index: Annotated[int, msgspec.Meta(ge=0, le=2**53)]
+    time_us: int
+    node: NodeId
+
+    @property
+    def event(self) -> str:
+        """The name of the event."""
+        return str(self.__struct_config__.tag)
+
+
+class InvokeEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="invoke"):
+    """A client sends a request for the first time."""
+
+    command: Any
+
+
+class CompleteEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="complete"):
+    """A client knows the outcome of a request, and in which slot it was chosen; a read under a
+    lease takes none. `result` is what the state machine answered.
+    """
+
+    command: Any
+    outcome: str
+    slot: int | None = None
+    result: Any = None
+
+
+class LearnEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="learn"):
+    """A node learned a value: by counting these votes, or from another node."""
+
+    slot: int
+    value: Any
+    ballot: Any = None
+    votes: tuple[NodeId, ...] = ()
+    source: NodeId | None = msgspec.field(default=None, name="from")
+
+
+class PrimaryEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="primary"):
+    """A node takes `primary` for the leader from now on."""
+
+    primary: NodeId
+
+
+class ErrorEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="error"):
+    """A node raised an exception, or its state broke an invariant.
+
+    `check` is the name of the check that this violates, and `handler` the method that ran.
+    `traceback` has one item for each call, the innermost last: `raft.py, line 42, in on_message`.
+    """
+
+    check: str
+    handler: str
+    error: str
+    traceback: tuple[str, ...] = ()
