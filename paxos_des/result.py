@@ -4,18 +4,18 @@ from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Literal, Self, cast
+from typing import Any, Literal
 
 import msgspec
 
 from paxos_des.checks.check import Verdict
-from paxos_des.checks.votes import Votes
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
+from paxos_des.paxos.checks.votes import Votes
 from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.learner import EMPTY_HISTORY_HASH, extend_history_hash
 from paxos_des.paxos.messages import KINDS
-from paxos_des.paxos.types import Command, Slot, Value
+from paxos_des.protocol.history import LeaderHistory
+from paxos_des.runtime.commands import Command, Slot
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hashes_of_classes
 from paxos_des.sim.choices import Choice
@@ -42,67 +42,6 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     operation: Any
     slot: Slot | None = None  # with `ok`: where it was chosen; None for a read under a lease
     result: Any = None
-
-
-FORGOTTEN: Literal["forgotten"] = "forgotten"
-"""Stands for a learned value that was truncated, because a snapshot contains its effect."""
-
-Content = Value | Literal["forgotten"] | None
-
-
-class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
-    """The values that a leader has learned, by slot. None stands for a slot that it has not
-    learned, and `FORGOTTEN` for one that it has truncated.
-
-    Two histories are equal if they contain the same values, truncated or not.
-    """
-
-    forgotten: tuple[int, str]
-    """The length of the truncated prefix, and its history hash."""
-
-    def __new__(
-        cls, learned: Mapping[Slot, Value], forgotten: tuple[int, str] = (0, EMPTY_HISTORY_HASH)
-    ) -> Self:
-        start = forgotten[0]
-        end = max(learned, default=start - 1) + 1
-        truncated: tuple[Content, ...] = (FORGOTTEN,) * start
-        history = super().__new__(cls, (*truncated, *map(learned.get, range(start, end))))
-        history.forgotten = forgotten
-        return history
-
-    def __eq__(self, other: object) -> bool:
-        if not isinstance(other, LeaderHistory):
-            return False
-        if self.forgotten == other.forgotten:
-            return tuple.__eq__(self, other)
-        return self._content == other._content
-
-    def __ne__(self, other: object) -> bool:  # that of tuples does not ask `__eq__`
-        return not self == other
-
-    def __hash__(self) -> int:
-        return hash(self._content)
-
-    def __repr__(self) -> str:
-        return f"LeaderHistory(length={self.length}, chain={self.hash[:12]}…)"
-
-    @cached_property
-    def length(self) -> int:
-        """Number of slots that are learned without a gap, from slot 0 on."""
-        return self.index(None) if None in self else len(self)
-
-    @cached_property
-    def hash(self) -> str:
-        """The history hash of those slots: see `extend_history_hash`."""
-        start, chain = self.forgotten
-        for value in self[start : self.length]:
-            chain = extend_history_hash(chain, cast("Value", value))
-        return chain
-
-    @property
-    def _content(self) -> tuple[int, str, tuple[Content, ...]]:
-        """What is compared. It does not depend on how much is truncated."""
-        return self.length, self.hash, self[self.length :]
 
 
 def histories_of(cluster: Cluster) -> dict[NodeId, LeaderHistory]:

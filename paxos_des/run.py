@@ -10,16 +10,16 @@ import msgspec
 from paxos_des.checks.check import Check, CheckContext, NoErrors, Verdict, Violation
 from paxos_des.checks.linearizability.models import Model
 from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, OF_ANY_PROTOCOL, CheckSuite, worst
-from paxos_des.checks.votes import Votes
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING
 from paxos_des.cluster.own_node import invariant_name
 from paxos_des.errors import InputError, ScenarioError, ScheduleError, mismatch, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.paxos.checks.votes import Votes
+from paxos_des.protocol.history import LeaderHistory
 from paxos_des.result import (
     ClientRecord,
     HistoryRecorder,
-    LeaderHistory,
     NemesisRecord,
     RunTrace,
     Stats,

@@ -12,16 +12,16 @@ from contextlib import suppress
 from random import Random
 from typing import Any
 
-from paxos_des.checks.votes import QuorumsBySlot
 from paxos_des.names import NodeId
 from paxos_des.node import Write
 from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.learner import EMPTY_HISTORY_HASH, extend_history_hash
 from paxos_des.paxos.messages import Accept, Message, Prepare, Reply, Request
 from paxos_des.paxos.records import Timer, Voted
 from paxos_des.paxos.types import Ballot, Command, Slot, Value
+from paxos_des.protocol.history import EMPTY_HISTORY_HASH, extend_history_hash
 
 SLOW_TIMERS = ("silence", "lost", "retry")
 
@@ -64,7 +64,7 @@ class Machine:
             node.storage.restore(self.disk)
             self.handle(node.on_restart)
 
-    def handle(self, handler: Callable[..., object], *arguments: Any) -> None:  # noqa: ANN401
+    def handle(self, handler: Callable[..., object], *arguments: Any) -> None:
         """Call a method of the node, which may not come to its end."""
         with suppress(Crashed):
             handler(*arguments)
@@ -89,10 +89,10 @@ class Machine:
         self.timers.pop(timer, None)
         self._may_crash()
 
-    def emit(self, event: Any) -> None:  # noqa: ANN401
+    def emit(self, event: Any) -> None:
         raise AssertionError(event)
 
-    def learned(self, index: int, value: Any) -> None:  # noqa: ANN401
+    def learned(self, index: int, value: Any) -> None:
         self.pool.check("learn", (index, value))
 
     def believes(self, leader: NodeId) -> None:
@@ -104,7 +104,7 @@ class Machine:
     def random_seed(self) -> int:
         return 0
 
-    def trace(self, kind: Any, fields: tuple[Any, ...], *, waits: bool) -> None:  # noqa: ANN401, ARG002
+    def trace(self, kind: Any, fields: tuple[Any, ...], *, waits: bool) -> None:  # noqa: ARG002
         tag = kind.__struct_config__.tag  # events are structs
         self.pool.check(str(tag), fields)
         self._may_crash()

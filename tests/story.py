@@ -6,17 +6,12 @@ from typing import Any
 from paxos_des.checks.check import CheckContext
 from paxos_des.checks.suite import CHECKS, CheckSuite
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import (
-    ApplyEvent,
-    InstallEvent,
-    Phase1CompleteEvent,
-    SnapshotEvent,
-    TruncateEvent,
-)
+from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accepted, Message, Promise
 from paxos_des.paxos.quorum import Majority
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Command, Slot, Value, Vote
+from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.sim.events import (
     CompleteEvent,
     InvokeEvent,
@@ -42,7 +37,7 @@ def command(number: int) -> Command:
 class Story:
     """A trace that a test writes event by event, and the checks that observe it."""
 
-    def __init__(self, *, acceptors: int = 3, **keys: Any) -> None:  # noqa: ANN401 - of `CheckContext`
+    def __init__(self, *, acceptors: int = 3, **keys: Any) -> None:
         self.trace = Trace("nothing")
         context = CheckContext(leaders=LEADERS, **keys)
         self.suite = CheckSuite(Majority(acceptors), context=context)

@@ -1,4 +1,4 @@
-"""Checks of what leaders learn: agreement, stable histories, learned values, and validity.
+"""Checks of what leaders learn: agreement, stable histories, and progress.
 
 The leader histories are the outcome of the protocol, so these checks come closest to what a user
 of Paxos relies on. Section numbers refer to "Paxos Made Simple" (PMS).
@@ -7,21 +7,14 @@ of Paxos relies on. Section numbers refer to "Paxos Made Simple" (PMS).
 from collections import defaultdict
 from typing import Any, ClassVar
 
-from paxos_des.checks.acceptor_state import LowWatermark
 from paxos_des.checks.check import Check, Observers, Verdict, drop_below
 from paxos_des.checks.evidence import Evidence
-from paxos_des.checks.votes import (
-    FirstVote,
-    QuorumsBySlot,
-    Votes,
-    describe_value,
-    json_equal,
-)
+from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import InstallEvent, SnapshotEvent
-from paxos_des.paxos.learner import WatermarkSet
-from paxos_des.paxos.types import NOOP, Command, Slot
-from paxos_des.sim.events import CompleteEvent, DurableEvent, InvokeEvent, LearnEvent
+from paxos_des.runtime.commands import NOOP, Command, Slot
+from paxos_des.runtime.events import InstallEvent, SnapshotEvent
+from paxos_des.sim.events import CompleteEvent, LearnEvent
 
 
 class LearnedValues:
@@ -125,88 +118,6 @@ class NeverUnlearned(Check):
             message = f"slot {entry.slot}: {entry.node} had learned {old}, and then {new}"
             number = self._evidence.number_of("learn", entry.slot, entry.node)
             self.violate(entry.time_us, message, number, entry.index)
-
-
-class LearnedIsChosen(Check):
-    """A leader learns a value only after a quorum of acceptors has voted for it in one ballot.
-
-    PMS 2.1: "A process never learns that a value has been chosen unless it actually has been". The
-    acceptors whose votes it has counted have to be a quorum, too, even if others voted meanwhile.
-    """
-
-    name: ClassVar[str] = "learned-chosen"
-
-    def __init__(
-        self, votes: Votes, watermark: LowWatermark, configurations: QuorumsBySlot
-    ) -> None:
-        self._votes = votes
-        self._watermark = watermark
-        self._configurations = configurations
-
-    def observers(self) -> Observers:
-        return {LearnEvent: self._on_learn}
-
-    def _on_learn(self, entry: LearnEvent) -> None:
-        if entry.slot < self._watermark.slot:
-            return
-        if not self._votes.is_chosen(entry.slot, entry.value):
-            message = (
-                f"slot {entry.slot}: {entry.node} learned {describe_value(entry.value)}, "
-                f"for which no quorum has voted in one ballot"
-            )
-            self.violate(entry.time_us, message, entry.index)
-        acceptors, quorums = self._configurations.at(entry.slot)
-        if entry.votes and not quorums.is_phase2(acceptors & set(entry.votes)):
-            message = (
-                f"slot {entry.slot}: {entry.node} learned {describe_value(entry.value)} from the "
-                f"votes of {', '.join(entry.votes)}, which are no quorum"
-            )
-            self.violate(entry.time_us, message, entry.index)
-
-
-class Validity(Check):
-    """Acceptors vote only for commands that a client requested, and for no-ops; leaders learn
-    nothing else.
-
-    PMS 2.1: "Only a value that has been proposed may be chosen".
-
-    Of a command that was chosen in a truncated slot, only the client and sequence number are kept.
-    If it occurs again, its operation is not compared.
-    """
-
-    name: ClassVar[str] = "validity"
-
-    def __init__(self, votes: Votes) -> None:
-        votes.on_drop.append(self._drop)
-        self._truncated = WatermarkSet()
-        self._requested: dict[Any, Command] = {}
-
-    def observers(self) -> Observers:
-        return {InvokeEvent: self._on_invoke, FirstVote: self._on_voted, LearnEvent: self._on_learn}
-
-    def _on_invoke(self, entry: InvokeEvent) -> None:
-        self._requested[entry.command] = entry.command
-
-    def _on_voted(self, entry: DurableEvent) -> None:
-        self._check(entry, "voted for", entry.value.slot, entry.value.value)
-
-    def _on_learn(self, entry: LearnEvent) -> None:
-        self._check(entry, "learned", entry.slot, entry.value)
-
-    def _check(self, entry: DurableEvent | LearnEvent, did: str, slot: Slot, value: object) -> None:
-        # Python takes some commands for equal that are not (`True == 1`).
-        if value == NOOP or json_equal(self._requested.get(value), value):
-            return
-        if isinstance(value, Command) and self._truncated.has(value.client, value.sequence):
-            return
-        described = describe_value(value)
-        message = f"slot {slot}: {entry.node} {did} {described}, which no client requested"
-        self.violate(entry.time_us, message, entry.index)
-
-    def _drop(self, value: object) -> None:
-        """Drop a command that was chosen in a truncated slot, except for its number."""
-        if isinstance(value, Command) and self._requested.pop(value, None) is not None:
-            self._truncated.add(value.client, value.sequence)
 
 
 class SomethingChosen(Check):

@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Literal
 import msgspec
 
 from paxos_des.names import NodeId
-from paxos_des.paxos.types import Slot
+from paxos_des.runtime.commands import Slot
 from paxos_des.sim.events import ErrorEvent
 
 Verdict = Literal["ok", "violated", "unknown", "not checked"]

@@ -1,16 +1,11 @@
 """Finds the trace entries that prove a violation."""
 
-from collections import defaultdict
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable
 
-from paxos_des.checks.acceptor_state import as_ballot
 from paxos_des.checks.check import Observers
-from paxos_des.names import NodeId
-from paxos_des.paxos.events import ApplyEvent
-from paxos_des.paxos.messages import Accept, Accepted, Promise
-from paxos_des.paxos.records import Promised, Voted
-from paxos_des.paxos.types import Ballot, Command, Slot, Value, Vote
-from paxos_des.sim.events import CompleteEvent, DurableEvent, LearnEvent, RecoverEvent, SendEvent
+from paxos_des.runtime.commands import Command
+from paxos_des.runtime.events import ApplyEvent
+from paxos_des.sim.events import CompleteEvent, LearnEvent
 
 
 class Evidence:
@@ -23,40 +18,20 @@ class Evidence:
 
     def __init__(self) -> None:
         self._numbers: dict[tuple[Hashable, ...], int] = {}
-        self._votes: defaultdict[tuple[Slot, Ballot, Value], dict[NodeId, int]] = defaultdict(dict)
 
     def number_of(self, *fact: Hashable) -> int:
         """Return the number of an entry, or -1 if it is not known.
 
         There are these facts:
 
-        - `"promise", node, slot, ballot`: an acceptor has promised this; for all slots, with None;
-        - `"vote", node, slot, ballot`: an acceptor has voted there;
-        - `"value", slot, ballot`: a value was proposed there, or voted for;
         - `"learn", slot` and `"learn", slot, node`: any leader, or this one, has learned the slot;
         - `"answer", slot`: a client was told that its command is chosen there;
         - `"effect", client, sequence`: a replica has applied this command.
         """
         return self._numbers.get(fact, -1)
 
-    def bound_of(self, node: NodeId, slot: Slot, ballot: Ballot) -> int:
-        """Return the number of the entry in which an acceptor promised or voted in a ballot."""
-        facts = ("promise", node, None), ("promise", node, slot), ("vote", node, slot)
-        numbers = (self.number_of(*fact, ballot) for fact in facts)
-        return next((number for number in numbers if number >= 0), -1)
-
-    def votes_for(self, vote: Voted) -> Iterable[int]:
-        """Return the numbers of all votes for a value in a ballot."""
-        return self._votes[vote.slot, as_ballot(vote.ballot), vote.value].values()
-
     def observers(self) -> Observers:
         return {
-            Promise: self._on_promise,
-            Promised: self._on_promised,
-            Accept: self._on_accept,
-            Voted: self._on_voted,
-            Accepted: self._on_accepted,
-            RecoverEvent: self._on_recover,
             LearnEvent: self._on_learn,
             CompleteEvent: self._on_complete,
             ApplyEvent: self._on_apply,
@@ -64,37 +39,6 @@ class Evidence:
 
     def _add(self, number: int, *fact: Hashable) -> None:
         self._numbers.setdefault(fact, number)
-
-    def _on_promise(self, entry: SendEvent) -> None:
-        promise = entry.message
-        self._add(entry.index, "promise", entry.node, promise.slot, as_ballot(promise.ballot))
-
-    def _on_promised(self, entry: DurableEvent) -> None:
-        promise = entry.value
-        self._add(entry.index, "promise", entry.node, promise.slot, as_ballot(promise.ballot))
-
-    def _on_accept(self, entry: SendEvent) -> None:
-        self._add(entry.index, "value", entry.message.slot, as_ballot(entry.message.ballot))
-
-    def _on_voted(self, entry: DurableEvent) -> None:
-        self._add_vote(entry, entry.value)
-
-    def _on_accepted(self, entry: SendEvent) -> None:
-        accepted = entry.message
-        self._add(entry.index, "vote", entry.node, accepted.slot, as_ballot(accepted.ballot))
-
-    def _on_recover(self, entry: RecoverEvent) -> None:
-        for promise in entry.promised:
-            ballot, slot = as_ballot(promise["ballot"]), promise.get("slot")
-            self._add(entry.index, "promise", entry.node, slot, ballot)
-        for vote in entry.votes:
-            self._add_vote(entry, vote)
-
-    def _add_vote(self, entry: DurableEvent | RecoverEvent, vote: Voted | Vote) -> None:
-        slot, ballot = vote.slot, as_ballot(vote.ballot)
-        self._add(entry.index, "vote", entry.node, slot, ballot)
-        self._add(entry.index, "value", slot, ballot)
-        self._votes[slot, ballot, vote.value].setdefault(entry.node, entry.index)
 
     def _on_learn(self, entry: LearnEvent) -> None:
         self._add(entry.index, "learn", entry.slot)

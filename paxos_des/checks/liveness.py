@@ -7,12 +7,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.checks.check import Check, CheckContext, Observers, Verdict
-from paxos_des.checks.votes import describe_value
+from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId, acceptor_name
-from paxos_des.paxos.events import ApplyEvent, InstallEvent, SnapshotEvent
-from paxos_des.paxos.messages import Prepare, Request
+from paxos_des.paxos.messages import Prepare
 from paxos_des.paxos.quorum import MAJORITY_FROM, Majority, Quorums
-from paxos_des.paxos.types import Ballot, Command, Slot
+from paxos_des.paxos.types import Ballot
+from paxos_des.runtime.commands import Command, Slot
+from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
+from paxos_des.runtime.messages import Request
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CONTINUES,

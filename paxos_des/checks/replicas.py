@@ -2,16 +2,15 @@
 
 from typing import ClassVar, NamedTuple
 
-from paxos_des.checks.acceptor_state import LowWatermark
 from paxos_des.checks.agreement import LearnedValues
 from paxos_des.checks.check import Check, Observers, drop_below
 from paxos_des.checks.evidence import Evidence
 from paxos_des.checks.linearizability.models import encode, is_same
-from paxos_des.checks.votes import describe_value, json_equal
+from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import ApplyEvent, InstallEvent, SnapshotEvent
-from paxos_des.paxos.learner import WatermarkSet
-from paxos_des.paxos.types import Command, Slot
+from paxos_des.runtime.commands import Command, Slot
+from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
 from paxos_des.sim.events import CompleteEvent, RestartEvent, TraceEvent
 
 CommandId = tuple[NodeId, int]

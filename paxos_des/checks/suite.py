@@ -4,16 +4,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from paxos_des.checks.acceptor_state import AcceptorStates, LowWatermark
-from paxos_des.checks.agreement import (
-    Agreement,
-    LearnedIsChosen,
-    LearnedValues,
-    NeverUnlearned,
-    SomethingChosen,
-    Validity,
-)
-from paxos_des.checks.ballots import BallotRules, Promises, ReportedVotes
+from paxos_des.checks.agreement import Agreement, LearnedValues, NeverUnlearned, SomethingChosen
 from paxos_des.checks.check import (
     Check,
     CheckContext,
@@ -23,15 +14,19 @@ from paxos_des.checks.check import (
     Violation,
     ignore,
 )
-from paxos_des.checks.durability import Durability
-from paxos_des.checks.evidence import Evidence
 from paxos_des.checks.linearizability.checker import Linearizability
 from paxos_des.checks.liveness import Liveness
-from paxos_des.checks.proposals import Proposals
 from paxos_des.checks.replicas import ExactlyOnce, InOrderApply
-from paxos_des.checks.votes import ChosenOnce, FirstVote, QuorumsBySlot, Votes
+from paxos_des.checks.watermark import LowWatermark
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
+from paxos_des.paxos.checks.acceptor_state import AcceptorStates
+from paxos_des.paxos.checks.ballots import BallotRules, Promises, ReportedVotes
+from paxos_des.paxos.checks.durability import Durability
+from paxos_des.paxos.checks.learned import LearnedIsChosen, Validity
+from paxos_des.paxos.checks.proposals import Proposals
+from paxos_des.paxos.checks.vote_evidence import VoteEvidence
+from paxos_des.paxos.checks.votes import ChosenOnce, FirstVote, QuorumsBySlot, Votes
 from paxos_des.paxos.quorum import Quorums
 from paxos_des.paxos.records import Voted
 from paxos_des.sim.events import LearnEvent, RecoverEvent
@@ -75,11 +70,11 @@ class CheckSuite:
             _validate(names, (*CHECKS, *(check.name for check in protocol_checks)))
         self._usual = usual
         acceptors = self._acceptors = AcceptorStates()
-        watermark = self._watermark = LowWatermark(context.leaders, acceptors)
+        watermark = self._watermark = LowWatermark(context.leaders, acceptors.floors)
         configurations = QuorumsBySlot(quorums, context.reconfiguration_lag)
         self.votes = Votes(configurations, watermark)
         learned = LearnedValues(watermark)
-        evidence = Evidence()
+        evidence = VoteEvidence()
         promises = Promises(acceptors, evidence)
         checks: list[Check] = [
             Agreement(learned, watermark, evidence),

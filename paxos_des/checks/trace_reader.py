@@ -17,7 +17,8 @@ from paxos_des.checks.suite import CheckSuite
 from paxos_des.errors import TraceError
 from paxos_des.paxos.messages import KINDS, AnyMessage
 from paxos_des.paxos.records import Promised, Timer, Voted
-from paxos_des.paxos.types import Ballot, Command, Slot, Value, Vote
+from paxos_des.paxos.types import Ballot, Vote
+from paxos_des.runtime.commands import Command, Slot, Value
 from paxos_des.scenario.own_protocol import is_own
 from paxos_des.sim.events import DurableEvent, RecoverEvent, SendEvent, TraceEvent, event_types
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, TraceHeader

@@ -16,9 +16,9 @@ from paxos_des.errors import describe_exception, mismatch, short_repr
 from paxos_des.names import NodeId, did_you_mean
 from paxos_des.node import Node, Receive, Storage, Write
 from paxos_des.node import Request as OwnRequest
-from paxos_des.paxos.messages import Redirect, Reply, Request
 from paxos_des.paxos.records import Timer
 from paxos_des.plain_data import IS_UNCHANGEABLE, copy_of, fields_of, to_json
+from paxos_des.runtime.messages import Redirect, Reply, Request
 from paxos_des.scenario.own_protocol import Kinds
 from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.events import ErrorEvent

@@ -2,10 +2,10 @@
 
 from collections.abc import Callable
 
+from paxos_des.checks.watermark import WatermarkSet
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import InstallEvent, SnapshotEvent
-from paxos_des.paxos.learner import WatermarkSet
-from paxos_des.paxos.types import Command, Slot
+from paxos_des.runtime.commands import Command, Slot
+from paxos_des.runtime.events import InstallEvent, SnapshotEvent
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import CompleteEvent, LearnEvent, RestartEvent, TraceEvent

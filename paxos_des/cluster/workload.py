@@ -9,7 +9,7 @@ from itertools import accumulate, pairwise
 from paxos_des.names import NodeId, index_of
 from paxos_des.paxos.client import Client, ClientConfig
 from paxos_des.paxos.config import ClusterConfig, Workload
-from paxos_des.paxos.types import Operation
+from paxos_des.runtime.commands import Operation
 from paxos_des.scenario.own_protocol import operations_of
 from paxos_des.scenario.rules import OperationMix, asked_for
 from paxos_des.scenario.scenario import Scenario

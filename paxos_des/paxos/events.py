@@ -1,11 +1,12 @@
-"""The trace events that only Paxos has."""
+"""The trace events of the roles of Paxos."""
 
 from typing import Any
 
-import msgspec
-
 from paxos_des.names import NodeId
+from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.sim.events import TraceEvent
+
+__all__ = ["ApplyEvent", "InstallEvent", "Phase1CompleteEvent", "SnapshotEvent", "TruncateEvent"]
 
 
 class Phase1CompleteEvent(
@@ -17,35 +18,3 @@ class Phase1CompleteEvent(
     promises: tuple[NodeId, ...]
     slot: int | None = None
     from_slot: int | None = None
-
-
-class ApplyEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="apply"):
-    """A replica applied a value in slot order. One that `repeated` an earlier command had no
-    effect; its result is that of the first time.
-    """
-
-    slot: int
-    value: Any
-    result: Any = None
-    repeated: bool = False
-
-
-class SnapshotEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="snapshot"):
-    """All slots below `slot` are in a durable snapshot; `history_hash` stands for them."""
-
-    slot: int
-    history_hash: str
-
-
-class InstallEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="install"):
-    """A snapshot from another leader has replaced all slots below `slot`."""
-
-    slot: int
-    history_hash: str
-    source: NodeId = msgspec.field(name="from")
-
-
-class TruncateEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="truncate"):
-    """A node has deleted what it knew of all slots below one."""
-
-    below: int

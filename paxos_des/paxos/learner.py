@@ -1,28 +1,12 @@
-"""The learner, which finds out what is chosen: by counting votes (PMS 2.3), or told by others.
-
-A *history hash* replaces values that are truncated: c₀ is 64 zeros, and cᵢ₊₁ is the SHA-256, in
-hex, of cᵢ as text followed by the compact JSON of the value in slot i. So equal hashes at equal
-lengths mean equal histories.
-"""
+"""The learner, which finds out what is chosen: by counting votes (PMS 2.3), or told by others."""
 
 from collections import defaultdict
-from hashlib import sha256
 from typing import NamedTuple
-
-import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.paxos.quorum import Quorums
 from paxos_des.paxos.types import Ballot, Command, Slot, Value
-
-EMPTY_HISTORY_HASH = "0" * 64
-
-_encode = msgspec.json.Encoder().encode
-
-
-def extend_history_hash(chain: str, value: Value) -> str:
-    """Return the hash of a history that is one value longer."""
-    return sha256(chain.encode() + _encode(value)).hexdigest()
+from paxos_des.protocol.history import EMPTY_HISTORY_HASH, extend_history_hash
 
 
 class Learned(NamedTuple):
@@ -118,35 +102,3 @@ class Learner:
             self.slots_of.setdefault((value.client, value.sequence), slot)
         while self.first_unlearned in self.learned:
             self.first_unlearned += 1
-
-
-class WatermarkSet:
-    """A set of commands, by client and sequence number; or of slots, by leader.
-
-    It stays small if the numbers come almost in order: of each client, it keeps the first missing
-    number, and those above it.
-    """
-
-    def __init__(self) -> None:
-        self.count = 0
-        self._below: dict[NodeId, int] = {}
-        self._above: set[tuple[NodeId, int]] = set()
-
-    def add(self, client: NodeId, sequence: int) -> bool:
-        """Add a command; return whether it is new."""
-        if self.has(client, sequence):
-            return False
-        self.count += 1
-        below, above = self._below.get(client, 0), self._above
-        if sequence != below:
-            above.add((client, sequence))
-            return True
-        below += 1
-        while (client, below) in above:
-            above.remove((client, below))
-            below += 1
-        self._below[client] = below
-        return True
-
-    def has(self, client: NodeId, sequence: int) -> bool:
-        return 0 <= sequence < self._below.get(client, 0) or (client, sequence) in self._above

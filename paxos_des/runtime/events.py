@@ -69,3 +69,35 @@ class ErrorEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="err
     handler: str
     error: str
     traceback: tuple[str, ...] = ()
+
+
+class ApplyEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="apply"):
+    """A replica applied a value in slot order. One that `repeated` an earlier command had no
+    effect; its result is that of the first time.
+    """
+
+    slot: int
+    value: Any
+    result: Any = None
+    repeated: bool = False
+
+
+class SnapshotEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="snapshot"):
+    """All slots below `slot` are in a durable snapshot; `history_hash` stands for them."""
+
+    slot: int
+    history_hash: str
+
+
+class InstallEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="install"):
+    """A snapshot from another leader has replaced all slots below `slot`."""
+
+    slot: int
+    history_hash: str
+    source: NodeId = msgspec.field(name="from")
+
+
+class TruncateEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="truncate"):
+    """A node has deleted what it knew of all slots below one."""
+
+    below: int

@@ -16,10 +16,10 @@ import msgspec
 from paxos_des import __version__
 from paxos_des._files import format_json, short_path, write_bytes, write_text
 from paxos_des._processes import process_pool
-from paxos_des.checks.votes import Votes
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
+from paxos_des.paxos.checks.votes import Votes
 from paxos_des.run import simulate
 from paxos_des.scenario import parse
 from paxos_des.scenario.protocols import defining_module, import_plugins

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from story import ACCEPTORS, HIGH, LEADERS, LOW, Stories, Story, command
 
-from paxos_des.checks.votes import describe_value
+from paxos_des.checks.values import describe_value
 from paxos_des.paxos.messages import Accept
 from paxos_des.paxos.types import Ballot, Command, Vote
 from paxos_des.sim.events import CrashEvent, RestartEvent

@@ -12,8 +12,8 @@ from histories import MODELS, Machine, busy_history, is_linearizable, random_his
 from paxos_des.checks.linearizability.checker import Linearizability, check_linearizability
 from paxos_des.checks.linearizability.models import Model
 from paxos_des.checks.linearizability.search import ClientOperation
-from paxos_des.paxos.events import ApplyEvent
 from paxos_des.paxos.types import Command
+from paxos_des.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, TraceEvent
 
 
@@ -95,7 +95,7 @@ def assert_agrees_with_brute_force(seeds: Collection[int]) -> None:
 def own_model(model: Model) -> Model:
     """Return a function that does the same as one of our models."""
 
-    def step(state: Any, operation: Any) -> tuple[Any, Any]:  # noqa: ANN401 - any data
+    def step(state: Any, operation: Any) -> tuple[Any, Any]:
         answer, after = (state or Machine(model)).do(operation)
         return after, json.loads(answer)
 
@@ -187,7 +187,7 @@ def test_the_verdict_is_unknown_when_the_steps_run_out() -> None:
 
 
 def test_many_requests_for_one_lock_at_once_take_few_steps() -> None:
-    def lock(holder: Any, operation: Any) -> tuple[Any, bool]:  # noqa: ANN401 - any data
+    def lock(holder: Any, operation: Any) -> tuple[Any, bool]:
         verb, who = operation
         if verb == "acquire":
             return (who, True) if holder is None else (holder, False)
@@ -260,8 +260,8 @@ PUT, READ = Command("client-0", 0, ("put", "x", 1)), Command("client-1", 0, ("ge
 
 
 def read_after_put(
-    result: Any,  # noqa: ANN401
-    outcome: Any = "ok",  # noqa: ANN401
+    result: Any,
+    outcome: Any = "ok",
 ) -> Linearizability:
     """Return the check of a read under a lease, which begins after a put is complete."""
     return observe(

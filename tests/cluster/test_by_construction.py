@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 from world import machine_b
 
 from paxos_des.node import Node
-from paxos_des.paxos.events import SnapshotEvent, TruncateEvent
 from paxos_des.paxos.types import Command
+from paxos_des.runtime.events import SnapshotEvent, TruncateEvent
 from paxos_des.sim import storage
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.delays import Constant, Exponential, Uniform
@@ -151,7 +151,7 @@ class Setup:
     def _on_traced(self, number_of: Callable[[Any], int], event: TraceEvent) -> None:
         self._check(self.history.asked[number_of(event)])
 
-    def _on_left(self, event: Any) -> None:  # noqa: ANN401 - of a message, or of what was emitted
+    def _on_left(self, event: Any) -> None:
         self._check(event.message if event.event == "send" else event.what)
 
     def _check(self, out: Out) -> None:

@@ -19,7 +19,7 @@ from paxos_des.paxos.messages import (
     Request,
 )
 from paxos_des.paxos.types import Ballot
-from paxos_des.result import LeaderHistory
+from paxos_des.protocol.history import LeaderHistory
 
 BALLOT = Ballot(1, 2)
 LOOK = SetTimer(CATCH_UP, 500_000, 500_000)

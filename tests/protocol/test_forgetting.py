@@ -8,7 +8,6 @@ from roles import ACCEPTORS, a_leader, an_acceptor, command, restart, state_of, 
 
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import SILENCE, Leader
-from paxos_des.paxos.learner import EMPTY_HISTORY_HASH, extend_history_hash
 from paxos_des.paxos.log_truncation import LOST
 from paxos_des.paxos.messages import (
     Accept,
@@ -29,7 +28,12 @@ from paxos_des.paxos.messages import (
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.replica import Applied
 from paxos_des.paxos.types import Ballot, Command, Vote
-from paxos_des.result import FORGOTTEN, LeaderHistory
+from paxos_des.protocol.history import (
+    EMPTY_HISTORY_HASH,
+    FORGOTTEN,
+    LeaderHistory,
+    extend_history_hash,
+)
 
 LOW, HIGH = Ballot(1, 2), Ballot(2, 1)
 PEERS = ("leader-0", "leader-2")

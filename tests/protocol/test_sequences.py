@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from paxos_des.paxos.learner import WatermarkSet
+from paxos_des.checks.watermark import WatermarkSet
 
 COMMANDS = st.tuples(st.sampled_from(["client-0", "client-1"]), st.integers(-2, 12))
 

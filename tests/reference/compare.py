@@ -25,7 +25,7 @@ from experiments.strategies.search import search
 from paxos_des import Scenario, simulate
 from paxos_des.fuzz.strategies import DEFAULT
 from paxos_des.mutants import MUTANTS
-from paxos_des.result import LeaderHistory
+from paxos_des.protocol.history import LeaderHistory
 
 FOLDER = Path(__file__).parent
 SEEDS = 200

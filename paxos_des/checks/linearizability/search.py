@@ -25,8 +25,8 @@ import msgspec
 from paxos_des.checks.linearizability.models import Action, Model, apply, changes_nothing, encode
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.paxos.types import Operation
 from paxos_des.plain_data import copy_of, to_json
+from paxos_des.runtime.commands import Operation
 
 _IMPOSSIBLE = -1
 """In place of a state: the operation cannot have its result in the state before."""

@@ -22,8 +22,8 @@ from paxos_des.checks.linearizability.models import (
     parse_operation,
 )
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import ApplyEvent
-from paxos_des.paxos.types import Command
+from paxos_des.runtime.commands import Command
+from paxos_des.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
 
 _CommandId = tuple[NodeId, int]

@@ -7,7 +7,7 @@ it does not answer its clients.
 from typing import ClassVar
 
 from paxos_des.checks.check import Check, Observers, Verdict
-from paxos_des.checks.votes import describe_value
+from paxos_des.checks.values import describe_value
 from paxos_des.mutants.paxos_2009.acceptor import WentDeaf
 from paxos_des.names import NodeId
 from paxos_des.paxos.config import ClusterConfig

@@ -25,6 +25,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure, limit_trace
 from paxos_des.names import NodeId
+from paxos_des.protocol.history import FORGOTTEN
 from paxos_des.report.page.reader import Ballots, Step
 from paxos_des.report.page.recorder import Recorder
 from paxos_des.report.page.story import Story, as_json
@@ -38,7 +39,6 @@ from paxos_des.report.timeline import (
     format_value,
     is_of_paxos,
 )
-from paxos_des.result import FORGOTTEN
 from paxos_des.run import Run, is_final_check, simulate
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.sim.describe import describe

@@ -7,8 +7,8 @@ from typing import Any, Literal
 
 import msgspec
 
-from paxos_des.checks.votes import QuorumsBySlot
 from paxos_des.names import NodeId
+from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.types import NOOP, Command, Slot
 from paxos_des.report.timeline import (
     FAULTS,

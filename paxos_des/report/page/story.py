@@ -12,7 +12,7 @@ from typing import Any, get_args
 import msgspec
 
 from paxos_des.checks.check import Violation
-from paxos_des.checks.votes import describe_value
+from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId, group_of
 from paxos_des.paxos.types import Slot
 from paxos_des.report.page.reader import OF_NEMESIS, Reader, Step, StepKind, as_value, join_names

@@ -5,8 +5,9 @@ from typing import ClassVar
 import msgspec
 
 from paxos_des.checks.check import Check, Observers
-from paxos_des.checks.votes import QuorumsBySlot, describe_value, json_equal
+from paxos_des.checks.values import describe_value, json_equal
 from paxos_des.names import NodeId
+from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Promise
 from paxos_des.paxos.types import Ballot, Slot

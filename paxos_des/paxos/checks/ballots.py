@@ -7,11 +7,13 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
-from paxos_des.checks.acceptor_state import AcceptorState, AcceptorStates, LowWatermark, as_ballot
 from paxos_des.checks.check import Check, Observers, drop_below
-from paxos_des.checks.evidence import Evidence
-from paxos_des.checks.votes import FirstVote, describe_value, json_equal
+from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId, leader_name
+from paxos_des.paxos.checks.acceptor_state import AcceptorState, AcceptorStates, as_ballot
+from paxos_des.paxos.checks.vote_evidence import VoteEvidence
+from paxos_des.paxos.checks.votes import FirstVote
 from paxos_des.paxos.messages import Accept, Prepare, Promise
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Slot, Vote
@@ -28,7 +30,7 @@ class Promises(Check):
 
     name: ClassVar[str] = "promises"
 
-    def __init__(self, acceptors: AcceptorStates, evidence: Evidence) -> None:
+    def __init__(self, acceptors: AcceptorStates, evidence: VoteEvidence) -> None:
         self._acceptors = acceptors
         self._states = acceptors.by_node
         self._evidence = evidence
@@ -99,7 +101,7 @@ class ReportedVotes(Check):
 
     name: ClassVar[str] = "reported-votes"
 
-    def __init__(self, acceptors: AcceptorStates, evidence: Evidence) -> None:
+    def __init__(self, acceptors: AcceptorStates, evidence: VoteEvidence) -> None:
         self._evidence = evidence
         # The `promises` check keeps these states up to date. `CheckSuite` calls it first.
         self._states: dict[NodeId, AcceptorState] = acceptors.by_node
@@ -141,7 +143,7 @@ class BallotRules(Check):
 
     name: ClassVar[str] = "ballots"
 
-    def __init__(self, watermark: LowWatermark, evidence: Evidence) -> None:
+    def __init__(self, watermark: LowWatermark, evidence: VoteEvidence) -> None:
         self._watermark = watermark
         self._evidence = evidence
         watermark.on_rise.append(self._drop)

@@ -1,6 +1,4 @@
-"""What acceptors have promised and voted for, and what all nodes have truncated, as the trace shows
-it. Several checks use this.
-"""
+"""What acceptors have promised and voted for, as the trace shows it. Several checks use this."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
@@ -8,9 +6,9 @@ from typing import Any
 
 from paxos_des.checks.check import Observers, drop_below, ignore
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import SnapshotEvent, TruncateEvent
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot
+from paxos_des.runtime.events import TruncateEvent
 from paxos_des.sim.events import RecoverEvent, TraceEvent
 
 REFUSED: Slot = 2**62
@@ -99,6 +97,16 @@ class AcceptorStates:
         # action ("voted" or "promised"), and the acceptor's state.
         self.on_below_floor: Callable[[TraceEvent, Slot, str, AcceptorState], object] = ignore
 
+    def floors(self) -> Iterable[Slot]:
+        """Return the floor of each acceptor that ever spoke, for the `LowWatermark`.
+
+        An acceptor that never spoke has nothing to truncate. Its vote below the watermark can
+        choose no second value there: that takes a quorum, and every quorum contains an acceptor
+        that voted for the first value and has truncated the slot. Its new vote would violate
+        `durability`.
+        """
+        return (state.floor for state in self.by_node.values())
+
     def break_cycles(self) -> None:
         self.on_recovered = self.on_below_floor = ignore
 
@@ -118,45 +126,6 @@ class AcceptorStates:
         found = _state_on_disk(entry)
         self.on_recovered(entry, state, found)
         state.recover(found)
-
-
-class LowWatermark:
-    """The slot below which every leader, and every acceptor that ever spoke, has truncated its log.
-
-    A node that votes, promises or learns below the watermark does so in a slot that it has
-    truncated. The `durability` check reports that, and needs nothing that is dropped here.
-
-    An acceptor that never spoke has nothing to truncate. Its vote below the watermark can choose
-    no second value there: that takes a quorum, and every quorum contains an acceptor that voted for
-    the first value and has truncated the slot. Its new vote would violate `durability`.
-    """
-
-    def __init__(self, leaders: Iterable[NodeId], acceptors: AcceptorStates) -> None:
-        self.slot: Slot = 0
-        # Called in this order when the watermark has risen, with its old and its new value.
-        self.on_rise: list[Callable[[Slot, Slot], object]] = []
-        self._leaders: dict[NodeId, Slot] = dict.fromkeys(leaders, 0)
-        self._acceptors = acceptors
-
-    def observers(self) -> Observers:
-        return {TruncateEvent: self._on_truncate, SnapshotEvent: self._on_snapshot}
-
-    def _on_truncate(self, entry: TruncateEvent) -> None:
-        self._advance(entry.node, entry.below)
-
-    def _on_snapshot(self, entry: SnapshotEvent) -> None:
-        # A leader never learns single slots below its durable snapshot, even after a restart.
-        self._advance(entry.node, entry.slot)
-
-    def _advance(self, node: NodeId, below: Slot) -> None:
-        if node in self._leaders:
-            self._leaders[node] = max(self._leaders[node], below)
-        acceptors = (state.floor for state in self._acceptors.by_node.values())
-        lowest = min((*self._leaders.values(), *acceptors)) if self._leaders else 0
-        if lowest > self.slot:
-            old, self.slot = self.slot, lowest
-            for observer in self.on_rise:
-                observer(old, lowest)
 
 
 def as_ballot(ballot: Any) -> Ballot:  # noqa: ANN401 - a ballot of any protocol

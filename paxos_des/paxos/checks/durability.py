@@ -7,21 +7,17 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Any, ClassVar, NamedTuple
 
-from paxos_des.checks.acceptor_state import (
-    REFUSED,
-    AcceptorState,
-    AcceptorStates,
-    LowWatermark,
-    as_ballot,
-)
 from paxos_des.checks.check import Check, CheckContext, Observers, drop_below
-from paxos_des.checks.evidence import Evidence
-from paxos_des.checks.votes import Votes, describe_value, json_equal
+from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import InstallEvent, SnapshotEvent, TruncateEvent
+from paxos_des.paxos.checks.acceptor_state import REFUSED, AcceptorState, AcceptorStates, as_ballot
+from paxos_des.paxos.checks.vote_evidence import VoteEvidence
+from paxos_des.paxos.checks.votes import Votes
 from paxos_des.paxos.messages import Accepted
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Command, Slot
+from paxos_des.runtime.events import InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.sim.events import (
     CompleteEvent,
     LearnEvent,
@@ -62,7 +58,7 @@ class Durability(Check):
         votes: Votes,
         watermark: LowWatermark,
         context: CheckContext,
-        evidence: Evidence,
+        evidence: VoteEvidence,
     ) -> None:
         self._context = context
         self._evidence = evidence

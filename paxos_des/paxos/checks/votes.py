@@ -12,11 +12,12 @@ from typing import Any, ClassVar
 
 import msgspec
 
-from paxos_des.checks.acceptor_state import LowWatermark, as_ballot
 from paxos_des.checks.check import Check, Observers, drop_below, ignore
-from paxos_des.checks.evidence import Evidence
+from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.names import NodeId, acceptor_name
-from paxos_des.paxos.learner import WatermarkSet
+from paxos_des.paxos.checks.acceptor_state import as_ballot
+from paxos_des.paxos.checks.vote_evidence import VoteEvidence
 from paxos_des.paxos.quorum import Majority, Quorums
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Ballot, Command, Slot
@@ -72,26 +73,6 @@ def _new_acceptors(value: object) -> AbstractSet[NodeId]:
             return frozenset(names)
         case _:
             return frozenset()
-
-
-_encode = msgspec.json.Encoder().encode
-
-
-def json_equal(one: object, other: object) -> bool:
-    """Whether two values have the same JSON.
-
-    Python's `==` is not enough: `True == 1`, but `true` is not `1`. Within a run, equal values are
-    nearly always the same object, so they are rarely encoded.
-    """
-    return one is other or (one == other and _encode(one) == _encode(other))
-
-
-def describe_value(value: object) -> str:
-    """Return a value as violation messages show it: `client-0's command 2 ["put","x",1]`."""
-    if isinstance(value, Command):
-        operation = _encode(value.operation).decode()
-        return f"{value.client}'s command {value.sequence} {operation}"
-    return repr(value)
 
 
 class _Candidate(msgspec.Struct, gc=False):
@@ -229,7 +210,7 @@ class ChosenOnce(Check):
 
     name: ClassVar[str] = "chosen-once"
 
-    def __init__(self, votes: Votes, evidence: Evidence) -> None:
+    def __init__(self, votes: Votes, evidence: VoteEvidence) -> None:
         votes.on_conflict = self._on_conflict
         self._evidence = evidence
 

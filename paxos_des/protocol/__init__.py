@@ -1,0 +1,1 @@
+"""What the framework knows of a protocol. Start with `definition`."""
