@@ -9,11 +9,13 @@ changes several keys, or needs a short name, it is a table of scenario keys:
 """
 
 import re
-from collections.abc import Iterable, Mapping
-from itertools import product
+from collections.abc import Collection, Iterable, Mapping
+from itertools import islice, product
+from math import prod
 from pathlib import Path
 from typing import Annotated, Any, NamedTuple
 
+import numpy as np
 from msgspec import Meta
 
 from paxos_des._files import short_path
@@ -79,7 +81,8 @@ class PlanFile(Settings, frozen=True, kw_only=True):
 
 SETTINGS = Settings().to_dict().keys()
 RESERVED = (
-    "seed", "verdict", "violation", "failure", "estimate", "low", "high", "runs", *COLUMNS,
+    "seed", "verdict", "violation", "failure", "estimate", "low", "high", "runs", "is_lower_bound",
+    "violated", *COLUMNS,
 )  # fmt: skip
 """Columns that a sweep or a summary adds."""
 
@@ -94,7 +97,12 @@ def points_of(vary: Vary, scenario: Scenario) -> tuple[list[Point], list[str]]:
     """
     if not isinstance(vary, Mapping):
         parse.reject("vary", vary, "a table of values by key")
-    columns = {name: _levels(name, values, scenario) for name, values in vary.items()}
+    given = {name: _sized(name, values) for name, values in vary.items()}
+    count = prod(map(_length, given.values()))
+    if count > POINTS_MAX:
+        message = f"vary: expected at most {POINTS_MAX:,} combinations, got {count:,}"
+        raise ScenarioError(message)
+    columns = {name: _levels(name, values, scenario) for name, values in given.items()}
     _reject_overlaps(columns)
     points, left_out, reason = [], [], ""
     for combination in product(*columns.values()):
@@ -105,8 +113,6 @@ def points_of(vary: Vary, scenario: Scenario) -> tuple[list[Point], list[str]]:
         except ScenarioError as error:
             reason = str(error)
             left_out.append(", ".join(f"{name}={cell}" for name, cell in cells.items()))
-        if len(points) + len(left_out) > POINTS_MAX:
-            parse.reject("vary", "more", f"at most {POINTS_MAX:,} combinations")
     if not points:
         message = f"no combination is possible: {reason}"
         raise ScenarioError(message)
@@ -174,22 +180,40 @@ def _reject_overlaps(columns: Mapping[str, list[Level]]) -> None:
         changed_by |= {key: column for level in levels for key in level.changes}
 
 
+def _sized(column: str, values: Iterable[Any]) -> Collection[Any]:
+    """Return the values of a varied column so that they can be counted before they are checked."""
+    where = f"vary, {column}"
+    if not isinstance(values, Iterable):
+        parse.reject(where, values, "a list of values")
+    if isinstance(values, str):
+        return [values]
+    if not isinstance(values, Collection):
+        values = list(islice(values, POINTS_MAX + 1))
+        if len(values) > POINTS_MAX:
+            parse.reject(where, "more", f"at most {POINTS_MAX:,} values")
+    if not _length(values):
+        parse.reject(where, [], "one value or more")
+    return values
+
+
+def _length(values: Collection[Any]) -> int:
+    if isinstance(values, range) and values:  # `len` ends at 2**63
+        return values.index(values[-1]) + 1
+    return len(values)
+
+
 def _levels(column: str, values: Iterable[Any], scenario: Scenario) -> list[Level]:
     """Return the levels of a varied column, each checked on its own."""
     where = f"vary, {column}"
     if column in RESERVED:
         message = f"{where}: a sweep has a column of this name; choose another one"
         raise ScenarioError(message)
-    if not isinstance(values, Iterable):
-        parse.reject(where, values, "a list of values")
     if isinstance(values, Mapping):
         cells = [int(cell) if re.fullmatch(r"[0-9]{1,15}", str(cell)) else cell for cell in values]
         found = list(map(Level, cells, values.values()))
     else:
-        given = [values] if isinstance(values, str) else list(values)
+        given = [one.item() if isinstance(one, np.generic) else one for one in values]
         found = [Level(value, {column: value}) for value in given]
-    if not found:
-        parse.reject(where, [], "one value or more")
     for level in found:
         if not isinstance(level.changes, Mapping):
             parse.reject(f"{where}, {level.cell}", level.changes, "a table of scenario keys")

@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 from paxos_des import Scenario
@@ -12,7 +13,7 @@ from paxos_des.sweep.plan import parse_vary, points_of, read_plan
 STEADY = Scenario.named("steady")
 
 
-def cells(**vary: Any) -> list[dict[str, Any]]:  # noqa: ANN401 - of any type
+def cells(**vary: Any) -> list[dict[str, Any]]:
     points, _ = points_of(vary, STEADY)
     return [point.cells for point in points]
 
@@ -148,3 +149,22 @@ def test_columns_that_would_hide_something_are_refused(vary: dict[str, Any], say
 def test_a_measured_key_can_be_varied() -> None:
     assert cells(requests=[10, 20]) == [{"requests": 10}, {"requests": 20}]
     assert len(cells(elections=["highest-index", "highest-ballot"])) == 2
+
+
+@pytest.mark.parametrize(
+    ("vary", "says"),
+    [
+        ({"acceptors": range(1, 1000), "requests": range(1, 100_000)}, "got 99,899,001"),
+        ({"requests": range(10**21)}, "at most 1,000,000 combinations"),
+        ({"requests": iter(int, 1)}, "at most 1,000,000 values"),
+    ],
+)
+def test_a_grid_that_is_too_large_is_refused_before_it_is_built(vary, says):
+    with pytest.raises(ScenarioError, match=says):
+        points_of(vary, Scenario())
+
+
+def test_values_may_be_a_numpy_array():
+    points, _ = points_of({"acceptors": np.arange(3, 5), "drop": np.zeros(1)}, Scenario())
+
+    assert [point.cells for point in points] == [{"acceptors": n, "drop": 0} for n in (3, 4)]
