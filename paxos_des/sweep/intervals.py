@@ -9,7 +9,10 @@ A quantile is that of all requests of all runs. Its interval has the quantiles a
 interval for the share of requests below it (R. S. Woodruff, "Confidence Intervals for Medians and
 Other Position Measures", 1952). For that share, the requests of runs that resemble each other count
 for less (E. L. Korn and B. I. Graubard, "Confidence Intervals for Proportions With Small Expected
-Number of Positive Counts", 1998).
+Number of Positive Counts", 1998). The ends are ranks of the binomial distribution.
+
+An end that the data cannot bound is infinite: there are too few values beyond a quantile, or the
+end depends on how long an unanswered request would have taken.
 """
 
 import warnings
@@ -19,7 +22,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
-from scipy.special import betaincinv, ndtri, stdtrit  # scipy.stats takes a second to import
+from scipy.special import bdtrik, ndtri, stdtrit  # scipy.stats takes a second to import
 
 from paxos_des.errors import InputError, short_repr
 from paxos_des.names import did_you_mean
@@ -32,7 +35,7 @@ Floats = NDArray[np.float64]
 
 class Estimate(NamedTuple):
     """An estimate with its interval, and the number of runs that it is made of. What is not known
-    is NaN.
+    is NaN, and an open end of the interval is infinite.
     """
 
     estimate: float = np.nan
@@ -63,20 +66,52 @@ def summarize(
     InputError
         If there is no such column or statistic.
     """
-    names = [by] if isinstance(by, str) else list(by)
-    _check_columns(table, column, *names)
+    found = estimates(table, column, [by] if isinstance(by, str) else by, statistic)
+    if statistic == "mean":
+        _warn_of_unanswered(table, column)
+    return found.drop(columns="is_lower_bound")
+
+
+def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: str) -> pd.DataFrame:
+    """Return what `summarize` does, and the column `is_lower_bound`: whether the estimate would
+    grow if the unanswered requests waited longer.
+    """
+    _check_columns(table, column, *by)
     share = _share_of(statistic)
-    if share is None and column == "latency_us" and "unanswered" in table:
+    rows = []
+    for key, runs in table.groupby(list(by), sort=False):
+        values = [_numbers(one, column) for one in runs[column]]
+        found = _mean(values) if share is None else _quantile(values, share)
+        is_lower_bound = False
+        longest = _without_limit(runs, values) if column == "latency_us" else []
+        if any(np.isinf(one).any() for one in longest):
+            most = Estimate(np.inf, high=np.inf) if share is None else _quantile(longest, share)
+            is_lower_bound = most.estimate > found.estimate
+            found = found._replace(high=np.inf if np.isinf(most.estimate) else most.high)
+        if found.low < 0 and column.endswith("_us") and all((one >= 0).all() for one in values):
+            found = found._replace(low=0.0)
+        rows.append((*key, *found, is_lower_bound))
+    return pd.DataFrame(rows, columns=[*by, *Estimate._fields, "is_lower_bound"])
+
+
+def _without_limit(runs: pd.DataFrame, latencies: Sequence[Floats]) -> list[Floats]:
+    """Return the latencies of each run, in which those of unanswered requests are infinite."""
+    unknown = [np.inf] * len(runs)  # in a table without the column
+    counts, deadlines_us = (
+        np.array(runs.get(name, unknown), dtype=float) for name in ("unanswered", "deadline_us")
+    )
+    return [
+        np.where((np.arange(len(one)) >= len(one) - count) & (one >= deadline_us), np.inf, one)
+        for one, count, deadline_us in zip(latencies, counts, deadlines_us, strict=True)
+    ]
+
+
+def _warn_of_unanswered(table: pd.DataFrame, column: str) -> None:
+    if column == "latency_us" and {"unanswered", "availability"} <= set(table):
         waiting = int(table.loc[table["availability"] > 0, "unanswered"].sum())
         if waiting:
             text = f"the mean latency is too short: {waiting:,} requests still waited at the end"
-            warnings.warn(f"{text}; use a quantile, or a later horizon", stacklevel=2)
-    rows = []
-    for key, runs in table.groupby(names, sort=False):
-        values = [_numbers(one, column) for one in runs[column]]
-        found = _mean(values) if share is None else _quantile(values, share)
-        rows.append((*key, *found))
-    return pd.DataFrame(rows, columns=[*names, *Estimate._fields])
+            warnings.warn(f"{text}; use a quantile, or a later horizon", stacklevel=3)
 
 
 def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataFrame:
@@ -91,10 +126,15 @@ def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataF
     if base not in wide:
         message = f"compare: no run with {by} = {base!r} has a value of {column}"
         raise InputError(message)
+    _warn_of_unanswered(table, column)
+    cut_off = set()
+    if column == "latency_us" and "unanswered" in table:
+        cut_off = set(table.loc[table["unanswered"] > 0, by])
     rows = []
     for other in wide.columns.drop(base):
         differences = (wide[other] - wide[base]).dropna().to_numpy()
-        interval = _hall(differences) if len(differences) > 1 else (np.nan, np.nan)
+        low, high = _hall(differences) if len(differences) > 1 else (np.nan, np.nan)
+        interval = -np.inf if base in cut_off else low, np.inf if other in cut_off else high
         rows.append((other, np.mean(differences), *interval, len(differences)))
     return pd.DataFrame(rows, columns=[by, *Estimate._fields])
 
@@ -154,7 +194,7 @@ def _wilson(share: float, runs: int) -> tuple[float, float]:
     square = ndtri(TAIL) ** 2 / runs
     centre, half = share + square / 2, np.sqrt(square * (share * (1 - share) + square / 4))
     low, high = (centre - half) / (1 + square), (centre + half) / (1 + square)
-    return min(low, share), max(high, share)  # whatever was rounded
+    return 0.0 if share == 0 else low, 1.0 if share == 1 else high  # whatever was rounded
 
 
 def _hall(values: Floats) -> tuple[float, float]:
@@ -185,17 +225,31 @@ def _quantile(values: Sequence[Floats], share: float) -> Estimate:
     estimate, runs = _at(ordered, share), len(values)
     if runs == 1:
         return Estimate(estimate, runs=1)
-    below, sizes = np.array([((one <= estimate).sum(), len(one)) for one in values]).T
-    found = below.sum() / sizes.sum()
-    error = np.sqrt((((below - found * sizes) / sizes.mean()) ** 2).sum() / (runs - 1) / runs)
-    student = (stdtrit(10**6, 1 - TAIL) / stdtrit(runs - 1, 1 - TAIL)) ** 2
-    size = min(share * (1 - share) / max(error, 1e-9) ** 2, len(ordered)) * student
-    count = share * size
-    low, high = (
-        betaincinv(count, size - count + 1, TAIL),
-        betaincinv(count + 1, size - count, 1 - TAIL),
-    )
-    return Estimate(estimate, _at(ordered, low), _at(ordered, high), runs)
+    size = _effective_size(values, estimate, is_largest=estimate == ordered[-1])
+    low, high = -np.inf, np.inf
+    # An end is open if it is too likely that all values lie on the other side of the quantile.
+    if (1 - share) ** size < TAIL:
+        low = -_at(-ordered[::-1], _upper_share(1 - share, size))
+    if share**size < TAIL:
+        high = _at(ordered, _upper_share(share, size))
+    return Estimate(estimate, min(low, estimate), max(high, estimate), runs)
+
+
+def _effective_size(values: Sequence[Floats], estimate: float, *, is_largest: bool) -> float:
+    """Return how many independent values would say as much about a quantile as these runs do."""
+    is_below = np.less if is_largest else np.less_equal
+    below, sizes = np.array([(is_below(one, estimate).sum(), len(one)) for one in values]).T
+    runs, total = len(values), sizes.sum()
+    share = below.sum() / total
+    variance = (((below - share * sizes) / sizes.mean()) ** 2).sum() / (runs - 1) / runs
+    size = min(share * (1 - share) / variance, total) if variance else total
+    student = (stdtrit(total - 1, 1 - TAIL) / stdtrit(runs - 1, 1 - TAIL)) ** 2
+    return float(runs if total == runs else size * student)
+
+
+def _upper_share(share: float, size: float) -> float:
+    """Return the rank, as a share of `size` values, that is below a quantile with `TAIL`."""
+    return min(float(bdtrik(1 - TAIL, size, share) + 1) / size, 1)
 
 
 def _at(ordered: Floats, share: float) -> float:

@@ -189,3 +189,43 @@ def test_a_mean_of_latencies_that_were_cut_off_has_a_warning() -> None:
     with pytest.warns(UserWarning, match="mean latency is too short: 1 requests still waited"):
         summarize(table, "latency_us", by="drop")
     summarize(table, "latency_us", by="drop", statistic="p50")
+
+
+@pytest.mark.parametrize(("runs", "copies"), [(5, 1), (50, 1), (50, 100)])
+@pytest.mark.parametrize("percent", [1, 90, 99])
+def test_a_quantile_of_few_independent_values_is_covered(runs, copies, percent):
+    values = list(default_rng(0).random((100 * runs, 1)).repeat(copies, axis=1))
+    table = pd.DataFrame({"sweep": np.repeat(range(100), runs), "value": values})
+
+    found = summarize(table, "value", "sweep", f"p{percent}")
+
+    assert ((found["low"] <= percent / 100) & (percent / 100 <= found["high"])).mean() >= 0.92
+
+
+def test_an_end_is_open_until_there_are_enough_values():
+    """0.99 ** 368 is the first power below 2.5 %. Ranks 40 and 61 of 100 enclose the median."""
+    assert [one(range(1, size + 1), "p99")[2] for size in (367, 368)] == [np.inf, 368]
+    assert [one(range(1, size + 1), "p1")[1] for size in (367, 368)] == [-np.inf, 1]
+    assert one(range(1, 101), "p50") == (50, 40, 61, 100)
+
+
+@pytest.mark.filterwarnings("ignore:the mean latency")
+def test_an_end_that_depends_on_unanswered_requests_is_open():
+    runs = [
+        {"unanswered": count, "seed": seed, "deadline_us": 50, "latency_us": np.arange(100)}
+        for count in (0, 20)
+        for seed in range(20)
+    ]
+    table = pd.DataFrame(runs)
+
+    for statistic, is_open in (("p50", False), ("p90", True), ("mean", True)):
+        found = summarize(table, "latency_us", "unanswered", statistic)
+        assert list(np.isinf(found["high"])) == [False, is_open], statistic
+    assert compare(table, "latency_us", "unanswered", 0)["high"][0] == np.inf
+    assert compare(table, "latency_us", "unanswered", 20)["low"][0] == -np.inf
+
+
+def test_intervals_at_none_and_all_mirror_each_other():
+    for runs in range(2, 20):
+        none, every = one([0.0] * runs), one([1.0] * runs)
+        assert (none[1], every[2], none[2]) == (0, 1, pytest.approx(1 - every[1]))
