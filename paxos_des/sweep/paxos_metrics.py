@@ -1,0 +1,281 @@
+"""The columns that only Paxos has: the parts of a latency, quorums, and messages."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.names import NodeId
+from paxos_des.paxos.events import Phase1CompleteEvent
+from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
+from paxos_des.paxos.types import NOOP, Ballot, Slot
+from paxos_des.run import Run, checks_of
+from paxos_des.sim.events import (
+    CompleteEvent,
+    CrashEvent,
+    InvokeEvent,
+    LearnEvent,
+    SendEvent,
+)
+from paxos_des.sweep.leadership import Nodes
+from paxos_des.sweep.service import MeasuredRequest, RequestId, request_id
+
+PARTS = {
+    "client_retry_us": "until the client asked the leader that proposed its command",
+    "election_us": "no leader was up",
+    "phase_1_us": "the leader prepared its ballot, refused ballots included",
+    "queueing_us": "the request waited in the client, or the leader did something else",
+    "resend_us": "until the leader sent the last Accept again that was needed",
+    "phase_2_us": "from there until the leader had a quorum of votes",
+    "network_us": "the way to the leader and back",
+}
+"""The parts of a latency, by column. Their sum is the latency."""
+
+PAXOS_COLUMNS = {
+    **{name: f"part of each latency: {says}" for name, says in PARTS.items()},
+    "quorum_up": "share of time in which enough of the initial acceptors for both phases were up",
+    "messages": "number of Prepare, Promise, Accept, Accepted and Nack in the whole run",
+    "chosen": "number of commands that were chosen in the whole run",
+}
+
+PAXOS = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
+
+
+class QuorumTime:
+    """Adds up the time after the warm-up in which enough acceptors for both phases are up."""
+
+    def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
+        self._nodes = nodes
+        self._acceptors = cluster.scenario.member_names
+        self._quorums = cluster.scenario.quorum_system
+        self._warm_up_us = self._since_us = warm_up_us
+        self._is_up = True
+        self._up_us = 0
+        nodes.on_change.append(self._on_change)
+
+    def row(self, end_us: int) -> dict[str, float]:
+        self._on_change(end_us)
+        length_us = end_us - self._warm_up_us
+        return {"quorum_up": self._up_us / length_us} if length_us > 0 else {}
+
+    def _on_change(self, now_us: int) -> None:
+        if now_us > self._since_us:
+            self._up_us += (now_us - self._since_us) * self._is_up
+            self._since_us = now_us
+        up = [*filter(self._nodes.is_up, self._acceptors)]
+        self._is_up = self._quorums.is_phase1(up) and self._quorums.is_phase2(up)
+
+
+class Parts(NamedTuple):
+    """The parts of a latency: see `PARTS`."""
+
+    client_retry_us: int = 0
+    election_us: int = 0
+    phase_1_us: int = 0
+    queueing_us: int = 0
+    resend_us: int = 0
+    phase_2_us: int = 0
+    network_us: int = 0
+
+
+_NOTHING = Parts()
+
+
+class Received(NamedTuple):
+    """A client's message that reached a node: when it was sent, and how long it took."""
+
+    sent_us: int
+    way_us: int
+    leaderless_us: int
+
+
+@dataclass(slots=True)
+class Wait:
+    """What one request has waited for up to now.
+
+    Attributes
+    ----------
+    leaderless_us
+        How long there had been no leader when the request was made.
+    copies
+        By node: the first copy of the request that reached it.
+    proposal
+        The leader, slot and ballot in which the command was proposed last, since `proposed_us`; it
+        was sent again last at `resent_us`.
+    before
+        The parts of the time before that, or, if the leader has learned the value, up to then.
+    """
+
+    asked_us: int
+    leaderless_us: int
+    copies: dict[NodeId, Received] = field(default_factory=dict)
+    proposal: tuple[NodeId, Slot, Ballot] | None = None
+    proposed_us: int = 0
+    resent_us: int = 0
+    leaderless_at_proposal_us: int = 0
+    before: Parts = _NOTHING
+    learned_us: int | None = None
+    replied_us: int | None = None
+
+
+class PaxosMeter:
+    """Follows each request through the phases of Paxos, and whether a quorum is up."""
+
+    def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
+        self._nodes = nodes
+        self._quorum = QuorumTime(cluster, nodes, warm_up_us)
+        self._open: dict[RequestId, Wait] = {}
+        self._done: dict[RequestId, Parts] = {}
+        self._phase_1: dict[tuple[NodeId, Slot | None], tuple[int, int | None]] = {}
+        trace = cluster.trace
+        trace.observe(InvokeEvent, self._on_invoke)
+        trace.observe(CompleteEvent, self._on_complete)
+        trace.observe(Request, self._on_request)
+        trace.observe(Redirect, self._on_redirect)
+        trace.observe(Reply, self._on_reply)
+        trace.observe(Prepare, self._on_prepare)
+        trace.observe(Phase1CompleteEvent, self._on_phase_1_complete)
+        trace.observe(Accept, self._on_accept)
+        trace.observe(CrashEvent, self._on_crash)
+        trace.observe(LearnEvent, self._on_learn)
+
+    def row(self, run: Run, requests: Sequence[MeasuredRequest] | None) -> dict[str, Any]:
+        """Return the columns of Paxos, with the parts of the latencies of these requests."""
+        stats = run.stats
+        found: dict[str, Any] = self._quorum.row(stats.simulated_us)
+        if requests is not None:
+            parts = [self._parts_of(one, stats.simulated_us) for one in requests]
+            columns = np.array(parts, dtype=np.int64).reshape(-1, len(PARTS)).T
+            found |= zip(PARTS, columns.copy(), strict=True)
+        if "chosen-once" in checks_of(run.scenario):
+            found["messages"] = sum(stats.messages.get(kind, 0) for kind in PAXOS)
+            found["chosen"] = stats.chosen
+        return found
+
+    def _parts_of(self, request: MeasuredRequest, end_us: int) -> Parts:
+        if request.sent_as is None:
+            parts = _NOTHING
+        elif request.is_answered:
+            parts = self._done[request.sent_as]
+        else:
+            until_us = max(end_us, request.arrived_us + request.latency_us)
+            parts = self._since_sent(self._open[request.sent_as], until_us, is_answered=False)
+        return parts._replace(queueing_us=parts.queueing_us + request.client_wait_us)
+
+    def _on_invoke(self, entry: InvokeEvent) -> None:
+        leaderless_us = self._nodes.leaderless_us(entry.time_us)
+        self._open[request_id(entry.command)] = Wait(entry.time_us, leaderless_us)
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        if entry.outcome == "ok":
+            name = request_id(entry.command)
+            wait = self._open.pop(name)
+            self._done[name] = self._since_sent(wait, entry.time_us, is_answered=True)
+
+    def _on_request(self, entry: SendEvent) -> None:
+        wait = self._open.get(request_id(entry.message.command))
+        (node,), (way_us,) = entry.to, entry.delays_us
+        if wait is None:
+            return
+        if way_us is not None and self._nodes.is_up(node):
+            leaderless_us = self._nodes.leaderless_us(entry.time_us)
+            wait.copies.setdefault(node, Received(entry.time_us, way_us, leaderless_us))
+
+    def _on_reply(self, entry: SendEvent) -> None:
+        wait = self._open.get((entry.to[0], entry.message.sequence))
+        if wait is not None and wait.replied_us is None and entry.delays_us[0] is not None:
+            wait.replied_us = entry.time_us
+
+    def _on_redirect(self, entry: SendEvent) -> None:
+        wait = self._open.get((entry.to[0], entry.message.sequence))
+        if wait is not None:
+            wait.copies.pop(entry.node, None)
+
+    def _on_crash(self, entry: CrashEvent) -> None:
+        for wait in self._open.values():
+            wait.copies.pop(entry.node, None)
+
+    def _on_prepare(self, entry: SendEvent) -> None:
+        slot = entry.message.slot
+        since_us, until_us = self._phase_1.get((entry.node, slot), (entry.time_us, None))
+        if slot is None and until_us is not None:
+            since_us = entry.time_us  # a new ballot for all slots
+        self._phase_1[entry.node, slot] = since_us, None
+
+    def _on_phase_1_complete(self, entry: Phase1CompleteEvent) -> None:
+        # A mutant may complete a phase 1 that it never began.
+        since_us, _ = self._phase_1.get((entry.node, entry.slot), (entry.time_us, None))
+        self._phase_1[entry.node, entry.slot] = since_us, entry.time_us
+
+    def _on_accept(self, entry: SendEvent) -> None:
+        accept: Accept = entry.message
+        wait = None if accept.value == NOOP else self._open.get(request_id(accept.value))
+        if wait is None or wait.learned_us is not None:
+            return
+        wait.resent_us = entry.time_us
+        proposal = entry.node, accept.slot, accept.ballot
+        if proposal != wait.proposal:
+            wait.proposal, wait.proposed_us = proposal, entry.time_us
+            wait.leaderless_at_proposal_us = self._nodes.leaderless_us(entry.time_us)
+            wait.before = self._before(wait, entry.node, accept.slot, entry.time_us)
+
+    def _on_learn(self, entry: LearnEvent) -> None:
+        wait = None if entry.value == NOOP else self._open.get(request_id(entry.value))
+        if wait is not None and wait.proposal == (entry.node, entry.slot, entry.ballot):
+            wait.before = self._with_phase_2(wait, entry.time_us)
+            wait.learned_us = entry.time_us
+            self._phase_1.pop((entry.node, entry.slot), None)
+
+    def _since_sent(self, wait: Wait, now_us: int, *, is_answered: bool) -> Parts:
+        """Return the parts of the time since the client first sent a request."""
+        if wait.proposal is None:
+            parts = self._before(wait, None, None, now_us)
+            if is_answered:  # a read under a lease
+                parts = parts._replace(
+                    queueing_us=0, network_us=parts.network_us + parts.queueing_us
+                )
+            return parts
+        if wait.learned_us is None:
+            return self._with_phase_2(wait, now_us)
+        # If the reply is lost, the client waits until it asks again.
+        again_us = max((wait.replied_us or now_us) - wait.learned_us, 0)
+        return wait.before._replace(
+            client_retry_us=wait.before.client_retry_us + again_us,
+            network_us=wait.before.network_us + now_us - wait.learned_us - again_us,
+        )
+
+    def _with_phase_2(self, wait: Wait, now_us: int) -> Parts:
+        """Return the parts of the time until now, in which the command was proposed."""
+        election_us = self._nodes.leaderless_us(now_us) - wait.leaderless_at_proposal_us
+        resend_us = max(wait.resent_us - wait.proposed_us - election_us, 0)
+        return wait.before._replace(
+            election_us=wait.before.election_us + election_us,
+            resend_us=resend_us,
+            phase_2_us=now_us - wait.proposed_us - election_us - resend_us,
+        )
+
+    def _before(self, wait: Wait, node: NodeId | None, slot: Slot | None, now_us: int) -> Parts:
+        """Return the parts of the time before a leader proposed the command."""
+        election_us = self._nodes.leaderless_us(now_us) - wait.leaderless_us
+        rest_us = now_us - wait.asked_us - election_us
+        if not wait.copies:
+            return Parts(client_retry_us=rest_us, election_us=election_us)
+        # A leader may propose a command that it found in a promise: then another one was asked.
+        asked = node if node in wait.copies else next(reversed(wait.copies))
+        copy = wait.copies[asked]
+        retry_us = copy.sent_us - wait.asked_us - (copy.leaderless_us - wait.leaderless_us)
+        network_us = min(copy.way_us, rest_us - retry_us)
+        rest_us -= retry_us + network_us
+        by_all = self._phase_1.get((node or asked, None), (now_us, None))
+        since_us, until_us = self._phase_1.get((node or asked, slot), by_all)
+        start_us = max(since_us, copy.sent_us + copy.way_us)
+        phase_1_us = min(max((until_us or now_us) - start_us, 0), rest_us)
+        return Parts(
+            client_retry_us=retry_us,
+            election_us=election_us,
+            phase_1_us=phase_1_us,
+            queueing_us=rest_us - phase_1_us,
+            network_us=network_us,
+        )

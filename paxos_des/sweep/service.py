@@ -1,0 +1,180 @@
+"""Measures what clients experience: availability, latency and throughput.
+
+Requests are measured, not moments: time in which nobody asks for anything says nothing about a
+service. The time of a request starts when it arrives at its client, even if it has to wait there.
+In a closed loop, a request arrives when it is sent.
+
+A request counts if it arrives after the warm-up, and at least the deadline before the end of the
+run, whatever becomes of it. If the clients have finished all their requests, none has to be left
+out at the end.
+"""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple, NoReturn
+
+import numpy as np
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.errors import InputError
+from paxos_des.names import NodeId
+from paxos_des.run import Run
+from paxos_des.runtime.client import ARRIVAL_TIMER
+from paxos_des.runtime.commands import Command
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import (
+    CompleteEvent,
+    InvokeEvent,
+    TimerEvent,
+)
+
+RequestId = tuple[NodeId, int]
+"""A client, and a sequence number."""
+
+
+class Window(NamedTuple):
+    """Which requests count, and how soon they have to be answered: see above."""
+
+    warm_up_us: int = 0
+    deadline_us: int = 1_000_000
+
+
+class MeasuredRequest(NamedTuple):
+    """A request and its times. Without an answer, `latency_us` is a lower bound."""
+
+    sent_as: RequestId | None  # None if it never left the client
+    arrived_us: int
+    client_wait_us: int
+    latency_us: int
+    is_answered: bool
+
+
+class ServiceMeter:
+    """Follows each request from its arrival to its answer."""
+
+    def __init__(self, cluster: Cluster, window: Window) -> None:
+        self._window = window
+        self._scenario = cluster.scenario
+        self._clients = {name: cluster.machines[name] for name in cluster.scenario.client_names}
+        self._queued: dict[RequestId, int] = {}  # when each arrived
+        self._lost_us: list[int] = []  # the same, for those that a crash took from the queue
+        self._sent: dict[RequestId, tuple[int, int]] = {}  # when each arrived, and was sent
+        self._given_up = 0
+        self._answered: list[MeasuredRequest] = []
+        cluster.trace.observe(TimerEvent, self._on_timer)
+        cluster.trace.observe(InvokeEvent, self._on_invoke)
+        cluster.trace.observe(CompleteEvent, self._on_complete)
+
+    def requests(self, run: Run) -> list[MeasuredRequest]:
+        """Return the requests that count: first the answered ones, in the order of the answers.
+
+        Raises
+        ------
+        InputError
+            If none counts, and the reason is not that the cluster has stopped answering.
+        """
+        end_us = run.stats.simulated_us
+        warm_up_us, deadline_us = self._window
+        last_us = end_us if self._is_finished else end_us - deadline_us
+        unanswered = self._unanswered(end_us)
+        found = [
+            one for one in self._answered + unanswered if warm_up_us <= one.arrived_us <= last_us
+        ]
+        is_stuck = any(one.arrived_us < warm_up_us <= last_us for one in unanswered)
+        if not found and not is_stuck and not self._is_blocked(end_us):
+            _refuse(run, self._window)
+        return found
+
+    def row(self, run: Run, requests: Sequence[MeasuredRequest]) -> dict[str, Any]:
+        """Return the columns that say how these requests were served."""
+        end_us, deadline_us = run.stats.simulated_us, self._window.deadline_us
+        found: dict[str, Any] = {
+            "measured_requests": len(requests),
+            "unanswered": sum(not one.is_answered for one in requests),
+            "deadline_us": deadline_us,
+            "latency_us": np.array([one.latency_us for one in requests], dtype=np.int64),
+            "client_wait_us": np.array([one.client_wait_us for one in requests], dtype=np.int64),
+            "throughput": self._throughput(end_us),
+        }
+        if requests:
+            found["availability"] = float((found["latency_us"] < deadline_us).mean())
+        elif self._is_blocked(end_us):
+            found["availability"] = 0.0  # a mean over runs must not leave out the worst ones
+        return found
+
+    @property
+    def _is_finished(self) -> bool:
+        """Whether the clients wait for nothing, and have nothing left to ask."""
+        is_waiting = self._queued or len(self._sent) > self._given_up
+        ended = len(self._answered) + self._given_up
+        return not is_waiting and ended >= self._scenario.total_requests
+
+    def _is_blocked(self, end_us: int) -> bool:
+        """Whether a closed loop waited for a late request of the warm-up all the time."""
+        warm_up_us, deadline_us = self._window
+        return self._scenario.arrivals == "closed" and any(
+            one.arrived_us < warm_up_us <= end_us - deadline_us <= one.arrived_us + one.latency_us
+            for one in self._answered + self._unanswered(end_us)
+            if one.latency_us >= deadline_us
+        )
+
+    def _unanswered(self, end_us: int) -> list[MeasuredRequest]:
+        def waited_us(arrived_us: int) -> int:
+            # A request that a client has lost or given up is late, however soon the run ends.
+            return max(end_us - arrived_us, self._window.deadline_us)
+
+        sent = [
+            MeasuredRequest(name, at_us, sent_us - at_us, waited_us(at_us), is_answered=False)
+            for name, (at_us, sent_us) in self._sent.items()
+        ]
+        return sent + [
+            MeasuredRequest(None, at_us, waited_us(at_us), waited_us(at_us), is_answered=False)
+            for at_us in (*self._lost_us, *self._queued.values())
+        ]
+
+    def _throughput(self, end_us: int) -> float | None:
+        """Return the answers per second after the warm-up, whenever their requests arrived."""
+        warm_up_us = self._window.warm_up_us
+        times_us = [one.arrived_us + one.latency_us for one in self._answered]
+        if self._is_finished and not self._given_up:  # the rest of the run is idle
+            end_us = times_us[-1]
+        if end_us <= warm_up_us:
+            return None
+        return sum(at_us >= warm_up_us for at_us in times_us) * 1e6 / (end_us - warm_up_us)
+
+    def _on_timer(self, entry: TimerEvent) -> None:
+        if entry.node in self._clients and entry.timer == ARRIVAL_TIMER:
+            client: Any = self._clients[entry.node].node
+            name = entry.node, client.arrived
+            if name in self._queued:  # the client has crashed, and uses the number again
+                self._lost_us.append(self._queued[name])
+            self._queued[name] = entry.time_us
+
+    def _on_invoke(self, entry: InvokeEvent) -> None:
+        name = request_id(entry.command)
+        self._sent[name] = self._queued.pop(name, entry.time_us), entry.time_us
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        if entry.outcome != "ok":
+            self._given_up += 1
+            return
+        name = request_id(entry.command)
+        at_us, sent_us = self._sent.pop(name)
+        self._answered.append(
+            MeasuredRequest(name, at_us, sent_us - at_us, entry.time_us - at_us, is_answered=True)
+        )
+
+
+def request_id(command: Command) -> RequestId:
+    return command.client, command.sequence
+
+
+def _refuse(run: Run, window: Window) -> NoReturn:
+    warm_up, deadline, end = map(
+        format_duration, (window.warm_up_us, window.deadline_us, run.stats.simulated_us)
+    )
+    message = (
+        f"nothing to measure: the run with seed {run.seed} ended at {end}, and no request was made "
+        f"from {warm_up} (warm_up) up to {deadline} before that (deadline); change one of them, or "
+        f"set more requests or a later horizon"
+    )
+    raise InputError(message)

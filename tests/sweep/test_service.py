@@ -1,0 +1,157 @@
+"""Availability, latency and throughput are what the trace says that clients experienced."""
+
+from collections import defaultdict
+
+import pytest
+from drawn_scenarios import scenarios
+from hypothesis import HealthCheck, assume, given, settings
+from hypothesis import strategies as st
+
+from experiments.primary_backup import Register
+from paxos_des import Node, Scenario, simulate
+from paxos_des.errors import InputError
+from paxos_des.sweep import sweep
+from paxos_des.sweep.metrics import PARTS, Meter, Window
+
+EVERY_100_MS = Scenario.named("steady").replace(
+    acceptors=3, delay="1ms", interarrival_min="100ms", interarrival_max="100ms"
+)
+
+
+class Echo(Node):
+    def on_request(self, request):
+        self.reply(request)
+
+
+def only_row(scenario, **window):
+    return sweep({"name": ["one"]}, scenario, replications=1, **window).iloc[0]
+
+
+def requests_in(trace):
+    """Return each request with the times of its events. Each client has a queue."""
+    requests, sent, queues, crashed = [], {}, defaultdict(list), set()
+    for entry in trace:
+        event, client, now = entry["event"], entry["node"], entry["time_us"]
+        if event == "crash":
+            crashed.add(client)
+        elif event == "timer" and entry["timer"] == {"name": "arrive"}:
+            if client in crashed:  # what it has not sent again by now was not on its disk
+                crashed.remove(client)
+                queues[client].clear()
+            requests.append({"arrived": now})
+            queues[client].append(requests[-1])
+        elif event == "invoke":
+            if not queues[client]:
+                requests.append({"arrived": now})
+                queues[client].append(requests[-1])
+            sent[client, entry["command"][1]] = queues[client].pop(0)
+        elif event == "complete":
+            sent[client, entry["command"][1]][entry["outcome"]] = now
+    return requests
+
+
+@st.composite
+def loaded(draw):
+    """Draw a scenario in which requests queue, and servers and clients crash."""
+
+    def pick(*values):
+        return draw(st.sampled_from(values))
+
+    protocol = pick("multi-paxos", Echo, Register)
+    server = "acceptor-*" if protocol == "multi-paxos" else "node-*"
+    faults = [
+        {"at": pick("95ms", "200ms"), pick("crash", "pause"): node, "duration": pick("90ms", "1s")}
+        for node in pick([server], [server, "client-0"], ["client-0"], [])
+    ]
+    return Scenario.named("steady").replace(
+        protocol=protocol, faults=faults, horizon="600ms", request_timeout="50ms",
+        arrivals=pick("open", "open", "closed"), max_in_flight=pick(1, 3), clients=pick(1, 2),
+        requests=pick(100, 12), drop=pick(0, 0.1), delay=pick("exponential 10ms", "5ms"),
+        stop_when=pick("horizon", "answered"),
+    )  # fmt: skip
+
+
+def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
+    assume(scenario.total_requests)
+    assume(all(fault.kind != "request" for fault in scenario.faults))  # no event says when
+    run = simulate(scenario, seed=seed, record="trace")
+    requests, end = requests_in(run.trace), run.stats.simulated_us
+    warm_up, deadline = end * warm_up_percent // 100, end * deadline_percent // 100 + 1
+    answers = [one["ok"] for one in requests if "ok" in one]
+    is_finished = sum(len(one) > 1 for one in requests) == scenario.total_requests
+    last = end if is_finished else end - deadline
+    counted = [one for one in requests if warm_up <= one["arrived"] <= last]
+    latencies = [one["ok"] - one["arrived"] for one in counted if "ok" in one]
+    waits = [max(end - one["arrived"], deadline) for one in counted if "ok" not in one]
+    busy = (max(answers) if len(answers) == scenario.total_requests else end) - warm_up
+
+    meters, window = [], Window(warm_up, deadline)
+    simulate(scenario, seed=seed, observe=lambda cluster, _: meters.append(Meter(cluster, window)))
+    try:
+        row = meters[0].row(run)
+    except InputError:
+        assert not counted
+        return
+
+    assert (row["measured_requests"], row["unanswered"]) == (len(counted), len(waits))
+    assert sorted(row["latency_us"][: len(latencies)]) == sorted(latencies)
+    assert sorted(row["latency_us"][len(latencies) :]) == sorted(waits)
+    if counted:
+        assert row["availability"] == sum(one < deadline for one in latencies) / len(counted)
+    if busy > 0:
+        assert row["throughput"] == pytest.approx(sum(at >= warm_up for at in answers) / busy * 1e6)
+    if "phase_2_us" in row:
+        assert (sum(row[part] for part in PARTS) == row["latency_us"]).all()
+
+
+@pytest.mark.parametrize("examples", [25, pytest.param(400, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("strategy", [scenarios, loaded], ids=["any", "loaded"])
+def test_a_row_agrees_with_the_trace(strategy, examples):
+    percents = st.sampled_from([0, 1, 10, 30])
+    seeded = settings(
+        max_examples=examples, derandomize=True, database=None, deadline=None,
+        suppress_health_check=list(HealthCheck),
+    )  # fmt: skip
+    seeded(given(strategy(), st.integers(0, 999), percents, percents)(compare_with_trace))()
+
+
+@pytest.mark.parametrize("protocol", [Echo, pytest.param("multi-paxos", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("warm_up", ["0ms", "750ms", "1500ms"])
+def test_a_warm_up_does_not_change_a_steady_state(protocol, warm_up):
+    """A request is answered in time if neither it nor its answer is lost."""
+    scenario = Scenario.named("steady").replace(protocol=protocol)
+
+    table = sweep({"drop": [0.05]}, scenario, replications=20, warm_up=warm_up)
+
+    assert table["availability"].mean() == pytest.approx(0.95**2, abs=0.04)
+
+
+@pytest.mark.parametrize("in_flight", [1, 10, "all"])
+def test_an_outage_counts_wherever_the_requests_wait(in_flight):
+    """There is no quorum from 2 s to 7 s. Of 10 s, the requests of 4 s are late."""
+    outage = [{"at": "2s", "crash": "acceptor-*", "duration": "5s"}]
+
+    row = only_row(EVERY_100_MS.replace(horizon="11s", faults=outage, max_in_flight=in_flight))
+
+    assert row["measured_requests"] == 100
+    assert row["availability"] == pytest.approx(0.58, abs=0.03)
+
+
+def test_requests_that_never_left_the_client_count():
+    row = only_row(EVERY_100_MS.replace(failed_acceptors=2, max_in_flight=1))
+
+    assert (row["unanswered"], row["availability"], row["throughput"]) == (20, 0, 0)
+    assert list(row["latency_us"]) == list(range(2_900_000, 999_999, -100_000))
+    assert list(row["client_wait_us"]) == [0, *row["latency_us"][1:]]
+
+
+def test_a_closed_loop_that_is_blocked_since_the_warm_up_is_not_available():
+    scenario = EVERY_100_MS.replace(failed_acceptors=2, max_in_flight=1, arrivals="closed")
+
+    row = only_row(scenario, warm_up="1s")
+
+    assert (row["measured_requests"], row["availability"], row["throughput"]) == (0, 0, 0)
+
+
+def test_idle_time_after_the_last_answer_does_not_lower_the_throughput():
+    assert only_row(EVERY_100_MS.replace(requests=5))["throughput"] == pytest.approx(5 / 0.504)
