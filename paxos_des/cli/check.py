@@ -16,15 +16,15 @@ from paxos_des.cli.console import (
     print_violations,
     verdict_rows,
 )
+from paxos_des.cli.files import scenario_of_trace, suite_without_code
 from paxos_des.report.tla import write_specification
 from paxos_des.run import make_saved_suite
-from paxos_des.scenario.scenario import Scenario
 
 
-def check(*, file: Path, tla: Path | None, as_json: bool) -> int:
+def check(*, file: Path, tla: Path | None, trust: bool, as_json: bool) -> int:
     if tla is None and is_history(file):
         return _check_history(file, as_json=as_json)
-    return _check_trace(file, tla, as_json=as_json)
+    return _check_trace(file, tla, trust=trust, as_json=as_json)
 
 
 def _check_history(file: Path, *, as_json: bool) -> int:
@@ -55,10 +55,13 @@ def _check_history(file: Path, *, as_json: bool) -> int:
     return EXIT_CODES[result.verdict]
 
 
-def _check_trace(trace: Path, tla: Path | None, *, as_json: bool) -> int:
+def _check_trace(trace: Path, tla: Path | None, *, trust: bool, as_json: bool) -> int:
     header, lines = read_trace(trace)
-    scenario = Scenario.from_dict(header.scenario, where=f"{trace}, line 1, scenario")
-    suite = make_saved_suite(scenario, header.checks)
+    if trust:
+        scenario = scenario_of_trace(trace, header, trust=True)
+        suite = make_saved_suite(scenario, header.checks)
+    else:
+        scenario, suite = suite_without_code(trace, header)
     count, digest = check_lines(suite, lines)
     if tla is not None:
         write_specification(scenario, (entry for _, entry in read_trace(trace)[1]), tla)
@@ -68,6 +71,13 @@ def _check_trace(trace: Path, tla: Path | None, *, as_json: bool) -> int:
     # A protocol's own checks need its code.
     verdicts: dict[str, Verdict] = dict.fromkeys(header.checks, "not checked")
     verdicts |= suite.verdicts
+    lacks_model = (
+        "linearizability" in header.checks
+        and verdicts["linearizability"] == "not checked"
+        and scenario.protocol != header.protocol
+    )
+    may_violate_model = lacks_model and header.own_model != "ok"
+    verdict: Verdict = "unknown" if may_violate_model and suite.verdict == "ok" else suite.verdict
     violations = [
         msgspec.structs.replace(one, entries=tuple(found[number] for number in one.evidence))
         for one in suite.violations
@@ -79,20 +89,22 @@ def _check_trace(trace: Path, tla: Path | None, *, as_json: bool) -> int:
                 "scenario": scenario.name,
                 "seed": header.seed,
                 "digest": digest,
-                "verdict": suite.verdict,
+                "verdict": verdict,
                 "verdicts": verdicts,
                 "violations": violations,
                 "entries": count,
                 "chosen": suite.votes.commands.count,
             }
         )
-        return EXIT_CODES[suite.verdict]
+        return EXIT_CODES[verdict]
     rows = [("events", f"{count:,}"), *verdict_rows(verdicts), ("digest", digest)]
     if not scenario.is_own:
         rows.insert(1, ("chosen", f"{suite.votes.commands.count:,} commands"))
-    print_text(f"{trace}: {scenario.name}, seed {header.seed}: {suite.verdict}", "")
+    print_text(f"{trace}: {scenario.name}, seed {header.seed}: {verdict}", "")
     print_table(rows)
     print_violations(violations)
+    if lacks_model:
+        print_text("", f"To import {header.protocol} and check its model, add --trust.")
     if tla is not None:
         print_text("", f"Saved {tla}. To check it there: java -jar tla2tools.jar Trace.tla")
-    return EXIT_CODES[suite.verdict]
+    return EXIT_CODES[verdict]

@@ -156,6 +156,7 @@ REPLAY = LazyCommand(
             help="For `git bisect run`: exit with 125 if nothing is known.",
         ),
         PLUGIN,
+        options.TRUST,
     ],
     example="paxos-des replay ignores-accepted-values",
 )
@@ -168,6 +169,7 @@ SHRINK = LazyCommand(
         options.file("Failure file, or name of a mutant."),
         Option(["--out"], type=Path, metavar="FILE", help=_SHRINK_OUT),
         PLUGIN,
+        options.TRUST,
     ],
     example="paxos-des shrink ignores-accepted-values --out small.json",
 )
@@ -182,6 +184,7 @@ SHOW = LazyCommand(
         Option(["--perfetto", "form"], flag_value="perfetto", help="Print a trace for Perfetto."),
         Option(["--html"], type=Path, metavar="FILE", help="Save a page for a browser instead."),
         PLUGIN,
+        options.TRUST,
     ],
     example="paxos-des show ignores-accepted-values --html bug.html",
 )
@@ -193,6 +196,7 @@ CHECK = LazyCommand(
     [
         options.file("Trace that `run --trace` saved, or a history: Jepsen's log, EDN or JSON."),
         Option(["--tla"], type=options.folder, metavar="DIR", help=_TLA),
+        options.TRUST,
     ],
     example="paxos-des check duel.jsonl",
 )

@@ -1,6 +1,7 @@
 """The scenarios and failures that arguments name, and the failures that commands save."""
 
 import json
+import logging
 import os
 import re
 import signal
@@ -8,17 +9,22 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from paxos_des._files import write_text
+from paxos_des._files import short_path, write_text
+from paxos_des.checks.suite import CheckSuite
 from paxos_des.errors import FailureError, InputError, ScenarioError, short_repr
 from paxos_des.failure import Failure
+from paxos_des.failure.saved_scenario import scenario_with_code, scenario_without_code
 from paxos_des.failure.tokens import failure_of, is_token
+from paxos_des.failure.trust import IMPORTS
 from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.mutant import saved_schedule
 from paxos_des.names import did_you_mean
 from paxos_des.report.page.page import save_page
+from paxos_des.run import make_saved_suite
 from paxos_des.scenario.own_protocol import is_own
 from paxos_des.scenario.protocols import module_to_import
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.trace import TraceHeader
 
 CPU_SECONDS_MAX = 60
 """CPU time that the replay of a failure may take."""
@@ -53,13 +59,41 @@ def _scenario_named(name: str) -> Scenario:
     raise ScenarioError(message)
 
 
-def load_failure(given: Path) -> Failure:
+@contextmanager
+def telling_imports() -> Iterator[None]:
+    """Say on standard error which files are imported because a failure or a trace names them."""
+    handler, level = logging.StreamHandler(), IMPORTS.level
+    IMPORTS.addHandler(handler)
+    IMPORTS.setLevel(logging.INFO)
+    try:
+        yield
+    finally:
+        IMPORTS.removeHandler(handler)
+        IMPORTS.setLevel(level)
+
+
+@telling_imports()
+def scenario_of_trace(path: Path, header: TraceHeader, *, trust: bool) -> Scenario:
+    """Return the scenario of a saved trace, and import its protocol as that of a failure."""
+    where = f"{short_path(path)}, line 1, scenario"
+    return scenario_with_code(header.scenario, where, path.resolve().parent, trust=trust)
+
+
+def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, CheckSuite]:
+    """Return the scenario of a saved trace, and those of its checks that need no import."""
+    scenario = scenario_without_code(header.scenario, f"{short_path(path)}, line 1, scenario")
+    checks = [one for one in header.checks if one != "linearizability" or not header.own_model]
+    return scenario, make_saved_suite(scenario, checks)
+
+
+@telling_imports()
+def load_failure(given: Path, *, trust: bool) -> Failure:
     """Return the failure in a file, in a token, or of a mutant if no file has its name."""
     name = str(given)
     if is_token(name):
-        return failure_of(name)
+        return failure_of(name, trust=trust)
     if os.path.lexists(given):
-        return Failure.load(given)
+        return Failure.load(given, trust=trust)
     if name in MUTANTS:
         return Failure.load(saved_schedule(name))
     if hint := did_you_mean(name, MUTANTS):

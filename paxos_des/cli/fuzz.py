@@ -21,7 +21,7 @@ from paxos_des.cli.files import save_with_test, scenario_of
 from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
-from paxos_des.report.failure_text import with_import
+from paxos_des.report.failure_text import options_to_open
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import describe
@@ -81,7 +81,7 @@ def _write(report: FuzzReport, folder: Path | None) -> None:
         print_text("", f"{bug.failure.check} is violated: {bug.failure.message}")
         print_table(_bug(bug))
         if folder is not None:
-            file = quote(str(folder / bug.report.file)) + with_import(scenario.protocol)
+            file = quote(str(folder / bug.report.file)) + options_to_open(scenario.protocol)
             page = (folder / bug.report.file).with_suffix(".html")
             if page.is_file():
                 print_text(f"To see how it happens, open {page} in a browser.")

@@ -102,6 +102,9 @@ SETTINGS = Option(
     metavar="KEY=VALUE",
     help="Change a key of the scenario, e.g. drop=0.2. May be repeated.",
 )
+TRUST = Option(
+    ["--trust"], is_flag=True, help="Import the code that the file names, wherever it is."
+)
 PLUGIN = Option(
     ["--plugin", "plugins"],
     multiple=True,

@@ -19,13 +19,13 @@ from paxos_des.cli.files import limited_time, load_failure
 from paxos_des.errors import printable
 from paxos_des.failure.verdict import Replayed, replay_failure
 from paxos_des.report.comparison import comparison
-from paxos_des.report.failure_text import variation, with_import
+from paxos_des.report.failure_text import options_to_open, variation
 from paxos_des.sim.describe import describe
 
 
-def replay(*, file: Path, compare: bool, bisect: bool, as_json: bool) -> int:
+def replay(*, file: Path, compare: bool, bisect: bool, trust: bool, as_json: bool) -> int:
     del bisect  # `main` changes the exit code, also if this is never called
-    failure = load_failure(file)
+    failure = load_failure(file, trust=trust)
     with limited_time():
         replayed = replay_failure(failure)
         is_compared = compare and replayed.verdict == "violated"
@@ -73,8 +73,8 @@ def _write(path: Path, replayed: Replayed) -> None:
             rows += [row for row in verdict_rows(run.verdicts) if row[0] not in ("ok", "unknown")]
         rows += [("unused", describe(one)) for one in run.unused_overrides]
     print_table(rows)
-    command = quote(str(path)) + with_import(failure.scenario.protocol)
-    refresh = f"paxos-des shrink {quote(str(path))}"
+    command = quote(str(path)) + options_to_open(failure.scenario.protocol)
+    refresh = f"paxos-des shrink {command}"
     if replayed.similar is not None or (run is not None and run.unused_overrides):
         print_text("")
         print_command("To search for the failure again, and write the file anew", refresh)

@@ -12,7 +12,7 @@ from paxos_des._files import short_path
 from paxos_des.checks.check import Violation
 from paxos_des.checks.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.cli.console import print_diagram, print_json, print_page, print_text
-from paxos_des.cli.files import limited_time, load_failure
+from paxos_des.cli.files import limited_time, load_failure, scenario_of_trace, suite_without_code
 from paxos_des.errors import InputError, printable
 from paxos_des.failure import limit_trace
 from paxos_des.report.ascii_diagram import diagram_of
@@ -21,7 +21,6 @@ from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.run import Run, make_saved_suite, simulate
-from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TRACE_FORMAT
 
 Shown = tuple[str, Violation | None, Iterable[dict[str, Any]]]
@@ -33,18 +32,23 @@ def show(
     file: Path,
     form: Literal["mermaid", "shiviz", "perfetto"] | None,
     html: Path | None,
+    trust: bool,
     as_json: bool,
 ) -> int:
     if html is not None:
         with limited_time():
-            run = _run_of_trace(file) if _is_trace(file) else load_failure(file).replay()
+            run = (
+                _run_of_trace(file, trust=trust)
+                if _is_trace(file)
+                else load_failure(file, trust=trust).replay()
+            )
             run.timeline(html)
         if as_json:
             print_json({"file": printable(str(file)), "html": printable(str(html))})
         else:
             print_text(f"Saved {html}: open it in a browser.")
         return 0
-    heading, violation, events = _trace(file) if _is_trace(file) else _failure(file)
+    heading, violation, events = (_trace if _is_trace(file) else _failure)(file, trust=trust)
     match form:
         case "mermaid":
             picture = mermaid_of(events, violation)
@@ -78,12 +82,12 @@ def _is_trace(path: Path) -> bool:
     return isinstance(header, dict) and header.get("format") == TRACE_FORMAT
 
 
-def _run_of_trace(path: Path) -> Run:
+def _run_of_trace(path: Path, *, trust: bool) -> Run:
     """Repeat the run that a trace records. It is an InputError if the protocol has changed, so that
     it is another run now.
     """
     header, lines = read_trace(path)
-    scenario = Scenario.from_dict(header.scenario, where=f"{short_path(path)}, line 1, scenario")
+    scenario = scenario_of_trace(path, header, trust=trust)
     digest = sha256()
     for line, _ in lines:
         digest.update(line)
@@ -103,8 +107,8 @@ def _run_of_trace(path: Path) -> Run:
     return run
 
 
-def _failure(path: Path) -> Shown:
-    failure = load_failure(path)
+def _failure(path: Path, *, trust: bool) -> Shown:
+    failure = load_failure(path, trust=trust)
     with limited_time():
         run = failure.replay("trace")
     heading = failure_page(failure, str(path))
@@ -113,13 +117,19 @@ def _failure(path: Path) -> Shown:
     return heading, run.first_violation, run.trace
 
 
-def _trace(path: Path) -> Shown:
+def _trace(path: Path, *, trust: bool) -> Shown:
     header, lines = read_trace(path)
-    scenario = Scenario.from_dict(header.scenario, where=f"{short_path(path)}, line 1, scenario")
-    suite = make_saved_suite(scenario, header.checks)
+    try:
+        scenario = scenario_of_trace(path, header, trust=trust)
+        suite, named = make_saved_suite(scenario, header.checks), variation(scenario)
+    except InputError:
+        if trust:
+            raise
+        scenario, suite = suite_without_code(path, header)
+        named = f"{scenario.name}, protocol {header.protocol} (not imported: see --trust)"
     check_lines(suite, lines)
     violation = suite.violations[0] if suite.violations else None
-    heading = [f"{path}: {variation(scenario)}, seed {header.seed}"]
+    heading = [f"{path}: {named}, seed {header.seed}"]
     if violation is not None:
         heading += ["", f"{violation.check} is violated: {violation.message}"]
     return "\n".join(map(printable, heading)) + "\n", violation, read_known_entries(path)

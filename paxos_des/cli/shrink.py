@@ -25,8 +25,8 @@ SEARCH_EVENTS = 2_000_000
 """Events of similar runs that are tried if the schedule no longer fits: some ten seconds."""
 
 
-def shrink(*, file: Path, out: Path | None, as_json: bool) -> int:
-    failure = load_failure(file)
+def shrink(*, file: Path, out: Path | None, trust: bool, as_json: bool) -> int:
+    failure = load_failure(file, trust=trust)
     current = _with_current_code(failure)
     if current is None:
         return _not_found(file, failure, as_json=as_json)

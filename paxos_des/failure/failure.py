@@ -9,8 +9,8 @@ A replay uses no random choices. Everything has its default (median delays, no l
 except for the overrides in `schedule`. Only the violated check is run, so that the replay ends
 where the original run ended, even if checks are added later.
 
-Failure files may come from strangers. They are read as data: nothing in them is executed, no other
-file is opened, and the size of what they ask for is limited.
+Failure files may come from strangers. The only other file that is opened is the protocol's code,
+under the rule of `trust`, and the size of what they ask for is limited.
 """
 
 import re
@@ -34,10 +34,10 @@ from paxos_des._files import (
 )
 from paxos_des.checks.check import Violation
 from paxos_des.errors import FailureError, ScenarioError, short_repr
+from paxos_des.failure.saved_scenario import scenario_with_code
 from paxos_des.failure.size_limits import check_lists, check_size, limit_trace
 from paxos_des.names import did_you_mean
 from paxos_des.run import Run, check_choice, known_checks, simulate
-from paxos_des.scenario.own_protocol import search_above
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
@@ -165,20 +165,30 @@ class Failure:
         }
 
     @classmethod
-    def load(cls, path: str | Path) -> "Failure":
-        """Read a failure from a file. An InputError says what is wrong with it."""
+    def load(cls, path: str | Path, *, trust: bool = False) -> "Failure":
+        """Read a failure from a file. An InputError says what is wrong with it.
+
+        Its protocol is imported if it is part of your project, or installed. With `trust`, any code
+        that the file names is imported, also from the file's folder and those above.
+        """
         path = Path(path)
         document = read_document(path)
-        search_above(path.resolve().parent)
-        return cls.from_dict(document, short_path(path))
+        return cls.from_dict(document, short_path(path), folder=path.resolve().parent, trust=trust)
 
     @classmethod
-    def from_dict(cls, document: Mapping[str, Any], where: str) -> "Failure":
-        """Return the failure that a file contains; `where` is for messages. An InputError says what
-        is not valid, or asks for too much.
+    def from_dict(
+        cls,
+        document: Mapping[str, Any],
+        where: str,
+        *,
+        folder: Path | None = None,
+        trust: bool = False,
+    ) -> "Failure":
+        """Return the failure that a file in `folder` contains; `where` is for messages. An
+        InputError says what is not valid, or asks for too much. For `trust`, see `load`.
         """
         found: _Document = convert_json(document, _Document, where, FailureError)
-        scenario, violation = _parse_scenario(found, where), found.violation
+        scenario, violation = _parse_scenario(found, where, folder, trust=trust), found.violation
         known = known_checks(scenario)
         if violation.check not in known:
             hint = did_you_mean(violation.check[:100], known)
@@ -254,11 +264,12 @@ def replay(
     return simulate(scenario, schedule=schedule, record=record, checks=(check,), extend=limit_trace)
 
 
-def _parse_scenario(document: _Document, where: str) -> Scenario:
+def _parse_scenario(
+    document: _Document, where: str, folder: Path | None, *, trust: bool
+) -> Scenario:
     keys, protocol = document.scenario, document.protocol
-    _reject_file_references(keys, f"{where}, scenario")
     check_lists(keys, f"{where}, scenario")
-    scenario = Scenario.from_dict(keys, where=f"{where}, scenario")
+    scenario = scenario_with_code(keys, f"{where}, scenario", folder, trust=trust)
     if protocol != scenario.protocol:
         expected = f"expected {scenario.protocol!r}, as in the scenario"
         reject_file(f"{where}, protocol", f"{expected}, got {short_repr(protocol)}")
@@ -268,21 +279,6 @@ def _parse_scenario(document: _Document, where: str) -> Scenario:
         reject_file(where, str(error))
     check_size(scenario, f"{where}, scenario")
     return scenario
-
-
-def _reject_file_references(keys: Mapping[str, Any], where: str) -> None:
-    """Reject a scenario that would read other files. Their content must be in the failure file."""
-    listed = [keys[key] for key in ("links", "random_failures") if isinstance(keys.get(key), list)]
-    tables = [table for tables in listed for table in tables if isinstance(table, dict)]
-    for table in (keys, *tables):
-        for key in ("delay", "fsync", "time_to_failure", "time_to_repair"):
-            if isinstance(table.get(key), dict) and "file" in table[key]:
-                file = short_repr(table[key]["file"])
-                reject_file(f"{where}, {key}", f"expected the measured values, got the file {file}")
-    matrix = keys.get("latency_matrix")
-    if isinstance(matrix, str) and matrix != "none":
-        message = f"expected 'none' or a table, got {short_repr(matrix)}"
-        reject_file(f"{where}, latency_matrix", message)
 
 
 def _parse_schedule(

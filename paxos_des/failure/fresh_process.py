@@ -13,7 +13,7 @@ import msgspec
 
 from paxos_des.errors import InputError
 from paxos_des.run import Run, simulate
-from paxos_des.scenario.own_protocol import folders_searched, search_above
+from paxos_des.scenario.own_protocol import folders_searched, search_in
 from paxos_des.scenario.protocols import defining_module, import_plugins, protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
@@ -124,7 +124,7 @@ def answer_requests(module: str, protocol: str, folders: list[str]) -> None:
     answers = os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # what a protocol prints is no answer
     for folder in reversed(folders):
-        search_above(Path(folder))
+        search_in(Path(folder))
     with suppress(InputError):  # then, no run can be repeated
         import_plugins(module, "protocol")
         protocol_named(protocol)

@@ -36,9 +36,9 @@ def token_of(failure: Failure) -> str | None:
     return token if len(token) <= TOKEN_MAX else None
 
 
-def failure_of(token: str) -> Failure:
+def failure_of(token: str, *, trust: bool = False) -> Failure:
     """Return the failure that a token stands for. An InputError says that it is damaged, or that
-    another version has made it.
+    another version has made it. For `trust`, see `Failure.load`.
     """
     text = token.removeprefix(PREFIX)
     try:
@@ -50,7 +50,7 @@ def failure_of(token: str) -> Failure:
     except (zlib.error, ValueError, TypeError, KeyError, AttributeError):
         message = f"{PREFIX}…: the token is damaged, or made by another version of paxos-des"
         raise FailureError(message) from None
-    failure = Failure.from_dict(document, f"{PREFIX}…")
+    failure = Failure.from_dict(document, f"{PREFIX}…", trust=trust)
     violation = failure.replay("nothing").first_violation
     if violation is None:
         return failure

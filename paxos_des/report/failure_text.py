@@ -8,6 +8,7 @@ from typing import Any
 
 from paxos_des.errors import printable, short_repr
 from paxos_des.failure import Failure
+from paxos_des.failure.trust import needs_trust
 from paxos_des.names import index_of
 from paxos_des.report.page.page import ballot_order, names_of, tell
 from paxos_des.report.page.story import Story
@@ -55,7 +56,7 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
             f"core       {events} in this order are enough to violate the check",
             *_first_of([str(event.get("says", event)) for event in failure.core]),
         ]
-    shown = quote(file_name) + with_import(failure.scenario.protocol)
+    shown = quote(file_name) + options_to_open(failure.scenario.protocol)
     lines += [
         "",
         f"replay     paxos-des replay {shown}",
@@ -132,6 +133,11 @@ def _ballots(story: Story) -> list[str]:
         for first, *others, last in rows
     )
     return ["", *(line.rstrip() for line in lines)]
+
+
+def options_to_open(protocol: str) -> str:
+    """Return the options, each after a space, that a command needs for a protocol's failure."""
+    return with_import(protocol) + (" --trust" if needs_trust(protocol) else "")
 
 
 def with_import(protocol: str) -> str:

@@ -86,8 +86,11 @@ def protocol_in(folder: Path, protocol: object) -> object:
     """Return a protocol that a file in this folder names. Relative paths start there."""
     if isinstance(protocol, Mapping):
         return {group: protocol_in(folder, name) for group, name in protocol.items()}
-    is_file = isinstance(protocol, str) and ".py:" in protocol and "=" not in protocol
-    return str(folder / str(protocol)) if is_file else protocol
+    if not isinstance(protocol, str) or ".py:" not in protocol:
+        return protocol
+    names = class_names(protocol)
+    is_one = names == {ONLY_GROUP: protocol.strip()} or (folder / _place_of(protocol)).is_file()
+    return str(folder / protocol) if is_one else protocol
 
 
 if TYPE_CHECKING:
@@ -103,9 +106,28 @@ def is_own(protocol: str) -> bool:
 
 def kinds_of(protocol: str) -> Kinds:
     """Return the class of each group of nodes. What is not known yet is imported."""
-    parts = protocol.split(",") if "=" in protocol else [f"{ONLY_GROUP}={protocol}"]
-    found = (part.partition("=") for part in parts)
-    return {group: _class_named(name.strip()) for group, _, name in found}
+    return {group: _class_named(name) for group, name in class_names(protocol).items()}
+
+
+_GROUP = re.compile("[a-z][a-z0-9_]{0,30}=")
+_CLASS_END = re.compile(r"(:[\w.<>#]+) *, *(?=\w+=)")
+
+
+def class_names(protocol: str) -> dict[str, str]:
+    """Return the name of each group's class, without importing it; none if no class is named.
+
+    A path may contain `=` and commas. `n=3/a.py:A` is a path if that file exists.
+    """
+    if ":" not in protocol:
+        return {}
+    parts = _CLASS_END.sub("\\1\0", protocol).split("\0") if _GROUP.match(protocol) else []
+    if not parts or (len(parts) == 1 and os.path.isfile(file_named(_place_of(protocol)))):  # noqa: PTH113 - never raises
+        return {ONLY_GROUP: protocol.strip()}
+    return {group: name.strip() for group, _, name in (part.partition("=") for part in parts)}
+
+
+def _place_of(name: str) -> str:
+    return name.rpartition(":")[0]
 
 
 def groups_asked(protocol: str) -> tuple[str, ...]:
@@ -122,14 +144,25 @@ def operations_of(protocol: str) -> tuple[Any, ...]:
 
 def short_name(protocol: str) -> str:
     """Return the name of a protocol for a heading: with several groups, only its classes."""
-    if "=" not in protocol:
+    if class_names(protocol).keys() <= {ONLY_GROUP}:
         return protocol
     return " and ".join(kind.__name__ for kind in kinds_of(protocol).values())
 
 
-def search_above(folder: Path) -> None:
-    """Search for files of protocols also in this folder, and in those that contain it."""
-    _FOLDERS[:0] = [one for one in (folder, *folder.parents) if one not in _FOLDERS]
+def search_in(folder: Path) -> None:
+    """Search for files of protocols in this folder, if the current one does not have them."""
+    _FOLDERS[:] = dict.fromkeys((folder, *_FOLDERS))
+
+
+def file_named(place: str) -> Path:
+    """Return the file that is imported for a path in the name of a protocol."""
+    candidates = (folder / place for folder in (Path.cwd(), *_FOLDERS))
+    return next(filter(os.path.isfile, candidates), Path(place))
+
+
+def is_loaded(name: str) -> bool:
+    """Return whether this process has the class of this name already."""
+    return name in _KINDS or (str(Path.cwd()), name) in _IN_FILES
 
 
 def folders_searched() -> list[str]:
@@ -148,9 +181,7 @@ def _class_named(name: str) -> type[Node]:
     if place.endswith(".py"):
         here = (os.getcwd(), name)  # noqa: PTH109 - it is asked for several times in each run
         if here not in _IN_FILES:
-            candidates = (folder / place for folder in (Path.cwd(), *_FOLDERS))
-            file = next(filter(Path.is_file, candidates), Path(place))
-            _IN_FILES[here] = _class_in(_load_file(file, place), place, path)
+            _IN_FILES[here] = _class_in(_load_file(file_named(place), place), place, path)
         return _IN_FILES[here]
     _KINDS[name] = kind = _class_in(_import(place), place, path)
     return kind

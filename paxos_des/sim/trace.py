@@ -34,7 +34,8 @@ Observer = Callable[[Any], None]
 class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     """The first line of a saved trace. `schedule` holds the overrides that were given, as failure
     files do; `checks`, the names of the checks that judged the run; `code`, the hashes of the files
-    that define the protocol, if it is a user's.
+    that define the protocol, if it is a user's. `own_model` is the verdict on linearizability if a
+    function of the protocol judged it.
     """
 
     format: str
@@ -45,6 +46,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     protocol: str
     checks: tuple[str, ...]
     code: dict[str, str | None] = {}
+    own_model: str | None = None
 
 
 class Trace:

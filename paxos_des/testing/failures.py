@@ -1,5 +1,6 @@
 """Failure files in somebody's test suite."""
 
+import sys
 from pathlib import Path
 from shlex import quote
 
@@ -8,11 +9,15 @@ from paxos_des.failure.verdict import replay_failure
 from paxos_des.report.failure_text import failure_page
 
 
-def assert_fixed(path: str | Path) -> None:
+def assert_fixed(path: str | Path, *, trust: bool = False) -> None:
     """Replay a failure file. It is an AssertionError if the same check is violated, and also if
     nothing is known, for example because the schedule no longer fits the code.
+
+    For `trust`, see `Failure.load`. A file beside the calling test is trusted as the test is.
     """
-    failure = Failure.load(path)
+    test = sys._getframe(1).f_globals.get("__file__")
+    is_beside = test is not None and Path(test).resolve().parent == Path(path).resolve().parent
+    failure = Failure.load(path, trust=trust or is_beside)
     replayed = replay_failure(failure)
     if replayed.verdict == "ok":
         return

@@ -66,7 +66,9 @@ def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
 
 @pytest.mark.parametrize("trace", ["duel.jsonl", "register.jsonl"])
 def test_a_trace_is_checked_and_shown(project, trace):
-    assert in_process("check", str(project / trace))[0] == 0
+    needs_model = trace == "register.jsonl"  # `check` imports it only if told
+    assert in_process("check", str(project / trace))[0] == (3 if needs_model else 0)
+    assert in_process("check", str(project / trace), "--trust")[0] == 0
     assert "client-0" in in_process("show", str(project / trace))[1]
 
 

@@ -1,0 +1,70 @@
+"""Reads the scenario in a failure or a trace. Unlike a scenario file, it may name no other file."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from paxos_des._files import reject_file
+from paxos_des.errors import short_repr
+from paxos_des.failure.trust import admit_code
+from paxos_des.node import Node, Request
+from paxos_des.scenario.own_protocol import class_names
+from paxos_des.scenario.scenario import Scenario
+
+
+def scenario_with_code(
+    keys: Mapping[str, Any], where: str, folder: Path | None, *, trust: bool
+) -> Scenario:
+    """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
+    admit_code(_checked_protocol(keys, where), where, folder, trust=trust)
+    return Scenario.from_dict(keys, where=where)
+
+
+class NotImported(Node):
+    """Takes the place of a class whose trace is checked without its code."""
+
+    def on_request(self, request: Request) -> None:
+        """Exist, so that the scenario may have clients."""
+
+
+def scenario_without_code(keys: Mapping[str, Any], where: str) -> Scenario:
+    """Return a scenario that is good for checking a trace, but not for a run. Nothing is
+    imported.
+    """
+    groups = class_names(_checked_protocol(keys, where))
+    if not groups:
+        return Scenario.from_dict(keys, where=where)
+    # Only the code can validate these keys, and no check needs them.
+    left = {key: keys[key] for key in keys if key not in ("protocol", "params", "faults")}
+    if "nodes" in keys:  # else, the classes are roles of the default protocol
+        left["protocol"] = dict.fromkeys(groups, NotImported)
+    return Scenario.from_dict(left, where=where)
+
+
+def _checked_protocol(keys: Mapping[str, Any], where: str) -> str:
+    """Return the name of the protocol, after rejecting all else that would open a file."""
+    for key, value in keys.items():
+        if "." in key:  # it would add to a table that has been checked without it
+            reject_file(where, f"expected keys without a dot, got {short_repr(key)}")
+        _reject_measurement_files(key, value, where)
+    matrix = keys.get("latency_matrix")
+    if isinstance(matrix, str) and matrix != "none":
+        message = f"expected 'none' or a table, got {short_repr(matrix)}"
+        reject_file(f"{where}, latency_matrix", message)
+    protocol = keys.get("protocol", "")
+    if not isinstance(protocol, str):
+        reject_file(f"{where}, protocol", f"expected a name, got {short_repr(protocol)}")
+    return protocol
+
+
+def _reject_measurement_files(key: str, value: object, where: str) -> None:
+    left = [(key, value)]
+    while left:
+        key, value = left.pop()
+        if isinstance(value, list | tuple):
+            left += [(key, item) for item in value]
+        elif isinstance(value, Mapping):
+            if value.get("kind") == "samples" and "file" in value:
+                message = f"expected the measured values, got the file {short_repr(value['file'])}"
+                reject_file(f"{where}, {str(key)[:60]}", message)
+            left += value.items()

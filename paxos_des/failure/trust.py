@@ -1,0 +1,160 @@
+"""Decides whether the code that a failure, a token or a trace names may be imported.
+
+Such a file may come from a stranger, with Python files beside it. So code is imported only if it is
+in the user's project or installed, and if its source defines the named class. Nothing is executed
+to find that out.
+"""
+
+import ast
+import logging
+import sys
+from collections.abc import Iterator
+from importlib.machinery import PathFinder
+from importlib.util import find_spec
+from pathlib import Path
+
+from paxos_des._files import read_bytes, short_path
+from paxos_des.errors import FailureError, short_repr
+from paxos_des.scenario.own_protocol import class_names, file_named, is_loaded, search_in
+
+IMPORTS = logging.getLogger("paxos_des.imports")
+"""Tells which files are imported, at the level INFO."""
+_ROOT_MARKS = (".git", "pyproject.toml")
+_REEXPORTS_MAX = 3
+
+
+class UntrustedCodeError(FailureError):
+    """A file names code that runs only if the user allows it."""
+
+
+def admit_code(protocol: str, where: str, folder: Path | None, *, trust: bool) -> None:
+    """Let the loader find a protocol that a file in `folder` names, or raise an
+    UntrustedCodeError. With `trust`, any code is admitted.
+    """
+    names = [name for name in class_names(protocol).values() if not is_loaded(name)]
+    files = [_admit(name, where, folder, trust=trust) for name in names]
+    for file in dict.fromkeys(filter(None, files)):
+        IMPORTS.info("importing %s", _shown(file))
+
+
+def needs_trust(protocol: str) -> bool:
+    """Return whether a command in this folder needs `--trust` for a failure of the protocol."""
+    for name in class_names(protocol).values():
+        file, start = _locate(name, None)
+        if file is not None and _objection(name, file, start, None) is not None:
+            return True
+    return False
+
+
+def _admit(name: str, where: str, folder: Path | None, *, trust: bool) -> Path | None:
+    file, start = _locate(name, folder)
+    if file is None and start is not None:
+        return None  # the loader says that there is no such file
+    objection = None if trust else _objection(name, file, start, folder)
+    if objection is not None:
+        message = f"{where}: {objection}; to import it anyway, add --trust (in Python: trust=True)"
+        raise UntrustedCodeError(message)
+    if start is not None and start != Path.cwd():
+        search_in(start)
+    return file
+
+
+def _locate(name: str, folder: Path | None) -> tuple[Path | None, Path | None]:
+    """Return the source of a class, and the folder where its path starts; a module has none."""
+    place = name.rpartition(":")[0]
+    if not place.endswith(".py"):
+        return _source_of_module(place), None
+    for start in (Path.cwd(), *(() if folder is None else (folder, *folder.parents))):
+        if _is_file(start / place):
+            return start / place, start
+    file = file_named(place)
+    return file if _is_file(file) else None, Path.cwd()
+
+
+def _objection(name: str, file: Path | None, start: Path | None, folder: Path | None) -> str | None:
+    """Return why the source of a class is not imported; None if it is."""
+    place, _, path = name.rpartition(":")
+    if file is None:
+        return f"cannot find the source of the module {short_repr(place)}"
+    if start is not None and not _is_in_project(file, start, folder):
+        is_beside = start != Path.cwd()
+        why = "was found only beside or above this file" if is_beside else "is outside your project"
+        return f"its code {_shown(file)} {why}"
+    if not _defines(file, path.partition(".")[0], _REEXPORTS_MAX):
+        return f"{_shown(file)} does not define the class {short_repr(path)}"
+    return None
+
+
+def _is_in_project(file: Path, start: Path, folder: Path | None) -> bool:
+    here, home = Path.cwd(), file.parent.resolve()
+    if not here.is_relative_to(start):
+        return False  # only the place of the failure leads to it
+    roots = (
+        one
+        for one in (here, *here.parents)
+        if any((one / mark).exists() for mark in _ROOT_MARKS) and one != Path.home()
+    )
+    # After `fuzz --out found; cd found`, the code is above the current folder.
+    is_above = home in here.parents and folder is not None and folder.is_relative_to(here)
+    return is_above or home.is_relative_to(next(roots, here))
+
+
+def _source_of_module(name: str) -> Path | None:
+    """Return the file of a module. Unlike `find_spec`, it imports none of the packages above."""
+    first, *others = parts = name.split(".")
+    if not all(parts):
+        return None
+    if name in sys.modules:
+        origin = getattr(sys.modules[name], "__file__", None)
+    else:
+        try:
+            spec = find_spec(first) or PathFinder.find_spec(first, [str(Path.cwd())])
+        except (ImportError, ValueError):
+            return None
+        for part in others:
+            spec = spec and PathFinder.find_spec(part, list(spec.submodule_search_locations or ()))
+        origin = spec and spec.origin
+    return Path(origin) if origin and origin.endswith(".py") else None
+
+
+def _defines(file: Path, name: str, depth: int) -> bool:
+    """Return whether a file defines a subclass of this name, has a function make it, or imports it
+    from a file in its folder that does.
+    """
+    try:
+        module = ast.parse(read_bytes(file, _shown(file)))
+    except (SyntaxError, ValueError) as error:
+        # Python cannot run any of such a file, and the loader says what is wrong with it.
+        return isinstance(error, SyntaxError) and depth == _REEXPORTS_MAX
+    for statement in _at_top_level(module):
+        match statement:
+            case ast.ClassDef(name=defined, bases=[_, *_]) if defined == name:
+                return True
+            case ast.Assign(targets=[ast.Name(id=defined)], value=ast.Call() | ast.Name()):
+                if defined == name and name[0].isupper() and not name.isupper():
+                    return True
+            case ast.ImportFrom(module=str(source), names=aliases) if depth:
+                beside = file.with_name(f"{source.rpartition('.')[2]}.py")
+                names = (one.name for one in aliases if (one.asname or one.name) == name)
+                if any(_defines(beside, one, depth - 1) for one in names):
+                    return True
+    return False
+
+
+def _at_top_level(node: ast.AST) -> Iterator[ast.AST]:
+    for child in ast.iter_child_nodes(node):
+        yield child
+        if isinstance(child, ast.If | ast.Try | ast.ExceptHandler | ast.With):
+            yield from _at_top_level(child)
+
+
+def _is_file(path: Path) -> bool:
+    try:
+        return path.is_file()
+    except OSError:  # the name is too long
+        return False
+
+
+def _shown(file: Path) -> str:
+    here = Path.cwd()
+    return short_path(file.relative_to(here) if file.is_relative_to(here) else file)
