@@ -64,6 +64,16 @@ class AnsweringHost(Host, Protocol):
     def redirect(self, request: "Request", node: str) -> None: ...
 
 
+class ProcessHost(Host, Protocol):
+    """Also runs processes."""
+
+    def wake(self, timer: object) -> None: ...
+
+    def start_process(self, steps: object, name: str | None) -> str: ...
+
+    def interrupt_process(self, name: str, cause: object) -> None: ...
+
+
 class StoredMap(dict[Any, Any]):
     """A dict in the storage of a node. Each change is one write."""
 
@@ -316,6 +326,42 @@ class Receive(NamedTuple):
         return (yield self)
 
 
+class Sleep(NamedTuple):
+    """What a process waits for: see `Node.sleep`."""
+
+    after: float
+    up_to: float | None
+
+    def __await__(self) -> Generator["Sleep", Any, None]:
+        yield self
+
+
+class TimerLoop(NamedTuple):
+    """A process that a role has for all its life: an endless loop that begins with `yield TIMER`.
+    The role's `on_timer` passes that timer to `wake_loop`.
+
+    The loop keeps nothing in local variables. So a new generator is as good as the running one, and
+    the node can be copied.
+    """
+
+    name: str
+    steps: Callable[[Any], Generator[Any, None, None]]  # called with the node
+
+
+def wake_loop(node: "Node", timer: object) -> None:
+    """Run one round of the loop that waits for a timer; with a new generator, if the node's host
+    runs no processes.
+    """
+    wake = getattr(node.host, "wake", None)
+    if wake is not None:
+        wake(timer)
+        return
+    for loop in node.timer_loops:
+        steps = loop.steps(node)
+        if next(steps) == timer:
+            next(steps)
+
+
 class Node:
     """One role of a protocol, on a machine of its own.
 
@@ -348,6 +394,7 @@ class Node:
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
     model: ClassVar[Callable[[Any, Any], tuple[Any, Any]] | None] = None
     operations: ClassVar[Sequence[Any]] = ()
+    timer_loops: Sequence[TimerLoop] = ()
     on_nothing: Any = None
     """A method without parameters that is called when an adversarial pump has no message."""
 
@@ -403,6 +450,20 @@ class Node:
         After a timeout, in seconds, both are None.
         """
         return Receive(types, timeout)
+
+    def start_process(self, steps: object, name: str | None = None) -> str:
+        """Start a generator or a coroutine as a process of this node, and return its name. It runs
+        at once, until it first waits for `sleep`. A crash ends it.
+        """
+        return cast("ProcessHost", self.host).start_process(steps, name)
+
+    def interrupt_process(self, name: str, cause: object = None) -> None:
+        """Raise `simpy.Interrupt` in a process, if it still runs. It ends unless it catches it."""
+        cast("ProcessHost", self.host).interrupt_process(name, cause)
+
+    def sleep(self, after: float, up_to: float | None = None) -> Sleep:
+        """Return what a process yields or awaits to wait for a time: see `set_timer`."""
+        return Sleep(after, up_to)
 
     def set_timer(self, name: Any, after: float, up_to: float | None = None) -> None:  # noqa: ANN401
         """Start a timer that fires once, after a time in seconds; with `up_to`, after one that is

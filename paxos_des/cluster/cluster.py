@@ -6,6 +6,8 @@ from functools import partial, wraps
 from operator import itemgetter
 from typing import Any, ClassVar, NamedTuple, TypeVar
 
+from simpy import Process
+
 from paxos_des.cluster.failure_repair import FailureRepairProcess
 from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.cluster.forbidden_calls import Replacement, forbidden_calls, replacements_for
@@ -173,6 +175,17 @@ class Cluster:
     def leaders(self) -> dict[NodeId, Node]:
         return {name: self.machines[name].node for name in self.scenario.leader_names}
 
+    @property
+    def processes(self) -> dict[str, Process]:
+        """The SimPy processes that the nodes have now, by name: `leader-0`,
+        `leader-0/heartbeat-sender`, and so on. Those of a node that is down have ended.
+        """
+        return {
+            process.name: process
+            for machine in self.machines.values()
+            for process in (machine.processes.main, *machine.processes.others.values())
+        }
+
     def run(self) -> None:
         """Start all nodes and simulate up to the stop condition or the horizon."""
         with forbidden_calls(self._prepared.replacements):
@@ -185,7 +198,7 @@ class Cluster:
         if not self.trace.is_recording:
             return
         for machine in self.machines.values():
-            machine.drop_unhandled()
+            machine.backlog.drop_unhandled()
         due = [call for call in self.env.calls() if call[0] == self.env.now]
         for _, _, function, argument in sorted(due, key=itemgetter(1)):
             if isinstance(argument, SendEvent):

@@ -14,7 +14,7 @@ from typing import Any, NoReturn, cast
 
 from paxos_des.errors import describe_exception, mismatch, short_repr
 from paxos_des.names import NodeId, did_you_mean
-from paxos_des.node import Node, Receive, Storage, Write
+from paxos_des.node import Node, Receive, Sleep, Storage, Write
 from paxos_des.node import Request as OwnRequest
 from paxos_des.paxos.records import Timer
 from paxos_des.plain_data import IS_UNCHANGEABLE, copy_of, fields_of, to_json
@@ -90,6 +90,7 @@ class OwnNode:
 
     name: NodeId
     host: Machine
+    timer_loops = ()
     on_nothing = None
 
     def __init__(self, protocol: OwnProtocol, name: NodeId, kind: type[Node]) -> None:
@@ -240,6 +241,12 @@ class OwnNode:
     def cancel_timer(self, timer: Any) -> None:  # noqa: ANN401 - any protocol's
         self.host.cancel_timer(self._timer(timer))
 
+    def start_process(self, steps: object, name: str | None) -> str:
+        return self.host.processes.start(self.node, steps, name, after_step=self._finish)
+
+    def interrupt_process(self, name: str, cause: object) -> None:
+        self.host.interrupt_process(name, cause)
+
     def _timer(self, name: Any) -> Timer:  # noqa: ANN401 - any protocol's
         if isinstance(name, Timer):
             return name
@@ -320,8 +327,11 @@ class Process:
                 found = self._steps.send(received)
             except StopIteration:
                 return
+            if isinstance(found, Sleep):
+                Node.set_timer(self._host.node, TIMEOUT, *found)
+                return
             if not isinstance(found, Receive):
-                _refuse("run", "it to wait for self.receive() only", found)
+                _refuse("run", "it to wait for self.receive() or self.sleep() only", found)
             self.waits_for = found
             received = self._next()
             if received is None:

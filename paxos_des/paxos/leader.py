@@ -19,11 +19,12 @@ from typing import Any
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, index_of
-from paxos_des.node import Node
+from paxos_des.node import Node, wake_loop
 from paxos_des.paxos.basic_proposer import BasicProposer
 from paxos_des.paxos.catch_up import PeerCatchUp
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.events import SnapshotEvent
+from paxos_des.paxos.heartbeats import BEAT, HEARTBEAT_LOOPS, SILENCE
 from paxos_des.paxos.learner import Learned, Learner
 from paxos_des.paxos.lease import Lease, holder_duration_us
 from paxos_des.paxos.log_truncation import LogTruncation
@@ -55,8 +56,6 @@ from paxos_des.sim.events import LearnEvent, PrimaryEvent
 
 RESEND = Timer("resend")
 FILL = Timer("fill")
-BEAT = Timer("beat")
-SILENCE = Timer("silence")
 
 
 class Leader(Node):
@@ -95,6 +94,8 @@ class Leader(Node):
         self.is_first_life = True
         self.has_woken = False  # it was failed or paused, so it has heard no heartbeat
         self.has_heartbeats = settings.heartbeats == "on"
+        if self.has_heartbeats:
+            self.timer_loops = HEARTBEAT_LOOPS
         self.elects_by_ballot = self.has_heartbeats and settings.elections == "highest-ballot"
         first = Configuration(0, settings.acceptors, settings.quorums)
         known = frozenset((*settings.acceptors, *settings.standby_acceptors))
@@ -154,13 +155,12 @@ class Leader(Node):
             self.proposer.start()  # other leaders may have used slots, and forgotten them
 
     def on_timer(self, timer: Timer) -> None:
-        is_of_any = timer.name in ("beat", "silence", "catch-up")
+        if timer.name in ("beat", "silence"):
+            wake_loop(self, timer)
+            return
+        is_of_any = timer.name == "catch-up"
         assert is_of_any or self.is_primary, f"{timer} fired, but {self.primary} is primary"
         match timer.name:
-            case "beat":
-                self._on_beat()
-            case "silence":
-                self._on_silence()
             case "catch-up":
                 self.catch_up.on_timer()
             case "resend":
@@ -203,7 +203,7 @@ class Leader(Node):
             self.primary_ballot = self.ballots.new()
         self.proposer.start()
         if self.elects_by_ballot:
-            self._send_heartbeat()
+            self.send_heartbeat()
         self.set_timer_us(RESEND, self.settings.retransmit_timeout_us)
         self.set_timer_us(FILL, self.settings.gap_timeout_us)
         for part in (self.truncation, self.catch_up, self.lease):
@@ -227,21 +227,9 @@ class Leader(Node):
             self.set_timer_us(BEAT, self.settings.heartbeat_interval_us)
             set_random_timer(self, SILENCE, self.settings.heartbeat_timeout)
 
-    def _on_beat(self) -> None:
-        if self.is_primary:
-            self._send_heartbeat()
-        self.set_timer_us(BEAT, self.settings.heartbeat_interval_us)
-
-    def _send_heartbeat(self) -> None:
+    def send_heartbeat(self) -> None:
         ballot = self.primary_ballot if self.elects_by_ballot else None
         self.send(self.peers, Heartbeat(self.learner.first_unlearned, ballot))
-
-    def _on_silence(self) -> None:
-        """Become primary, because no heartbeat was heard."""
-        if not self.is_primary and not self.has_woken:
-            self.follow(self.name)
-        self.has_woken = False
-        set_random_timer(self, SILENCE, self.settings.heartbeat_timeout)
 
     def _on_heartbeat(self, sender: NodeId, heartbeat: Heartbeat) -> None:
         """Follow a leader that comes first, tell it what this one has learned, and catch up."""

@@ -306,7 +306,7 @@ class _RecordingMachine(Machine):
         def record_and_handle(item: Any) -> None:  # noqa: ANN401 - a message or a timer
             if isinstance(item, SendEvent):
                 trace.happened.append((item, self.name))
-            elif item is not None:
+            elif item is not None and not callable(item):
                 trace.happened.append(name_of_event("timer", self.name, "", item))
             handle(item)
 

@@ -7,8 +7,8 @@ It keeps SimPy's order (time, then priority, then who was scheduled first), and 
 - An error that nobody handles is raised as itself. SimPy raises a copy, `type(error)(*error.args)`,
   which fails for some errors.
 - The queue holds calls, `(time, order, function, argument)`. An event of SimPy is a call that runs
-  its callbacks. So a message or a timer costs one call, without an event, a list of callbacks or a
-  process.
+  its callbacks. A message or a timer is one call, which processes the event that a node's process
+  waits for: see `NodeProcess`.
 """
 
 from collections.abc import Callable
@@ -21,6 +21,8 @@ import simpy
 from simpy.core import EmptySchedule, StopSimulation
 from simpy.events import NORMAL, URGENT, Event, EventPriority
 
+from paxos_des.sim.node_process import NodeProcess
+
 Call = tuple[int, int, Callable[[Any], object], Any]
 """When, in which order among the calls of one instant, what, and with what argument."""
 
@@ -30,9 +32,10 @@ MAX_TIME_US = 2**62
 ARRIVALS = 2**40
 """The order of the first message: messages are handled after all else that is due in their instant.
 """
-_URGENT = -(2**62)
-"""Added to the order of SimPy's urgent events: they come before all others of their instant."""
-_STOP = -(2**64)
+_PRIORITY = 2**62
+"""How far apart two of SimPy's priorities are in the order of an instant. All calls that are not
+events of SimPy have the normal priority."""
+_STOP = -(2**256)
 """The order of the call that stops a run."""
 
 
@@ -57,7 +60,6 @@ class DeterministicEnvironment(simpy.Environment):
         # messages: a timer that is due fires before anything that arrives is handled.
         self.next_order: Callable[[], int] = count().__next__
         self.next_arrival: Callable[[], int] = count(ARRIVALS).__next__
-        self.never = Event(self)  # for a process that is resumed in another way
         self._is_running = False
         self._runs = 0
         self.executed_calls = 0  # up to the end of the last run
@@ -88,7 +90,6 @@ class DeterministicEnvironment(simpy.Environment):
     def clear(self) -> None:
         """Remove all calls from the queue: the simulation is over."""
         self._queue.clear()
-        del self.never  # it refers to the environment
 
     def withdraw(self, order: int) -> None:
         """Note that the call of this order is out of date: it will do nothing."""
@@ -100,8 +101,11 @@ class DeterministicEnvironment(simpy.Environment):
         delay: int = 0,  # type: ignore[override] # SimPy allows floats
     ) -> None:
         """Schedule an event of SimPy. SimPy's own classes call this when they are triggered."""
+        if type(event) is NodeProcess and event._ok and not event.callbacks:
+            _run_callbacks(event)  # nobody waits for its end, so that needs no call
+            return
         require_microseconds("delay", delay)
-        order = self.next_order() + (0 if priority == NORMAL else _URGENT)
+        order = self.next_order() + int((priority - NORMAL) * _PRIORITY)
         self.call_in_order(self._now + delay, order, _run_callbacks, event)
 
     def stop(self) -> None:

@@ -1,26 +1,26 @@
-"""A machine: it runs one node of a protocol, as a SimPy process, with timers, a clock and a disk.
+"""A machine: it runs one node of a protocol, in SimPy processes, with timers, a clock and a disk.
 
 A machine that is *failed*, as in 2009, loses the messages that arrive until it heals. One that is
 *paused* handles them later. In both, timers that are due wait. One that has *crashed*
-has lost its process and all that the node knew; it restarts with a new node, and with what its disk
-has kept.
+has lost its processes and all that the node knew; it restarts with a new node, and with what its
+disk has kept.
 """
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable
+from functools import partial
 from typing import Any, Literal
 
-from simpy.events import Process
-
-from paxos_des.errors import InputError, ScenarioError, describe_exception
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node import Node, Write
 from paxos_des.sim import events
+from paxos_des.sim.backlog import Backlog
 from paxos_des.sim.clock import NodeClock, Timers
 from paxos_des.sim.delays import Delay, median_us, quantile_function
 from paxos_des.sim.disk import CorruptDisk, Disk, DiskFaultModel
-from paxos_des.sim.environment import DeterministicEnvironment
-from paxos_des.sim.events import DeliverEvent, DropReason, DuplicateEvent, SendEvent, TimerEvent
+from paxos_des.sim.events import DeliverEvent, SendEvent
 from paxos_des.sim.network import Network
+from paxos_des.sim.processes import Processes
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.storage import StableStorage, When
 
@@ -47,9 +47,7 @@ class Machine:
     refused: str | None = None  # why the node did not restart: what its disk has lost
     _has_started = False
     _lives = 0
-    _pump: AdversarialPump | None = None
-    _slow_us = 0
-    _busy_until_us = 0
+    pump: AdversarialPump | None = None
     _traces_each_delivery = False
 
     def __init__(
@@ -74,20 +72,17 @@ class Machine:
         self._handled_us = -1  # when it did anything last
         self._make_pump = pump
         self._deferred_timers: dict[Any, None] = {}
-        self._arrived: list[SendEvent] = []  # while it is paused
-        self._processing: list[SendEvent] = []  # while it is slow
-        self._processed: list[SendEvent] = []  # while it is slow and paused
+        self.backlog = Backlog(self)
         self._known_requests: set[tuple[type, int]] = set()
         self._boot()
 
     def _boot(self) -> None:
         self.node = self.create()
         self.node.name, self.node.host = self.name, self
-        # Called with the event of a message, or with a timer; or with None, if an adversarial pump
-        # has no message. `_serve` goes on with it.
-        self.handle = NodeProcess(self.env, self._serve()).resume_with
+        self.processes = Processes(self)
+        self.handle: Callable[[Any], None] = self.processes.main.resume
         if self._make_pump is not None:
-            self._pump = self._make_pump(self)
+            self.pump = self._make_pump(self)
             self._update()
 
     def start(self) -> None:
@@ -95,10 +90,10 @@ class Machine:
         if self.is_idle or self._has_started:
             return
         self._has_started = True
-        self._call(self.node.on_restart if self._lives else self.node.on_start)
+        self.handle(partial(self.node.on_restart if self._lives else self.node.on_start))
 
     # The path of a message: `Node.send`, `Machine.send` and `Network.send` at the sender; then
-    # `Machine.receive`, `_serve` and `Node.on_message` at the receiver.
+    # `Machine.receive`, `Processes._serve` and `Node.on_message` at the receiver.
 
     def send(self, to: str | tuple[str, ...], message: Any) -> None:  # noqa: ANN401 - any protocol's
         """Send a message, as soon as all that the node has written before is durable."""
@@ -114,7 +109,7 @@ class Machine:
     def receive(self, envelope: SendEvent) -> None:
         """Handle a message that arrives. The trace says so only if `SendEvent` does not."""
         if not self._is_plain:
-            self.receive_late(envelope)
+            self.backlog.put(envelope)
             return
         now_us = self.env._now
         if now_us == self._handled_us:  # not the first thing in this microsecond: see `SendEvent`
@@ -124,75 +119,15 @@ class Machine:
         handle = self.handle  # as in `send`
         handle(envelope)
 
-    def _serve(self) -> Generator[Any, Any, None]:
-        """Handle one message or timer after another: the SimPy process of the node. It waits for an
-        event that never happens. `handle` resumes it: see `NodeProcess`.
-        """
-        env, trace, node, name = self.env, self._trace, self.node, self.name
-        never = env.never
-        while True:
-            item = yield never
-            try:
-                if type(item) is SendEvent:
-                    node.on_message(item.node, item.message)
-                elif item is None:
-                    node.on_nothing()
-                elif type(item) is DuplicateEvent:
-                    node.on_message(item.node, item.message)
-                else:
-                    trace.add(TimerEvent, env._now, name, item)
-                    node.on_timer(item)
-            except BaseException as error:  # noqa: BLE001 - a bug of the protocol, also `exit()`
-                self._on_error(error)
-
     def receive_late(self, envelope: SendEvent) -> None:
         """Take a message that is not handled when its `SendEvent` says so, or not at all."""
-        if not self.is_up:
-            self._drop(envelope, "down")
-        elif self.is_paused:
-            self._arrived.append(envelope)
-        elif self._slow_us:
-            self._busy_until_us = max(self.env.now, self._busy_until_us) + self._slow_us
-            self._processing.append(envelope)
-            self.env.call_at(self._busy_until_us, self._end_processing, (envelope, self._lives))
-        else:
-            self._deliver(envelope)
-
-    def _end_processing(self, it: tuple[SendEvent, int]) -> None:
-        """Deliver a message that a slow machine has processed. A crash since then loses it."""
-        envelope, life = it
-        self._processing.remove(envelope)
-        if life != self._lives or not self.is_up:
-            self._drop(envelope, "down")
-        elif self.is_paused:
-            self._processed.append(envelope)
-        else:
-            self._deliver(envelope)
-
-    def _deliver(self, envelope: SendEvent) -> None:
-        if self.is_failed:
-            self._drop(envelope, "stopped")
-        elif self._pump is not None:
-            self._pump.put(envelope)
-        else:
-            self.handle_late(envelope)
+        self.backlog.put(envelope)
 
     def handle_late(self, envelope: SendEvent) -> None:
         """Handle a message, and add to the trace that this happens now."""
         self._handled_us = self.env._now
         self._trace.add(DeliverEvent, self.env._now, self.name, envelope.index)
         self.handle(envelope)
-
-    def _drop(self, envelope: SendEvent, reason: DropReason) -> None:
-        self._trace.add(events.DropEvent, self.env._now, self.name, envelope.index, reason)
-
-    def drop_unhandled(self) -> None:
-        """Add to the trace which messages have arrived and are not handled: the run has ended."""
-        waiting = [*self._processed, *self._arrived, *self._processing]
-        if self._pump is not None:
-            waiting += self._pump.waiting
-        for envelope in waiting:
-            self._drop(envelope, "end")
 
     # The other calls of the node.
 
@@ -216,6 +151,15 @@ class Machine:
     def cancel_timer(self, timer: Any) -> None:  # noqa: ANN401
         self._deferred_timers.pop(timer, None)
         self.timers.cancel(timer)
+
+    def wake(self, timer: Any) -> None:  # noqa: ANN401
+        self.processes.wake(timer)
+
+    def start_process(self, steps: object, name: str | None) -> str:
+        return self.processes.start(self.node, steps, name, after_step=lambda: None)
+
+    def interrupt_process(self, name: str, cause: object) -> None:
+        self.processes.interrupt(name, cause)
 
     def emit(self, event: Any) -> None:  # noqa: ANN401
         self._call_when_durable(self._add_emitted, event)
@@ -263,20 +207,6 @@ class Machine:
                 return
             self._known_requests.add(request)
         self._trace.add(kind, self.env._now, self.name, *fields)
-
-    def _call(self, handler: Callable[[], object]) -> None:
-        try:
-            handler()
-        except BaseException as error:  # noqa: BLE001 - see `_serve`
-            self._on_error(error)
-
-    def _on_error(self, error: BaseException) -> None:
-        """Add to the trace that the node has raised an exception, which violates a check."""
-        if isinstance(error, InputError | KeyboardInterrupt):
-            raise error  # it is for the caller: a run is too long, for example
-        self._trace.add(
-            events.ErrorEvent, self.env._now, self.name, "no-exceptions", *describe_exception(error)
-        )
 
     def _on_timer(self, timer: Any) -> None:  # noqa: ANN401
         if self.is_idle:
@@ -338,16 +268,11 @@ class Machine:
         if self.stable_storage is not None:
             self.stable_storage.resume()
         self._wake()
-        processed, self._processed = self._processed, []
-        for envelope in processed:
-            self._deliver(envelope)
-        arrived, self._arrived = self._arrived, []
-        for envelope in arrived:
-            self.receive_late(envelope)
+        self.backlog.resume()
 
     def slow(self, by_us: int) -> None:
         """Take so long for each message from now on, one after another."""
-        self._slow_us = by_us
+        self.backlog.slow_us = by_us
         self._update()
 
     def crash(self, when: When = "now") -> None:
@@ -365,15 +290,13 @@ class Machine:
             return
         self.is_up, self.is_paused = False, False
         self._report(events.CrashEvent)
-        for envelope in (*self._processed, *self._arrived):
-            self._drop(envelope, "down")
-        self._processed, self._arrived = [], []
-        self._busy_until_us = 0
+        self.backlog.crash()
         self.timers.cancel_all()
         self._deferred_timers.clear()
         self.handle = lambda _: None
-        if self._pump is not None:
-            self._pump.close()
+        if self.pump is not None:
+            self.pump.close()
+        self.processes.crash()
         storage.crash()
         self.on_change(self.name)
 
@@ -408,7 +331,7 @@ class Machine:
         if self.is_idle:
             return
         self.start()
-        self._call(self.node.on_resume)
+        self.handle(partial(self.node.on_resume))
         while self._deferred_timers:
             timer = next(iter(self._deferred_timers))
             del self._deferred_timers[timer]
@@ -423,7 +346,7 @@ class Machine:
     def _update(self) -> None:
         self.is_idle = self.is_failed or self.is_paused or not self.is_up
         # Whether a message is handled as soon as it arrives, and needs no `DeliverEvent`.
-        is_late = self._slow_us or self._pump or self._traces_each_delivery
+        is_late = self.backlog.slow_us or self.pump or self._traces_each_delivery
         self._is_plain = not (self.is_idle or is_late)
 
     def trace_each_delivery(self) -> None:
@@ -433,22 +356,10 @@ class Machine:
 
     def break_cycles(self) -> None:
         """Break reference cycles, so that the run is freed without a garbage collection."""
+        self.processes.close()
         refused = self.refused
         for part in (self.stable_storage, self.timers, self.node, self):
             if part is not None:
                 vars(part).clear()
         del self.node, self.handle
         self.refused = refused
-
-
-class NodeProcess(Process):
-    """The SimPy process of a node. `resume_with` resumes it, and no event: an event for each
-    message would cost more than most handlers.
-    """
-
-    def __init__(self, env: DeterministicEnvironment, generator: Generator[Any, Any, None]) -> None:
-        self.env = env
-        self.callbacks = []
-        self._generator = generator
-        self._target = next(generator)
-        self.resume_with = generator.send

@@ -4,14 +4,16 @@ The program's `propose` message also contains a value, which no acceptor reads. 
 here.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, assert_never
 
 from paxos_des.mutants.paxos_2009.acceptor import NEVER, Node2009
 from paxos_des.names import NodeId, index_of
+from paxos_des.node import TimerLoop, wake_loop
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.events import Phase1CompleteEvent
+from paxos_des.paxos.heartbeats import BEAT, SILENCE
 from paxos_des.paxos.learner import Learned
 from paxos_des.paxos.messages import Accept, Accepted, Heartbeat, Nack, Prepare, Promise, Request
 from paxos_des.paxos.records import Note, Timer, set_random_timer
@@ -22,8 +24,6 @@ NOTHING = Timer("nothing")
 """The message pump has had no message for `NOTHING_US`."""
 DUE = Timer("due")
 """Housekeeping is due again, `DUE_US` after the last one."""
-BEAT = Timer("beat")
-SILENCE = Timer("silence")
 
 NOTHING_US = 3_000_000
 DUE_US = 15_000_000
@@ -71,6 +71,11 @@ class Leader2009(Node2009):
         self.own: dict[Slot, Value] = {}  # what it has proposed itself in slots without a decision
         self.taken: set[tuple[NodeId, int]] = set()  # the requests that it has received
         self.is_due = False  # whether it is time for housekeeping
+        if settings.heartbeats == "on":
+            self.timer_loops = (
+                TimerLoop("heartbeat-sender", type(self)._send_heartbeats),
+                TimerLoop("heartbeat-listener", type(self)._listen_for_heartbeats),
+            )
 
     @property
     def history(self) -> Mapping[Slot, Value]:
@@ -119,11 +124,8 @@ class Leader2009(Node2009):
                 self.on_nothing()
             case "due":
                 self.is_due = True
-            case "beat":
-                self._on_beat()
-            case "silence":
-                self._await_heartbeat()
-                self._turn("primary")
+            case "beat" | "silence":
+                wake_loop(self, timer)
             case _:
                 raise AssertionError(timer)
 
@@ -220,10 +222,18 @@ class Leader2009(Node2009):
 
     # Heartbeats.
 
-    def _on_beat(self) -> None:
-        self.set_timer_us(BEAT, self.settings.heartbeat_interval_us)
-        if self.is_primary and self.peers:
-            self.send(self.peers, Heartbeat())
+    def _send_heartbeats(self) -> Generator[Timer, None, None]:
+        while True:
+            yield BEAT
+            self.set_timer_us(BEAT, self.settings.heartbeat_interval_us)
+            if self.is_primary and self.peers:
+                self.send(self.peers, Heartbeat())
+
+    def _listen_for_heartbeats(self) -> Generator[Timer, None, None]:
+        while True:
+            yield SILENCE
+            self._await_heartbeat()
+            self._turn("primary")
 
     def _on_heartbeat(self, sender: NodeId) -> None:
         self._await_heartbeat()

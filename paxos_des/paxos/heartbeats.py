@@ -1,0 +1,42 @@
+"""The two heartbeat processes of a leader. In the simulator, each is a SimPy process.
+
+`yield TIMER` waits until that timer fires, on the leader's own clock. The loops keep their state in
+the leader: see `TimerLoop`.
+"""
+
+from collections.abc import Generator
+from typing import TYPE_CHECKING
+
+from paxos_des.node import TimerLoop
+from paxos_des.paxos.records import Timer, set_random_timer
+
+if TYPE_CHECKING:
+    from paxos_des.paxos.leader import Leader
+
+BEAT = Timer("beat")
+SILENCE = Timer("silence")
+
+
+def send_heartbeats(leader: "Leader") -> Generator[Timer, None, None]:
+    """Tell the other leaders at each interval that this one is primary, if it is."""
+    while True:
+        yield BEAT
+        if leader.is_primary:
+            leader.send_heartbeat()
+        leader.set_timer_us(BEAT, leader.settings.heartbeat_interval_us)
+
+
+def listen_for_heartbeats(leader: "Leader") -> Generator[Timer, None, None]:
+    """Become primary after a time without heartbeats. Each heartbeat starts the timer again."""
+    while True:
+        yield SILENCE
+        if not leader.is_primary and not leader.has_woken:
+            leader.follow(leader.name)
+        leader.has_woken = False
+        set_random_timer(leader, SILENCE, leader.settings.heartbeat_timeout)
+
+
+HEARTBEAT_LOOPS = (
+    TimerLoop("heartbeat-sender", send_heartbeats),
+    TimerLoop("heartbeat-listener", listen_for_heartbeats),
+)

@@ -1,0 +1,84 @@
+"""Messages that a machine does not handle when they arrive: it is slow, paused, failed or down."""
+
+from typing import TYPE_CHECKING
+
+from paxos_des.sim.events import DropEvent, DropReason, SendEvent
+
+if TYPE_CHECKING:
+    from paxos_des.sim.machine import Machine
+
+
+class Backlog:
+    """Holds messages until their machine can handle them, or drops them."""
+
+    slow_us = 0  # how long the machine takes for each message
+    _busy_until_us = 0
+    _crashes = 0
+
+    def __init__(self, machine: "Machine") -> None:
+        self._machine = machine
+        self._arrived: list[SendEvent] = []  # while it is paused
+        self._processing: list[SendEvent] = []  # while it is slow
+        self._processed: list[SendEvent] = []  # while it is slow and paused
+
+    def put(self, envelope: SendEvent) -> None:
+        machine = self._machine
+        if not machine.is_up:
+            self._drop(envelope, "down")
+        elif machine.is_paused:
+            self._arrived.append(envelope)
+        elif self.slow_us:
+            env = machine.env
+            self._busy_until_us = max(env.now, self._busy_until_us) + self.slow_us
+            self._processing.append(envelope)
+            env.call_at(self._busy_until_us, self._end_processing, (envelope, self._crashes))
+        else:
+            self._deliver(envelope)
+
+    def resume(self) -> None:
+        """Continue with the messages that have waited for the end of a pause."""
+        processed, self._processed = self._processed, []
+        for envelope in processed:
+            self._deliver(envelope)
+        arrived, self._arrived = self._arrived, []
+        for envelope in arrived:
+            self.put(envelope)
+
+    def crash(self) -> None:
+        for envelope in (*self._processed, *self._arrived):
+            self._drop(envelope, "down")
+        self._processed, self._arrived = [], []
+        self._busy_until_us = 0
+        self._crashes += 1
+
+    def drop_unhandled(self) -> None:
+        """Add to the trace which messages have arrived and are not handled: the run has ended."""
+        waiting = [*self._processed, *self._arrived, *self._processing]
+        if self._machine.pump is not None:
+            waiting += self._machine.pump.waiting
+        for envelope in waiting:
+            self._drop(envelope, "end")
+
+    def _end_processing(self, it: tuple[SendEvent, int]) -> None:
+        """Deliver a message that a slow machine has processed. A crash since then loses it."""
+        envelope, crashes = it
+        self._processing.remove(envelope)
+        if crashes != self._crashes:
+            self._drop(envelope, "down")
+        elif self._machine.is_paused:
+            self._processed.append(envelope)
+        else:
+            self._deliver(envelope)
+
+    def _deliver(self, envelope: SendEvent) -> None:
+        machine = self._machine
+        if machine.is_failed:
+            self._drop(envelope, "stopped")
+        elif machine.pump is not None:
+            machine.pump.put(envelope)
+        else:
+            machine.handle_late(envelope)
+
+    def _drop(self, envelope: SendEvent, reason: DropReason) -> None:
+        machine = self._machine
+        machine.network.trace.add(DropEvent, machine.env._now, machine.name, envelope.index, reason)

@@ -1,0 +1,62 @@
+"""A SimPy process that belongs to a node."""
+
+from collections.abc import Generator
+from typing import Any
+
+from simpy import Environment, Event, Interrupt, Process
+from simpy.events import PENDING
+
+Steps = Generator[Event, Any, Any]
+
+
+class NodeProcess(Process):
+    """A process whose events are processed as soon as they are triggered.
+
+    A message or a timer has waited in the queue already. If the event that it triggers went through
+    the queue too, other nodes could act in between.
+    """
+
+    def __init__(self, env: Environment, steps: Steps, name: str) -> None:
+        # As `Process.__init__`, which also schedules the start.
+        self.env = env
+        self.callbacks = []
+        self._generator = steps
+        self._name = name
+        self._target = Event(env)
+        self._target.callbacks.append(self._resume)
+
+    @property
+    def name(self) -> str:
+        return self._name
+
+    def _desc(self) -> str:
+        return f"Process({self._name})"
+
+    def resume(self, value: object = None, ok: bool = True) -> None:  # noqa: FBT001, FBT002 - a keyword costs time for each message
+        """Trigger and process the event that the process waits for; the first call starts it. An
+        exception that ends the process is raised here.
+        """
+        env, event = self.env, self._target
+        caller, callbacks = env._active_proc, event.callbacks
+        event._ok, event._value, event.callbacks = ok, value, None  # type: ignore[assignment] # as SimPy does
+        for callback in callbacks:
+            callback(event)
+        env._active_proc = caller
+        if self._target is None and not self._ok:
+            self.defused = True
+            raise self._value
+
+    def interrupt_now(self, cause: object) -> None:
+        """Raise an `Interrupt` in the process: at once, or as soon as it waits again."""
+        if self._value is not PENDING:
+            return
+        if self._generator.gi_running:  # type: ignore[attr-defined] # it is a generator
+            self.env.timeout(0).callbacks.append(lambda _: self.interrupt_now(cause))
+        else:
+            self.resume(Interrupt(cause), ok=False)
+
+    def close(self) -> None:
+        """Stop the process at the end of the run, and break its reference cycles."""
+        if self._value is PENDING:
+            self._target.callbacks = []
+            self._generator.close()

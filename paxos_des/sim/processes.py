@@ -1,0 +1,206 @@
+"""The SimPy processes of a node, for one life.
+
+- The *main* process handles one message or timer after another.
+- A *timer loop* is part of a role, such as a leader's heartbeat sender: see `TimerLoop`.
+- Any other process was started with `Node.start_process`.
+
+A crash interrupts them all. Protocol code yields timers; this module turns them into SimPy events.
+"""
+
+from collections.abc import Callable, Generator
+from contextlib import suppress
+from functools import partial
+from types import CoroutineType, GeneratorType
+from typing import TYPE_CHECKING, Any
+
+from simpy import Event, Interrupt
+
+from paxos_des.errors import InputError, describe_exception, mismatch, short_repr
+from paxos_des.node import Node, Sleep
+from paxos_des.runtime.timers import Timer
+from paxos_des.sim.events import DuplicateEvent, ErrorEvent, SendEvent, TimerEvent
+from paxos_des.sim.node_process import NodeProcess, Steps
+
+if TYPE_CHECKING:
+    from paxos_des.sim.machine import Machine
+
+
+class Processes:
+    """Runs the node of a machine.
+
+    `main.resume` takes the event of a message, a timer, a `partial` of another handler, or None if
+    an adversarial pump has no message.
+    """
+
+    def __init__(self, machine: "Machine") -> None:
+        self._machine = machine
+        self._is_over = False  # the node has crashed, or the run has ended
+        self.others: dict[str, NodeProcess] = {}  # by their names within the node
+        self._loops: dict[Timer, NodeProcess] = {}  # by the timers that they wait for
+        self._sleeping: dict[Timer, NodeProcess] = {}  # likewise, of `start`
+        self._started = 0
+        self.main = NodeProcess(machine.env, self._serve(), machine.name)
+        self.main.resume()
+        for name, loop in machine.node.timer_loops:
+            self._add(name, self._run_loop(name, loop(machine.node)))
+
+    def _serve(self) -> Steps:
+        """Handle one message or timer after another: the main process."""
+        machine = self._machine
+        env, trace, node = machine.env, machine.network.trace, machine.node
+        while True:
+            try:
+                item = yield Event(env)
+            except Interrupt:
+                if not self._is_over:  # a user's process has called `interrupt`
+                    machine.crash()
+                return
+            try:
+                if type(item) is SendEvent or type(item) is DuplicateEvent:
+                    node.on_message(item.node, item.message)
+                elif type(item) is partial:
+                    item()
+                elif item is None:
+                    node.on_nothing()
+                else:
+                    trace.add(TimerEvent, env._now, machine.name, item)
+                    if self._sleeping and item in self._sleeping:
+                        self._sleeping[item].resume()
+                    else:
+                        node.on_timer(item)
+            except BaseException as error:  # noqa: BLE001 - a bug of the protocol, also `exit()`
+                self._on_error(error)
+
+    def _on_error(self, error: BaseException) -> None:
+        """Add to the trace that the node has raised an exception, which violates a check."""
+        if isinstance(error, InputError | KeyboardInterrupt):
+            raise error  # it is for the caller: a run is too long, for example
+        self._machine.trace(ErrorEvent, ("no-exceptions", *describe_exception(error)), waits=False)
+
+    def _add(self, name: str, steps: Steps) -> None:
+        self.others[name] = NodeProcess(self._machine.env, steps, f"{self._machine.name}/{name}")
+        self.others[name].resume()
+
+    # Timer loops.
+
+    def wake(self, timer: Timer) -> None:
+        """Resume the timer loop that waits for a timer, unless it has ended."""
+        process = self._loops.pop(timer, None)
+        if process is not None and process.is_alive:
+            process.resume()
+
+    def _run_loop(self, name: str, loop: Generator[Timer, None, None]) -> Steps:
+        env, process = self._machine.env, self.others[name]
+        with suppress(Interrupt):
+            for timer in loop:
+                self._loops[timer] = process
+                yield Event(env)
+
+    # Processes that the node starts.
+
+    def start(
+        self, node: Node, steps: object, name: str | None, after_step: Callable[[], object]
+    ) -> str:
+        """Carry out `Node.start_process`. `after_step` is called whenever the process has woken up
+        and done its work.
+        """
+        if not isinstance(steps, GeneratorType | CoroutineType):
+            expected = "a generator or a coroutine, such as self.tick()"
+            raise TypeError(mismatch("start_process", expected, short_repr(steps)))
+        self._started += 1
+        if name is None:
+            is_taken = steps.__name__ in self.others
+            name = f"{steps.__name__}-{self._started}" if is_taken else steps.__name__
+        if type(name) is not str or name in self.others:
+            steps.close()
+            expected = "a name that is a str, and that no running process has"
+            raise ValueError(mismatch("start_process", expected, short_repr(name)))
+        self._add(name, self._run(node, steps, name, after_step))
+        return name
+
+    def interrupt(self, name: str, cause: object) -> None:
+        if name in self.others:
+            self.others[name].interrupt_now(cause)
+
+    def _run(self, node: Node, steps: Any, name: str, after_step: Callable[[], object]) -> Steps:  # noqa: ANN401 - a generator or a coroutine
+        timer = Timer(f"{name} (process)")
+        self._sleeping[timer] = self.others[name]
+        try:
+            is_alive, result = self._step(node, steps, timer)
+            while is_alive:
+                try:
+                    yield Event(self._machine.env)
+                except (Interrupt, GeneratorExit) as reason:
+                    if self._is_over or isinstance(reason, GeneratorExit):
+                        _end(node, steps, reason)
+                        return None
+                    node.host.cancel_timer(timer)
+                    is_alive, result = self._step(node, steps, timer, reason)
+                else:
+                    is_alive, result = self._step(node, steps, timer)
+                    after_step()
+            return result
+        finally:
+            del self._sleeping[timer], self.others[name]
+
+    def _step(
+        self,
+        node: Node,
+        steps: Any,  # noqa: ANN401 - as above
+        timer: Timer,
+        interrupt: Interrupt | None = None,
+    ) -> tuple[bool, object]:
+        """Run a process until it sleeps. Return whether it does, or else what it has returned."""
+        try:
+            found = steps.send(None) if interrupt is None else steps.throw(interrupt)
+            try:
+                _start_sleep(node, timer, found)
+            except (TypeError, ValueError) as error:
+                with suppress(StopIteration):
+                    steps.throw(error)  # so that its traceback has the line of the process
+                raise
+        except StopIteration as stop:
+            return False, stop.value
+        except Interrupt:
+            return False, None
+        except BaseException as error:  # noqa: BLE001 - as in `_serve`
+            self._on_error(error)
+            return False, None
+        return True, None
+
+    # The end.
+
+    def crash(self) -> None:
+        self._is_over = True
+        for process in (self.main, *self.others.values()):
+            process.interrupt_now("crash")
+
+    def close(self) -> None:
+        """Stop all processes at the end of the run."""
+        self._is_over = True
+        for process in (self.main, *self.others.values()):
+            process.close()
+
+
+def _start_sleep(node: Node, timer: Timer, found: object) -> None:
+    if not isinstance(found, Sleep):
+        expected = "a process that waits for self.sleep() only"
+        raise TypeError(mismatch("start_process", expected, short_repr(found)))
+    Node.set_timer(node, timer, found.after, found.up_to)
+
+
+def _end(node: Node, steps: Any, reason: BaseException) -> None:  # noqa: ANN401 - as above
+    """End a process of a node that has stopped. Its `except` and `finally` clauses run, but they
+    can neither send nor write.
+    """
+    node.host = _StoppedHost()
+    with suppress(Exception, GeneratorExit):
+        steps.throw(reason)
+        steps.close()
+
+
+class _StoppedHost:
+    """Ignores all calls."""
+
+    def __getattr__(self, _: str) -> Any:  # noqa: ANN401 - any method of a host
+        return lambda *_, **__: 0
