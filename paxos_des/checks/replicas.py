@@ -5,13 +5,13 @@ from typing import ClassVar, NamedTuple
 from paxos_des.checks.agreement import LearnedValues
 from paxos_des.checks.check import Check, Observers, drop_below
 from paxos_des.checks.evidence import Evidence
-from paxos_des.checks.linearizability.models import encode, is_same
-from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Command, Slot
 from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
 from paxos_des.sim.events import CompleteEvent, RestartEvent, TraceEvent
+from paxos_des.values import same_value, value_key
 
 CommandId = tuple[NodeId, int]
 """Client and sequence number."""
@@ -76,8 +76,8 @@ class ExactlyOnce(Check):
         """Check a slot that another replica has applied before, or this one before a restart."""
         if (
             first.repeated == entry.repeated
-            and json_equal(first.value, entry.value)
-            and is_same(first.result, entry.result)
+            and same_value(first.value, entry.value)
+            and same_value(first.result, entry.result)
         ):
             return
         message = f"slot {entry.slot}: {_describe(first)}, and {_describe(entry)}"
@@ -94,7 +94,7 @@ class ExactlyOnce(Check):
             message = f"slot {entry.slot}: {_describe(entry)}, but it had not taken effect before"
             self.violate(entry.time_us, message, entry.index)
         # A result of None is allowed: replicas truncate results that no client waits for.
-        elif entry.result is not None and not is_same(effect.result, entry.result):
+        elif entry.result is not None and not same_value(effect.result, entry.result):
             message = (
                 f"{_describe(effect)} in slot {effect.slot}, "
                 f"and {_describe(entry)} in slot {entry.slot}"
@@ -111,12 +111,12 @@ class ExactlyOnce(Check):
         applied = self._applied.get(slot)
         if applied is None:
             self._reject_answer(entry, "no replica had applied the slot")
-        elif not (json_equal(applied.value, command) and is_same(applied.result, entry.result)):
+        elif not (same_value(applied.value, command) and same_value(applied.result, entry.result)):
             self._reject_answer(entry, _describe(applied), applied.index)
 
     def _reject_answer(self, entry: CompleteEvent, reason: str, *evidence: int) -> None:
         message = (
-            f"slot {entry.slot}: {entry.node} got the result {encode(entry.result).decode()} "
+            f"slot {entry.slot}: {entry.node} got the result {value_key(entry.result).decode()} "
             f"of {describe_value(entry.command)}, but {reason}"
         )
         self.violate(entry.time_us, message, *evidence, entry.index)
@@ -177,7 +177,7 @@ class InOrderApply(Check):
         if slot < self._watermark.slot:
             return
         learned = self._learned[node].get(slot)
-        if not json_equal(learned, entry.value):
+        if not same_value(learned, entry.value):
             known = "nothing" if learned is None else describe_value(learned)
             applied = describe_value(entry.value)
             message = f"slot {slot}: {node} applied {applied}, but it had learned {known}"
@@ -205,5 +205,5 @@ class InOrderApply(Check):
 
 def _describe(entry: ApplyEvent) -> str:
     repetition = " as a repetition" if entry.repeated else ""
-    value, result = describe_value(entry.value), encode(entry.result).decode()
+    value, result = describe_value(entry.value), value_key(entry.result).decode()
     return f"{entry.node} applied {value}{repetition} with result {result}"

@@ -21,7 +21,7 @@ from paxos_des.paxos.types import Ballot, Vote
 from paxos_des.runtime.commands import Command, Slot, Value
 from paxos_des.scenario.own_protocol import is_own
 from paxos_des.sim.events import DurableEvent, RecoverEvent, SendEvent, TraceEvent, event_types
-from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, TraceHeader
+from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_CLASSES, TraceHeader
 
 LINE_MAX = 2**24
 """Maximum length of a line, in bytes."""
@@ -104,7 +104,7 @@ def _header(line: bytes, path: Path) -> TraceHeader:
         got = "another line" if line else "an empty file"
         message = f"{path}, line 1: {expected}, got {got}"
         raise TraceError(message) from None
-    if header.format != TRACE_FORMAT or header.version != TRACE_VERSION:
+    if header.format != TRACE_FORMAT or header.version not in (TRACE_VERSION, VERSION_WITH_CLASSES):
         got = f"format {header.format[:40]!r}, version {header.version}"
         message = f"{path}, line 1: {expected}, got {got}"
         raise TraceError(message)

@@ -3,17 +3,12 @@
 import msgspec
 
 from paxos_des.runtime.commands import Command
+from paxos_des.values.equality import format_recorded, same_value
 
 _encode = msgspec.json.Encoder().encode
 
 
-def json_equal(one: object, other: object) -> bool:
-    """Whether two values have the same JSON.
-
-    Python's `==` is not enough: `True == 1`, but `true` is not `1`. Within a run, equal values are
-    nearly always the same object, so they are rarely encoded.
-    """
-    return one is other or (one == other and _encode(one) == _encode(other))
+json_equal = same_value
 
 
 def describe_value(value: object) -> str:
@@ -21,4 +16,4 @@ def describe_value(value: object) -> str:
     if isinstance(value, Command):
         operation = _encode(value.operation).decode()
         return f"{value.client}'s command {value.sequence} {operation}"
-    return repr(value)
+    return format_recorded(value)

@@ -14,20 +14,20 @@ from typing import Any, NoReturn, cast
 
 from paxos_des.errors import describe_exception, mismatch, short_repr
 from paxos_des.names import NodeId, did_you_mean
-from paxos_des.node import Node, Receive, Sleep, Storage, Write
+from paxos_des.node import Node, Receive, Sleep, Write
 from paxos_des.node import Request as OwnRequest
 from paxos_des.paxos.records import Timer
-from paxos_des.plain_data import IS_UNCHANGEABLE, copy_of, fields_of, to_json
 from paxos_des.runtime.messages import Redirect, Reply, Request
+from paxos_des.runtime.stored_values import WatchedValues
 from paxos_des.scenario.own_protocol import Kinds
 from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.events import ErrorEvent
 from paxos_des.sim.machine import Machine
+from paxos_des.values import copy_of, fields_of, recorded, to_json
+from paxos_des.values.copies import IS_CONSTANT
 
 SHORT_US = 10_000_000
 """A timer that is shorter may be longer than the run; a longer one is a mistake then."""
-WATCHED_MAX = 100
-"""How many stored values are looked at after each event, to see whether they changed in place."""
 TIMEOUT = Timer("receive")
 INDEX_END = 1_000_000
 AT_ONCE_MAX = 1_000
@@ -103,7 +103,7 @@ class OwnNode:
         # The names of timers that are no texts, by the name that the machine knows.
         self.timers: dict[str, Any] = {}
         # Copies of stored values that can be changed in place, by item and key.
-        self.watched: dict[tuple[str, Any], Any] = {}
+        self.watched = WatchedValues()
         self._leader: str | None = None
         self._at_once = (0, 0)  # how many timers of 0 s were set at which time
         # What every message needs, looked up once.
@@ -148,6 +148,8 @@ class OwnNode:
     def _start(self, handler: Callable[[], object]) -> None:
         node = self.node
         _refuse_shared_state(type(node))
+        for item in self.storage:
+            self.watched.watch_item(item, self.storage)
         node.__init__()  # type: ignore[misc] # with a name, a host and what was stored
         self.protocol.nodes[node.name] = node, self.host
         run = getattr(node, "run", None)
@@ -166,15 +168,7 @@ class OwnNode:
 
     def _finish(self) -> None:
         """Look at what the node has done: at its storage, and at the invariants."""
-        for (item, key), written in self.watched.items():
-            value = _stored(self.storage, item, key)
-            if value is not None and value != written:
-                what = f"storage[{item!r}]" + ("" if key is None else f"[{key!r}]")
-                message = (
-                    f"{what} was changed in place, which is not written: assign it again, or use "
-                    "storage.log or storage.map"
-                )
-                raise ValueError(message)
+        self.watched.require_unchanged(self.storage)
         self.protocol.check_invariants(self.host)
 
     # What the user's node calls.
@@ -185,9 +179,9 @@ class OwnNode:
         except (KeyError, TypeError):
             targets = self._targets(to)
         kind: Any = type(message)
-        if not IS_UNCHANGEABLE[kind](message):
-            if fields_of(kind)[0] is None:
-                _refuse("send", "a dataclass or a named tuple", message)
+        if fields_of(kind)[0] is None:
+            _refuse("send", "a dataclass or a named tuple", message)
+        if not IS_CONSTANT[kind](message):
             copied = copy_of(message, kind.__name__)
             if copied is not message:
                 self.special.add(kind)
@@ -205,20 +199,10 @@ class OwnNode:
         return targets
 
     def write(self, write: Write) -> None:
-        changes = []
-        for item, key, value, is_deleted in write:
-            if type(item) is not str:
-                _refuse("storage", "a name that is a str", item)
-            where = f"storage[{item!r}]" if key is None else f"storage, {item!r}, {key!r}"
-            copied = copy_of(value, where)
-            if copied is not value:
-                self.watched.pop((item, key), None)
-                self.watched[item, key] = copied
-                if len(self.watched) > WATCHED_MAX:
-                    del self.watched[next(iter(self.watched))]
-            changes.append((item, copy_of(key, where), copied, is_deleted))
-            self.protocol.on_write(self.node.name, item)
-        self.host.write(tuple(changes))
+        write = self.watched.copy_write(write, self.storage)
+        for change in write:
+            self.protocol.on_write(self.node.name, change[0])
+        self.host.write(write)
 
     def set_timer(self, timer: Any, low_us: int, high_us: int, *, is_steady: bool) -> None:  # noqa: ANN401
         horizon_us, now_us = self.protocol.horizon_us, self.host.env.now
@@ -263,7 +247,7 @@ class OwnNode:
     def learned(self, index: int, value: Any) -> None:  # noqa: ANN401 - any protocol's
         if type(index) is not int or not 0 <= index < INDEX_END or value is None:
             _refuse("learned", f"an index from 0 to {INDEX_END - 1:,} and a value", (index, value))
-        value = to_json(copy_of(value, "learned"))  # as a saved trace has it
+        value = recorded(copy_of(value, "learned"))  # as a saved trace has it
         self.protocol.learned[self.node.name].setdefault(index, value)
         self.host.learned(index, value)
 
@@ -275,7 +259,7 @@ class OwnNode:
 
     def reply(self, request: OwnRequest, result: Any) -> None:  # noqa: ANN401 - any protocol's
         _refuse_no_request("reply", request)
-        copied = to_json(copy_of(result, "reply"))
+        copied = recorded(copy_of(result, "reply"))
         self.host.send(request.client, Reply(request.number, result=copied))
 
     def redirect(self, request: OwnRequest, node: str) -> None:
@@ -350,15 +334,6 @@ class Process:
                 del self.inbox[place]
                 return received
         return None
-
-
-def _stored(storage: Storage, item: str, key: object) -> object:
-    found = storage.get(item)
-    if key is None or found is None:
-        return found
-    if isinstance(found, dict):
-        return found.get(key)
-    return found[key] if isinstance(key, int) and key < len(found) else None
 
 
 def _microseconds(seconds: object) -> tuple[int, int]:

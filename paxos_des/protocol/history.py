@@ -13,9 +13,10 @@ from typing import Literal, Self, cast
 import msgspec
 
 from paxos_des.runtime.commands import Slot, Value
+from paxos_des.values import same_value, value_key
 
 EMPTY_HISTORY_HASH = "0" * 64
-_encode = msgspec.json.Encoder().encode
+_encode = msgspec.json.Encoder(order="deterministic").encode
 
 
 def extend_history_hash(chain: str, value: Value) -> str:
@@ -52,7 +53,7 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
         if not isinstance(other, LeaderHistory):
             return False
         if self.forgotten == other.forgotten:
-            return tuple.__eq__(self, other)
+            return len(self) == len(other) and all(map(same_value, self, other))
         return self._content == other._content
 
     def __ne__(self, other: object) -> bool:  # that of tuples does not ask `__eq__`
@@ -78,6 +79,6 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
         return chain
 
     @property
-    def _content(self) -> tuple[int, str, tuple[Content, ...]]:
+    def _content(self) -> tuple[int, str, bytes]:
         """What is compared. It does not depend on how much is truncated."""
-        return self.length, self.hash, self[self.length :]
+        return self.length, self.hash, value_key(self[self.length :])

@@ -16,8 +16,8 @@ from paxos_des.names import NodeId
 from paxos_des.node import Request
 from paxos_des.paxos.messages import KINDS
 from paxos_des.paxos.types import NOOP
-from paxos_des.plain_data import fields_of
 from paxos_des.sim.describe import describe_fault, describe_message, format_duration, stored_item
+from paxos_des.values import fields_of
 
 Entry = Mapping[str, Any]
 

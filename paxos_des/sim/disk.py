@@ -19,10 +19,10 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node import Write
-from paxos_des.plain_data import to_json
 from paxos_des.sim.choices import ChoiceSource, probability_threshold, stream_id
 from paxos_des.sim.delays import Constant, Delay, median_us, quantile_function
 from paxos_des.sim.environment import MAX_TIME_US, DeterministicEnvironment
+from paxos_des.values.encoding import encodable, to_json
 
 HEAD_BYTES = 16
 """What a record takes on the disk beyond its content: length, number and checksum."""
@@ -57,7 +57,7 @@ def batch_name(batch: WriteBatch) -> dict[str, Any]:
     """Return what identifies an fsync in a schedule: the first item that it changes."""
     first: dict[str, Any] = {}
     for item, key, value, _ in batch.records[0][:1]:
-        first = {"item": item} if key is None else {"item": item, "key": key}
+        first = {"item": item} if key is None else {"item": item, "key": encodable(key)}
         first |= {field: getattr(value, field) for field in getattr(value, "IDENTITY", None) or ()}
     return {"rewrite" if batch.is_rewrite else "append": first}
 

@@ -17,7 +17,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from paxos_des.names import NodeId
-from paxos_des.plain_data import identity_of
 from paxos_des.sim.choices import (
     NO_NAME,
     ChoiceSource,
@@ -32,6 +31,7 @@ from paxos_des.sim.delays import Constant, Delay, QuantileFunction, median_us, q
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import DropEvent, DropReason, DuplicateEvent, SendEvent
 from paxos_des.sim.trace import BLOCK, Trace
+from paxos_des.values.encoding import message_identity as message_identity  # noqa: PLC0414
 
 UNKNOWN = -1
 """The outcome of a message whose choices are made one by one."""
@@ -386,17 +386,3 @@ class Network:
         self._receivers = {}
         self._receive.clear()
         del self.send
-
-
-def message_identity(message: object) -> dict[str, Any]:
-    """Return what names a message among decisions: its type and the fields of its IDENTITY."""
-    kind = type(message)
-    if not isinstance(message, msgspec.Struct):
-        return identity_of(message)
-    fields: Any = getattr(kind, "IDENTITY", None)
-    if fields is None:
-        fields = message.__struct_fields__
-    named = {field: getattr(message, field) for field in fields}
-    return {"type": kind.__name__} | {
-        field: value for field, value in named.items() if value is not None
-    }

@@ -17,11 +17,13 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node import Write
-from paxos_des.plain_data import to_json, to_table
 from paxos_des.sim.events import DurableEvent, EmitEvent, SendEvent, TraceEvent
+from paxos_des.values.encoding import to_json, to_table
 
 TRACE_FORMAT = "paxos-des-trace"
 TRACE_VERSION = 2
+VERSION_WITH_CLASSES = 3
+"""The version of a trace with a user's values: those that checks compare are `values.recorded`."""
 Recording = Literal["trace", "digest", "nothing"]
 """`trace` keeps all lines, `digest` only their hash, `nothing` neither."""
 
@@ -124,6 +126,8 @@ class Trace:
     def save(self, path: Path, header: TraceHeader) -> None:
         assert self.recording == "trace", self.recording
         self.flush()
+        if self.uses_own_types:
+            header = msgspec.structs.replace(header, version=VERSION_WITH_CLASSES)
         with path.open("wb") as file:
             file.write(self._encoder.encode(header) + b"\n")
             file.writelines(self._lines)
@@ -146,18 +150,13 @@ class Trace:
 def _to_json(event: TraceEvent) -> TraceEvent:
     """Return an event in which what a user's classes have made is as JSON has it."""
     if type(event) is SendEvent:
-        message = _with_type(event.message)
+        message = to_table(event.message)
         return SendEvent(event.index, event.time_us, event.node, event.to, message, event.delays_us)
     found = {
-        name: (_with_type if name in ("message", "what") else to_json)(getattr(event, name))
+        name: (to_table if name in ("message", "what") else to_json)(getattr(event, name))
         for name in _USERS_OWN.intersection(event.__struct_fields__)
     }
     return msgspec.structs.replace(event, **found) if found else event
-
-
-def _with_type(message: Any) -> Any:  # noqa: ANN401 - any protocol's
-    """Return a message as JSON that begins with its type."""
-    return message if isinstance(message, msgspec.Struct) else to_table(message)
 
 
 _USERS_OWN = frozenset(("message", "what", "key", "value", "result"))

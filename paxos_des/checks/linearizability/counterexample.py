@@ -15,8 +15,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from paxos_des.checks.linearizability.models import Action, Model, encode
+from paxos_des.checks.linearizability.models import Action, Model
 from paxos_des.checks.linearizability.search import ClientOperation, Search, SearchResult
+from paxos_des.values import value_key
 
 STEPS_MAX, SEARCH_STEPS_MAX = 10_000, 1_000
 """Maximum number of steps to make a counterexample small, and of each search for that: about half a
@@ -114,5 +115,5 @@ def _describe(operation: ClientOperation) -> str:
 
 
 def _json(value: object) -> str:
-    text = encode(value).decode()
+    text = value_key(value).decode()
     return text if len(text) <= _JSON_MAX else f"{text[:40]}…{text[-15:]}"

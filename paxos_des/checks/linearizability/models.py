@@ -10,7 +10,7 @@ part on each object is (Herlihy and Wing 1990, *locality*).
 from collections.abc import Callable
 from typing import Any, Literal
 
-import msgspec
+from paxos_des.values import same_value
 
 Model = Literal["kv", "register", "list"] | Callable[[Any, Any], tuple[Any, Any]]
 """The state machine of the replicas; or a function that returns, for a state and an operation, the
@@ -19,13 +19,6 @@ next state and the result. Its first state is None.
 
 Action = Any
 """What an operation does to one object: see `parse_operation`."""
-
-encode = msgspec.json.Encoder().encode
-
-
-def is_same(one: object, other: object) -> bool:
-    """Whether two values have the same JSON. `true` is not `1`; tuples and lists are the same."""
-    return one is other or encode(one) == encode(other)
 
 
 def parse_operation(model: Model, operation: Any) -> tuple[str, Action]:  # noqa: ANN401 - of any trace
@@ -60,7 +53,7 @@ def apply(state: Any, action: Action) -> tuple[Any, Any]:  # noqa: ANN401 - any 
         case ("write", value):
             return value, None
         case ("cas", old, new):
-            return (new, True) if is_same(state, old) else (state, False)
+            return (new, True) if same_value(state, old) else (state, False)
         case ("append", value):
             return (*state, value), len(state) + 1
     return state, None

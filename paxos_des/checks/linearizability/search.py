@@ -22,11 +22,11 @@ from typing import Any, Literal, NamedTuple
 
 import msgspec
 
-from paxos_des.checks.linearizability.models import Action, Model, apply, changes_nothing, encode
+from paxos_des.checks.linearizability.models import Action, Model, apply, changes_nothing
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.plain_data import copy_of, to_json
 from paxos_des.runtime.commands import Operation
+from paxos_des.values import copy_of, state_key, value_key
 
 _IMPOSSIBLE = -1
 """In place of a state: the operation cannot have its result in the state before."""
@@ -82,15 +82,15 @@ class _Object:
     ) -> None:
         self._apply = apply
         self._states = [state]
-        self._numbers = {encode(to_json(state)): 0}
+        self._numbers = {state_key(state): 0}
         self._after: dict[tuple[int, int], int] = {}
-        known: dict[tuple[bytes, bytes], int] = {}
+        known: dict[tuple[object, bytes], int] = {}
         # A number for each operation. Those that do the same have the same one.
         self.kinds: list[int] = []
         self._actions: list[tuple[Action, bytes]] = []
         for action, it in zip(actions, operations, strict=True):
-            result = encode(to_json(it.result)) if it.has_result else b""
-            kind = known.setdefault((encode(to_json(action)), result), len(known))
+            result = value_key(it.result) if it.has_result else b""
+            kind = known.setdefault((state_key(action), result), len(known))
             self.kinds.append(kind)
             if kind == len(self._actions):
                 self._actions.append((action, result))
@@ -121,9 +121,9 @@ class _Object:
     def _find(self, kind: int, state: int) -> int:
         action, expected = self._actions[kind]
         found = self._apply(self._states[state], action)
-        if found is None or (expected and encode(to_json(found[1])) != expected):
+        if found is None or (expected and value_key(found[1]) != expected):
             return _IMPOSSIBLE
-        number = self._numbers.setdefault(encode(to_json(found[0])), len(self._states))
+        number = self._numbers.setdefault(state_key(found[0]), len(self._states))
         if number == len(self._states):
             self._states.append(found[0])
         return number
@@ -140,17 +140,19 @@ def _object_of(
         lists = [one for one in seen if isinstance(one, tuple | list)]
         longest = max(lists, key=len, default=())
         return _Object(0, _list_like(longest), actions, operations)
-    observed, size = set(map(encode, seen)), -1
+    observed, size = set(map(value_key, seen)), -1
     while len(observed) > size:
         size = len(observed)
         # A `cas` with unknown outcome matters only if somebody observes what it writes.
         observed |= {
-            encode(one[1])
+            value_key(one[1])
             for it, one in zip(operations, actions, strict=True)
-            if one and one[0] == "cas" and (it.completed is not None or encode(one[2]) in observed)
+            if one
+            and one[0] == "cas"
+            and (it.completed is not None or value_key(one[2]) in observed)
         }
     actions = [
-        one and (one[0], *(it if encode(it) in observed else _UNOBSERVED for it in one[1:]))
+        one and (one[0], *(it if value_key(it) in observed else _UNOBSERVED for it in one[1:]))
         for one in actions
     ]
     return _Object(None, apply, actions, operations)
@@ -163,7 +165,7 @@ def _checked(model: Callable[[Any, Any], tuple[Any, Any]]) -> Callable[[Any, Any
         try:
             after, result = model(copy_of(state), operation)
             after = copy_of(after)
-            encode(to_json(after))
+            value_key(result)
         except Exception as error:
             name = getattr(model, "__name__", "model")
             message = (
@@ -180,12 +182,12 @@ def _list_like(longest: Sequence[object]) -> Callable[[int, Any], tuple[int, Any
     """Return the model of an append-only list whose longest read is known. So its state is only its
     length: up to that read, there is one list of each length, and later elements are never seen.
     """
-    elements = list(map(encode, longest))
+    elements = list(map(value_key, longest))
 
     def apply(length: int, action: Action) -> tuple[int, Any] | None:
         match action:
             case ("append", value):
-                if length < len(elements) and elements[length] != encode(value):
+                if length < len(elements) and elements[length] != value_key(value):
                     return None
                 return length + 1, length + 1
             case ("read",):

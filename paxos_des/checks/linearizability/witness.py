@@ -18,13 +18,13 @@ from paxos_des.checks.linearizability.models import (
     Model,
     apply,
     changes_nothing,
-    is_same,
     parse_operation,
 )
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Command
 from paxos_des.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
+from paxos_des.values import same_value
 
 _CommandId = tuple[NodeId, int]
 
@@ -83,7 +83,7 @@ class LinearizationWitness:
         if it is None or not self.holds or entry.outcome == "info":
             return  # if its outcome is unknown, it may still take effect
         if entry.outcome == "ok":
-            while not any(is_same(result, entry.result) for result in it.results):
+            while not any(same_value(result, entry.result) for result in it.results):
                 if not self._applied:
                     self.holds = False
                     return

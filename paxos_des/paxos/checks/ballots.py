@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any, ClassVar
 
 from paxos_des.checks.check import Check, Observers, drop_below
-from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId, leader_name
 from paxos_des.paxos.checks.acceptor_state import AcceptorState, AcceptorStates, as_ballot
@@ -18,6 +18,7 @@ from paxos_des.paxos.messages import Accept, Prepare, Promise
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Slot, Vote
 from paxos_des.sim.events import DurableEvent, SendEvent
+from paxos_des.values import same_value
 
 
 class Promises(Check):
@@ -172,7 +173,7 @@ class BallotRules(Check):
         if slot < self._watermark.slot:
             return
         known = self._values[ballot].setdefault(slot, value)
-        if not json_equal(known, value):
+        if not same_value(known, value):
             values = f"{describe_value(known)} and {describe_value(value)}"
             message = f"slot {slot}: ballot {tuple(ballot)} has two values, {values}"
             first = self._evidence.number_of("value", slot, as_ballot(ballot))
@@ -190,7 +191,7 @@ def _are_same_votes(reported: Sequence[Vote], cast: Sequence[Voted]) -> bool:
         return False
     ordered = sorted(reported, key=lambda vote: vote.slot)
     return all(
-        one.slot == other.slot and one.ballot == other.ballot and json_equal(one.value, other.value)
+        one.slot == other.slot and one.ballot == other.ballot and same_value(one.value, other.value)
         for one, other in zip(ordered, cast, strict=True)
     )
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.checks.check import Check, CheckContext, Observers, drop_below
-from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
 from paxos_des.paxos.checks.acceptor_state import REFUSED, AcceptorState, AcceptorStates, as_ballot
@@ -26,6 +26,7 @@ from paxos_des.sim.events import (
     SendEvent,
     TraceEvent,
 )
+from paxos_des.values import same_value
 
 
 class _Prefix(NamedTuple):
@@ -167,7 +168,7 @@ class Durability(Check):
             )
             self.violate(entry.time_us, message, floor.number, entry.index)
         answered = self._answered.get(slot)
-        if answered is not None and not json_equal(answered, entry.value):
+        if answered is not None and not same_value(answered, entry.value):
             message = (
                 f"slot {slot}: {entry.node} learned {describe_value(entry.value)}, although "
                 f"{answered.client} was told that {describe_value(answered)} is chosen there"
@@ -201,7 +202,7 @@ def _has_vote(state: AcceptorState, vote: Voted) -> bool:
     ballot, found = as_ballot(vote.ballot), state.votes[vote.slot]
     if found.ballot < ballot:
         return False
-    return found.ballot > ballot or json_equal(found.value, vote.value)
+    return found.ballot > ballot or same_value(found.value, vote.value)
 
 
 def _describe_vote(vote: Voted) -> str:

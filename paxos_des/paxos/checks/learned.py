@@ -3,11 +3,12 @@
 from typing import Any, ClassVar
 
 from paxos_des.checks.check import Check, Observers
-from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.paxos.checks.votes import FirstVote, QuorumsBySlot, Votes
 from paxos_des.paxos.types import NOOP, Command, Slot
 from paxos_des.sim.events import DurableEvent, InvokeEvent, LearnEvent
+from paxos_des.values import same_value
 
 
 class LearnedIsChosen(Check):
@@ -78,7 +79,7 @@ class Validity(Check):
 
     def _check(self, entry: DurableEvent | LearnEvent, did: str, slot: Slot, value: object) -> None:
         # Python takes some commands for equal that are not (`True == 1`).
-        if value == NOOP or json_equal(self._requested.get(value), value):
+        if value == NOOP or same_value(self._requested.get(value), value):
             return
         if isinstance(value, Command) and self._truncated.has(value.client, value.sequence):
             return

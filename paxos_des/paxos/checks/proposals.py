@@ -5,13 +5,14 @@ from typing import ClassVar
 import msgspec
 
 from paxos_des.checks.check import Check, Observers
-from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId
 from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Promise
 from paxos_des.paxos.types import Ballot, Slot
 from paxos_des.sim.events import SendEvent
+from paxos_des.values import same_value
 
 
 class _Phase1(msgspec.Struct, gc=False):
@@ -113,7 +114,7 @@ class Proposals(Check):
         # The first report of each acceptor has its lowest vote. One of the later ones may be used.
         least = max(votes[0][0].ballot for votes in reported if votes)
         allowed = [one for votes in reported for one in votes if one[0].ballot >= least]
-        if not any(json_equal(vote.value, value) for vote, _ in allowed):
+        if not any(same_value(vote.value, value) for vote, _ in allowed):
             vote, number = allowed[0]
             message = (
                 f"{entry.node} proposes {describe_value(value)} in slot {slot} and ballot "

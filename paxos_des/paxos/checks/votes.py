@@ -13,7 +13,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from paxos_des.checks.check import Check, Observers, drop_below, ignore
-from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.names import NodeId, acceptor_name
 from paxos_des.paxos.checks.acceptor_state import as_ballot
@@ -22,6 +22,7 @@ from paxos_des.paxos.quorum import Majority, Quorums
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Ballot, Command, Slot
 from paxos_des.sim.events import DurableEvent, RecoverEvent
+from paxos_des.values import same_value
 
 Configuration = tuple[AbstractSet[NodeId], Quorums]
 
@@ -187,15 +188,15 @@ class Votes:
         chosen = self.chosen.get(slot)
         if chosen is None:
             return False
-        if json_equal(chosen.value, value):
+        if same_value(chosen.value, value):
             return True
-        return any(json_equal(later, value) for later in self._chosen_later.get(slot, ()))
+        return any(same_value(later, value) for later in self._chosen_later.get(slot, ()))
 
     def _candidate_for(self, slot: Slot, ballot: Ballot, value: object) -> _Candidate:
         """Return the votes for `value` in a ballot, to which the caller adds one."""
         candidates = self._candidates[slot]
         for candidate in candidates:
-            if candidate.ballot == ballot and json_equal(candidate.value, value):
+            if candidate.ballot == ballot and same_value(candidate.value, value):
                 return candidate
         candidates.append(_Candidate(ballot, value, set()))
         return candidates[-1]

@@ -1,0 +1,246 @@
+"""The base class of every role of a protocol.
+
+A role handles messages and timers, and acts only through the calls of `Node`: it does no I/O, reads
+no clock and draws nothing. So the same code runs in the simulator and in a unit test.
+"""
+
+from collections.abc import Callable, Generator, Iterable, Sequence
+from functools import cached_property
+from random import Random
+from typing import Any, ClassVar, NamedTuple, Self, cast
+
+from paxos_des.node.host import AnsweringHost, DrawingHost, Host, ProcessHost
+from paxos_des.node.storage import Change, Storage, StoredLog, StoredMap, Write
+
+__all__ = [
+    "Change",
+    "DrawingHost",
+    "Host",
+    "Node",
+    "Receive",
+    "Request",
+    "Storage",
+    "StoredLog",
+    "StoredMap",
+    "Write",
+]
+
+
+class Request(NamedTuple):
+    """What a client asks for. It may come twice: an answer can get lost, and the client then asks
+    again with the same number.
+    """
+
+    client: str
+    number: int
+    operation: Any
+
+
+class Receive(NamedTuple):
+    """What a process waits for: see `Node.receive`."""
+
+    types: tuple[type, ...]
+    timeout: float | None
+
+    def __await__(self) -> Generator["Receive", Any, Any]:
+        return (yield self)
+
+
+class Sleep(NamedTuple):
+    """What a process waits for: see `Node.sleep`."""
+
+    after: float
+    up_to: float | None
+
+    def __await__(self) -> Generator["Sleep", Any, None]:
+        yield self
+
+
+class TimerLoop(NamedTuple):
+    """A process that a role has for all its life: an endless loop that begins with `yield TIMER`.
+    The role's `on_timer` passes that timer to `wake_loop`.
+
+    The loop keeps nothing in local variables. So a new generator is as good as the running one, and
+    the node can be copied.
+    """
+
+    name: str
+    steps: Callable[[Any], Generator[Any, None, None]]  # called with the node
+
+
+def wake_loop(node: "Node", timer: object) -> None:
+    """Run one round of the loop that waits for a timer; with a new generator, if the node's host
+    runs no processes.
+    """
+    wake = getattr(node.host, "wake", None)
+    if wake is not None:
+        wake(timer)
+        return
+    for loop in node.timer_loops:
+        steps = loop.steps(node)
+        if next(steps) == timer:
+            next(steps)
+
+
+class Node:
+    """One role of a protocol, on a machine of its own.
+
+    Handlers run one at a time, and never wait. Whatever a node sends leaves it only after all that
+    it has written before is durable.
+
+    Attributes
+    ----------
+    name, nodes, peers
+        The node's name, all nodes of the protocol in a fixed order, and all but this one.
+    invariants
+        Functions of the nodes that are up, called after every event. They raise an exception if
+        something is wrong. One with a second parameter gets a dict that lasts as long as the run.
+    model
+        What clients may see: a function that returns, for a state and an operation, the next state
+        and the result. The first state is None.
+    operations
+        What clients ask for, each as likely. By default, they write different values.
+    host
+        Carries out the node's calls.
+    storage
+        What the node keeps when it crashes; all else is lost.
+    """
+
+    name: str
+    nodes: tuple[str, ...]
+    peers: tuple[str, ...]
+    host: Host
+    storage: Storage
+    invariants: ClassVar[Sequence[Callable[..., object]]] = ()
+    model: ClassVar[Callable[[Any, Any], tuple[Any, Any]] | None] = None
+    operations: ClassVar[Sequence[Any]] = ()
+    timer_loops: Sequence[TimerLoop] = ()
+    on_nothing: Any = None
+    """A method without parameters that is called when an adversarial pump has no message."""
+
+    def __new__(cls, *_: Any, **__: Any) -> Self:  # noqa: ANN401 - those of the subclass
+        node = super().__new__(cls)
+        node.storage = Storage(node)
+        return node
+
+    def on_start(self) -> None:
+        """Handle the start of the run."""
+
+    def on_restart(self) -> None:
+        """Handle a restart after a crash. The node is a new object, and `storage` holds what the
+        disk has kept.
+        """
+        self.on_start()
+
+    def on_message(self, sender: str, message: Any) -> None:  # noqa: ANN401
+        """Handle a message."""
+        text = f"{self.name} does not expect messages, got {message} from {sender}"
+        raise AssertionError(text)
+
+    def on_request(self, request: Request) -> None:
+        """Handle a request of a client, with `reply`, `redirect`, or later, or not at all."""
+        text = f"{self.name} does not expect requests, got {request}"
+        raise AssertionError(text)
+
+    def on_timer(self, timer: Any) -> None:  # noqa: ANN401
+        """Handle a timer."""
+        text = f"{self.name} does not expect timers, got {timer}"
+        raise AssertionError(text)
+
+    def on_resume(self) -> None:
+        """Handle the end of a time in which the node was failed or paused."""
+
+    def send(self, to: str | Iterable[str], message: Any) -> None:  # noqa: ANN401
+        """Send a message to one node, or to each of several."""
+        self.host.send(to, message)  # type: ignore[arg-type] # roles of Paxos pass tuples
+
+    def reply(self, request: Request, result: Any = None) -> None:  # noqa: ANN401
+        """Answer a request. Any node may do so that has it."""
+        cast("AnsweringHost", self.host).reply(request, result)
+
+    def redirect(self, request: Request, node: str) -> None:
+        """Tell the client to ask another node."""
+        cast("AnsweringHost", self.host).redirect(request, node)
+
+    def receive(self, *types: type, timeout: float | None = None) -> Receive:
+        """Return what a process waits for: the next message or request, with its sender.
+
+        A node can be a process in place of handlers: a generator `run` with `sender, message =
+        yield self.receive()`, or a coroutine with `await`. With `types`, all other messages wait.
+        After a timeout, in seconds, both are None.
+        """
+        return Receive(types, timeout)
+
+    def start_process(self, steps: object, name: str | None = None) -> str:
+        """Start a generator or a coroutine as a process of this node, and return its name. It runs
+        at once, until it first waits for `sleep`. A crash ends it.
+        """
+        return cast("ProcessHost", self.host).start_process(steps, name)
+
+    def interrupt_process(self, name: str, cause: object = None) -> None:
+        """Raise `simpy.Interrupt` in a process, if it still runs. It ends unless it catches it."""
+        cast("ProcessHost", self.host).interrupt_process(name, cause)
+
+    def sleep(self, after: float, up_to: float | None = None) -> Sleep:
+        """Return what a process yields or awaits to wait for a time: see `set_timer`."""
+        return Sleep(after, up_to)
+
+    def set_timer(self, name: Any, after: float, up_to: float | None = None) -> None:  # noqa: ANN401
+        """Start a timer that fires once, after a time in seconds; with `up_to`, after one that is
+        drawn from this range. Setting a timer again replaces it.
+        """
+        low_us = round(after * 1_000_000)
+        high_us = low_us if up_to is None else round(up_to * 1_000_000)
+        self.host.set_timer(name, low_us, high_us, is_steady=False)
+
+    def set_timer_us(
+        self,
+        timer: Any,  # noqa: ANN401
+        low_us: int,
+        high_us: int | None = None,
+        *,
+        is_steady: bool = False,
+    ) -> None:
+        """Do the same in microseconds, both ends of the range included.
+
+        A jump of the node's clock moves timers, except steady ones.
+        """
+        self.host.set_timer(
+            timer, low_us, low_us if high_us is None else high_us, is_steady=is_steady
+        )
+
+    def cancel_timer(self, timer: Any) -> None:  # noqa: ANN401
+        """Stop a timer, if it runs."""
+        self.host.cancel_timer(timer)
+
+    def emit(self, event: Any) -> None:  # noqa: ANN401
+        """Add an event of the protocol's own to the trace."""
+        self.host.emit(event)
+
+    def trace(self, kind: type, *fields: Any, waits: bool = False) -> None:  # noqa: ANN401
+        """Add a built-in event to the trace; `waits`: only when all that was written before is
+        durable.
+        """
+        self.host.trace(kind, fields, waits=waits)
+
+    def learned(self, index: int, value: Any) -> None:  # noqa: ANN401
+        """Report what this node knows to be decided at an index of the log. All nodes have to agree
+        on that.
+        """
+        self.host.learned(index, value)
+
+    def believes(self, leader: str) -> None:
+        """Report whom this node takes for the leader."""
+        self.host.believes(leader)
+
+    @property
+    def now(self) -> float:
+        """The time in seconds, on a clock of this node that never goes back. Another node, or this
+        one after a restart, has another clock.
+        """
+        return self.host.now_us() / 1_000_000
+
+    @cached_property
+    def random(self) -> Random:
+        """Random numbers, which the seed of the run decides."""
+        return Random(self.host.random_seed())  # noqa: S311 - it has to be reproducible

@@ -1,0 +1,56 @@
+"""What carries out the calls of a node."""
+
+from typing import TYPE_CHECKING, Any, Protocol
+
+from paxos_des.node.storage import Write
+
+if TYPE_CHECKING:
+    from paxos_des.node import Request
+
+
+class Host(Protocol):
+    """Carries out the calls of one node: `sim.machine.Machine`, or a test that records them."""
+
+    def send(self, to: str | tuple[str, ...], message: Any) -> None: ...  # noqa: ANN401
+
+    def write(self, write: Write) -> None: ...
+
+    def set_timer(self, timer: Any, low_us: int, high_us: int, *, is_steady: bool) -> None: ...  # noqa: ANN401
+
+    def cancel_timer(self, timer: Any) -> None: ...  # noqa: ANN401
+
+    def emit(self, event: Any) -> None: ...  # noqa: ANN401
+
+    def learned(self, index: int, value: Any) -> None: ...  # noqa: ANN401
+
+    def believes(self, leader: str) -> None: ...
+
+    def now_us(self) -> int: ...
+
+    def random_seed(self) -> int: ...
+
+    def trace(self, kind: type, fields: tuple[Any, ...], *, waits: bool) -> None: ...
+
+
+class DrawingHost(Host, Protocol):
+    """Also draws the times of timers from the distributions of `sim.delays`."""
+
+    def set_random_timer(self, timer: Any, delay: Any) -> None: ...  # noqa: ANN401
+
+
+class AnsweringHost(Host, Protocol):
+    """Also answers clients: for protocols of one's own."""
+
+    def reply(self, request: "Request", result: Any) -> None: ...  # noqa: ANN401
+
+    def redirect(self, request: "Request", node: str) -> None: ...
+
+
+class ProcessHost(Host, Protocol):
+    """Also runs processes."""
+
+    def wake(self, timer: object) -> None: ...
+
+    def start_process(self, steps: object, name: str | None) -> str: ...
+
+    def interrupt_process(self, name: str, cause: object) -> None: ...

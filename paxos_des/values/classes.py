@@ -1,0 +1,54 @@
+"""The classes that data consists of."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections.abc import Callable
+from dataclasses import fields, is_dataclass
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from functools import lru_cache
+from typing import Any, cast
+from uuid import UUID
+
+SIMPLE = frozenset((type(None), bool, int, float, str, bytes))
+SCALARS = SIMPLE | {Decimal, UUID, date, datetime, time, timedelta}
+"""Classes whose objects have no parts, and cannot change."""
+INTEGERS = range(-(2**63), 2**64)
+"""Those that JSON can have here."""
+
+
+@lru_cache(maxsize=1024)
+def fields_of(kind: Any) -> tuple[tuple[str, ...] | None, bool]:
+    """Return the names of the fields of a dataclass, a named tuple or a msgspec struct, and whether
+    they cannot be changed; None for any other class.
+    """
+    if is_dataclass(kind):
+        names = tuple(field.name for field in fields(kind))
+        return names, bool(cast("Any", kind).__dataclass_params__.frozen)
+    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
+        return tuple(kind._fields), True
+    config = getattr(kind, "__struct_config__", None)
+    if config is not None:
+        return tuple(kind.__struct_fields__), bool(config.frozen)
+    return None, False
+
+
+def is_of_package(kind: type) -> bool:
+    """Whether this package defines a class, and so decides what its objects hold."""
+    return kind.__module__.startswith("paxos_des.")
+
+
+class FunctionsByClass(dict[Any, Callable[[Any], Any]]):
+    """Each function is made when it is first needed, as `dataclass` makes methods: a loop over the
+    fields would take four times as long. `write` returns its expression for `it`, which may use the
+    `known` names.
+    """
+
+    def __init__(self, write: Callable[[Any], str], **known: object) -> None:
+        super().__init__()
+        self._write = write
+        self._known = known
+
+    def __missing__(self, kind: type) -> Callable[[Any], Any]:
+        self[kind] = eval(f"lambda it: {self._write(kind)}", self._known)  # noqa: S307 - names of fields
+        return self[kind]

@@ -1,0 +1,110 @@
+"""Data as traces and schedules show it. What checks compare says more: see `equality`."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections import deque
+from enum import Enum
+from typing import Any
+
+import msgspec
+
+from paxos_des.values.classes import (
+    INTEGERS,
+    SCALARS,
+    SIMPLE,
+    FunctionsByClass,
+    fields_of,
+    is_of_package,
+)
+
+
+def to_json(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
+    """Return data as JSON has it. The order of a set is that of its elements' JSON; a dict whose
+    keys are not all texts becomes a list of pairs; a huge integer becomes a text.
+    """
+    kind: Any = type(value)
+    if kind in SCALARS:
+        return value if kind is not int or value in INTEGERS else str(value)
+    names, _ = fields_of(kind)
+    if names is not None:
+        if isinstance(value, msgspec.Struct) and _has_json(value):
+            return value  # it has a form of its own
+        return {name: to_json(getattr(value, name)) for name in names}
+    if isinstance(value, (list, tuple, deque)):
+        return list(map(to_json, value))
+    if isinstance(value, dict):
+        table = {key: to_json(part) for key, part in value.items()}
+        are_texts = all(type(key) is str for key in value)
+        return table if are_texts else [[to_json(key), part] for key, part in table.items()]
+    if isinstance(value, (set, frozenset)):
+        return sorted(map(to_json, value), key=msgspec.json.encode)
+    return value.name if isinstance(value, Enum) and not _has_json(value) else value
+
+
+def encodable(value: Any) -> Any:
+    """Return a value that msgspec encodes alike in every process: itself, if possible."""
+    return value if type(value) in SCALARS or _has_json(value) else to_json(value)
+
+
+def _has_json(value: Any) -> bool:
+    kind: Any = type(value)
+    if kind in SCALARS or (isinstance(value, msgspec.Struct) and is_of_package(kind)):
+        return True
+    if isinstance(value, Enum):
+        return _has_json(value.value)
+    if isinstance(value, (list, tuple)):
+        return all(map(_has_json, value))
+    if isinstance(value, dict):
+        return all(type(key) in (str, int) and _has_json(part) for key, part in value.items())
+    names, _ = fields_of(kind)
+    return names is not None and all(_has_json(getattr(value, name)) for name in names)
+
+
+def message_identity(message: object) -> dict[str, Any]:
+    """Return what names a message in a schedule: its type, and its fields with numbers and texts.
+    Other fields may be long, and differ after each change of the run. A struct is named by the
+    fields in its `IDENTITY`, or else by all.
+    """
+    identity: dict[str, Any] = _IDENTITIES[type(message)](message)
+    return identity
+
+
+def _write_identity(kind: Any) -> str:
+    names = fields_of(kind)[0] or ()
+    is_named, shown = "type(part) in simple", "to_json(part)"
+    if issubclass(kind, msgspec.Struct):
+        chosen = getattr(kind, "IDENTITY", None)
+        names = names if chosen is None else chosen
+        is_named, shown = "part is not None", "part" if is_of_package(kind) else "encodable(part)"
+    pairs = "".join(f"({_free_name(name)!r}, it.{name}), " for name in names)
+    return (
+        f"{{name: {shown} for name, part in (('type', {kind.__name__!r}), {pairs}) if {is_named}}}"
+    )
+
+
+def to_table(value: object) -> Any:
+    """Return a message or an event as JSON that begins with its type."""
+    return _TABLES[type(value)](value)
+
+
+def _write_table(kind: Any) -> str:
+    names, _ = fields_of(kind)
+    if names is None:
+        return f"{{'type': {kind.__name__!r}, 'value': to_json(it)}}"
+    items = [
+        f"{_free_name(name)!r}: it.{name} if type(it.{name}) in texts else to_json(it.{name})"
+        for name in names
+    ]
+    table = "{" + ", ".join((f"'type': {kind.__name__!r}", *items)) + "}"
+    config = getattr(kind, "__struct_config__", None)
+    names_its_type = config is not None and config.tag_field == "type" and not config.array_like
+    return f"it if has_json(it) else {table}" if names_its_type else table
+
+
+def _free_name(field: str) -> str:
+    """Return another name for a field that is called `type`, which is the type of the message."""
+    return "type_" if field == "type" else field
+
+
+_IDENTITIES = FunctionsByClass(_write_identity, simple=SIMPLE, to_json=to_json, encodable=encodable)
+_TABLES = FunctionsByClass(_write_table, texts=SIMPLE - {int}, to_json=to_json, has_json=_has_json)
