@@ -17,12 +17,12 @@ class NodeProcess(Process):
     """
 
     def __init__(self, env: Environment, steps: Steps, name: str) -> None:
-        # As `Process.__init__`, which also schedules the start.
+        """Run the generator up to its first event. SimPy would schedule that."""
         self.env = env
         self.callbacks = []
         self._generator = steps
         self._name = name
-        self._target = Event(env)
+        self._target = next(steps)
         self._target.callbacks.append(self._resume)
 
     @property
@@ -33,12 +33,13 @@ class NodeProcess(Process):
         return f"Process({self._name})"
 
     def resume(self, value: object = None, ok: bool = True) -> None:  # noqa: FBT001, FBT002 - a keyword costs time for each message
-        """Trigger and process the event that the process waits for; the first call starts it. An
-        exception that ends the process is raised here.
+        """Trigger and process the event that the process waits for. An exception that ends the
+        process is raised here.
         """
         env, event = self.env, self._target
         caller, callbacks = env._active_proc, event.callbacks
-        event._ok, event._value, event.callbacks = ok, value, None  # type: ignore[assignment] # as SimPy does
+        event._ok, event._value = ok, value
+        event.callbacks = None  # type: ignore[assignment] # as SimPy does
         for callback in callbacks:
             callback(event)
         env._active_proc = caller

@@ -14,6 +14,7 @@ from types import CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any
 
 from simpy import Event, Interrupt
+from simpy.events import PENDING
 
 from paxos_des.errors import InputError, describe_exception, mismatch, short_repr
 from paxos_des.node import Node, Sleep
@@ -36,11 +37,10 @@ class Processes:
         self._machine = machine
         self._is_over = False  # the node has crashed, or the run has ended
         self.others: dict[str, NodeProcess] = {}  # by their names within the node
-        self._loops: dict[Timer, NodeProcess] = {}  # by the timers that they wait for
+        self._loops: dict[Timer, str] = {}  # by the timers that they wait for
         self._sleeping: dict[Timer, NodeProcess] = {}  # likewise, of `start`
         self._started = 0
         self.main = NodeProcess(machine.env, self._serve(), machine.name)
-        self.main.resume()
         for name, loop in machine.node.timer_loops:
             self._add(name, self._run_loop(name, loop(machine.node)))
 
@@ -48,13 +48,19 @@ class Processes:
         """Handle one message or timer after another: the main process."""
         machine = self._machine
         env, trace, node = machine.env, machine.network.trace, machine.node
+        inbox = Event(env)
         while True:
+            waiting = inbox.callbacks
             try:
-                item = yield Event(env)
+                item = yield inbox
             except Interrupt:
                 if not self._is_over:  # a user's process has called `interrupt`
                     machine.crash()
                 return
+            if len(waiting) == 1:  # nobody else needs this event, and a new one takes time
+                inbox.callbacks, inbox._value = [], PENDING
+            else:
+                inbox = Event(env)
             try:
                 if type(item) is SendEvent or type(item) is DuplicateEvent:
                     node.on_message(item.node, item.message)
@@ -79,21 +85,20 @@ class Processes:
 
     def _add(self, name: str, steps: Steps) -> None:
         self.others[name] = NodeProcess(self._machine.env, steps, f"{self._machine.name}/{name}")
-        self.others[name].resume()
 
     # Timer loops.
 
     def wake(self, timer: Timer) -> None:
         """Resume the timer loop that waits for a timer, unless it has ended."""
-        process = self._loops.pop(timer, None)
-        if process is not None and process.is_alive:
-            process.resume()
+        name = self._loops.pop(timer, None)
+        if name is not None and self.others[name].is_alive:
+            self.others[name].resume()
 
     def _run_loop(self, name: str, loop: Generator[Timer, None, None]) -> Steps:
-        env, process = self._machine.env, self.others[name]
+        env = self._machine.env
         with suppress(Interrupt):
             for timer in loop:
-                self._loops[timer] = process
+                self._loops[timer] = name
                 yield Event(env)
 
     # Processes that the node starts.
@@ -116,6 +121,7 @@ class Processes:
             expected = "a name that is a str, and that no running process has"
             raise ValueError(mismatch("start_process", expected, short_repr(name)))
         self._add(name, self._run(node, steps, name, after_step))
+        self.others[name].resume()
         return name
 
     def interrupt(self, name: str, cause: object) -> None:
@@ -123,6 +129,7 @@ class Processes:
             self.others[name].interrupt_now(cause)
 
     def _run(self, node: Node, steps: Any, name: str, after_step: Callable[[], object]) -> Steps:  # noqa: ANN401 - a generator or a coroutine
+        yield Event(self._machine.env)  # so that the first step has an active process, too
         timer = Timer(f"{name} (process)")
         self._sleeping[timer] = self.others[name]
         try:

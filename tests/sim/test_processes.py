@@ -237,3 +237,28 @@ def test_a_mistake_in_a_process_is_a_finding(mistake, text):
     assert violation.check == "no-exceptions"
     assert text in violation.message
     assert "node-0, tick" in violation.message
+
+
+def test_a_stock_process_can_wait_for_the_same_event_as_a_node():
+    def look(cluster):
+        event = cluster.processes["acceptor-0"].target
+        envelope = yield event
+        assert type(envelope.message).__name__ == "Prepare"
+        assert event.processed
+        assert not cluster.processes["acceptor-0"].target.triggered
+
+    assert beside(look).digest == simulate(PAXOS).digest
+
+
+def test_a_store_passes_crashed_nodes_to_a_process_that_restarts_them():
+    def repair(cluster):
+        tickets = simpy.Store(cluster.env)
+        cluster.processes["acceptor-1"].callbacks.append(tickets.put)
+        ended = yield tickets.get()
+        yield cluster.env.timeout(7_000)
+        cluster.machines[ended.name].restart()
+
+    crash = {"at": "1ms", "crash": "acceptor-1"}
+    expected = simulate(PAXOS.replace(faults=[crash | {"duration": "7ms"}]))
+
+    assert beside(repair, PAXOS.replace(faults=[crash])).digest == expected.digest
