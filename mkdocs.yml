@@ -36,6 +36,7 @@ nav:
   - Test and measure:
       - Test with Hypothesis: hypothesis.md
       - Sweeps and figures: sweeps.md
+      - Your own SimPy processes: simpy.md
       - Measured networks: measured-networks.md
   - How it works:
       - Clients and their requests: clients.md
