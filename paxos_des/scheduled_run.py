@@ -15,13 +15,12 @@ from typing import Any
 from msgspec.structs import replace
 
 from paxos_des.checks.check import Verdict, Violation
-from paxos_des.checks.suite import CHECKS, CheckSuite
+from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.fault_injector import injection
 from paxos_des.coverage import TraceSignature
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.run import make_check_suite
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario
@@ -36,15 +35,11 @@ from paxos_des.sim.choices import (
 )
 from paxos_des.sim.delays import median_us
 from paxos_des.sim.disk import batch_name
+from paxos_des.sim.event_kinds import EventKind
 from paxos_des.sim.network import message_identity
-from paxos_des.sim.scheduler import (
-    Action,
-    Allowed,
-    EventKind,
-    ScheduledEnvironment,
-    Scheduler,
-)
+from paxos_des.sim.scheduler import Action, Allowed, ScheduledEnvironment, Scheduler
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation import Simulation
 
 ROUND_NUMBERS: tuple[int, ...] = (
     0,
@@ -196,48 +191,18 @@ def run_scheduled(
     env = ScheduledEnvironment(
         scheduler, step_us=step_us, steps_max=steps, allowed=allowed_actions(scenario)
     )
-    signature = TraceSignature()
-
-    def observe(cluster: Cluster) -> None:
-        signature.observe(cluster)
-        if extend is not None:
-            extend(cluster)
-
     choices = scheduled_choices(scenario, seed)
-    suite = check_scheduled(
-        scenario, env, Trace("nothing"), checks, choices=choices, extend=observe
-    )
+    simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=env)
+    signature = TraceSignature()
+    signature.observe(simulation.cluster)
+    if extend is not None:
+        extend(simulation.cluster)
+    simulation.run()
+    simulation.break_cycles()
+    suite = simulation.suite
     violation = next(iter(suite.violations), None)
     operations = tuple(choices.remembered)
     return ScheduledRun(scenario, suite.verdict, violation, signature.digest(), operations, env)
-
-
-def check_scheduled(
-    scenario: Scenario,
-    env: ScheduledEnvironment,
-    trace: Trace,
-    checks: Collection[str],
-    *,
-    choices: ChoiceSource | None = None,
-    extend: Callable[[Cluster], object] | None = None,
-) -> CheckSuite:
-    """Simulate the result of `schedulable` in a given environment, and return its checks. `choices`
-    determines the clients' operations, and `extend` is called with the cluster before it starts.
-    """
-    suite = make_check_suite(scenario, checks, trace)
-    cluster = Cluster(scenario, choices or scheduled_choices(scenario), trace, env)
-    suite.stop_on_violation(env.stop)
-    if extend is not None:
-        extend(cluster)
-    cluster.start()
-    for name, machine in cluster.machines.items():
-        if machine.disk is not None:
-            _enable_crash(cluster, env, name)
-    env.run(until=scenario.horizon_us)
-    suite.finish(env.now)
-    cluster.break_cycles()
-    suite.break_cycles()
-    return suite
 
 
 def scheduled_choices(
@@ -262,21 +227,6 @@ def allowed_actions(scenario: Scenario) -> Allowed:
     actions += ["lose"] if lossy else []
     actions += ["double"] if duplicating else []
     return Allowed(frozenset(actions), lossy, duplicating)
-
-
-def _enable_crash(cluster: Cluster, env: ScheduledEnvironment, name: NodeId) -> None:
-    """Let the scheduler crash a node; once that has happened, it can restart the node."""
-
-    def crash(_: NodeId) -> None:
-        cluster.machines[name].crash()
-        env.enable("restart", name, restart)
-
-    def restart(_: NodeId) -> None:
-        cluster.machines[name].restart()
-        if cluster.machines[name].is_up:
-            env.enable("crash", name, crash)
-
-    env.enable("crash", name, crash)
 
 
 def round_below(number: int) -> int:

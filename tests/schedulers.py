@@ -1,7 +1,8 @@
 """Schedulers for tests of controlled scheduling."""
 
 from paxos_des.sim.choices import Random
-from paxos_des.sim.scheduler import Action, EnabledEvent, EventKind
+from paxos_des.sim.event_kinds import EnabledEvent, EventKind
+from paxos_des.sim.scheduler import Action
 
 Step = tuple[Action, EventKind, int]
 """What to do, the kind of event, and its place among the enabled events of this kind."""

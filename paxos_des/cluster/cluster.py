@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import fields, replace
 from functools import partial, wraps
 from operator import itemgetter
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from simpy import Process
 
@@ -30,7 +30,8 @@ from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.delays import Constant
 from paxos_des.sim.disk import DiskFaultModel
 from paxos_des.sim.environment import DeterministicEnvironment
-from paxos_des.sim.events import DropEvent, EndEvent, SendEvent
+from paxos_des.sim.event_kinds import event_of_call
+from paxos_des.sim.events import DropEvent, EndEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import LinkConfig, Network, NetworkPlan
 from paxos_des.sim.pump import AdversarialPump
@@ -139,8 +140,6 @@ class Cluster:
     `ScheduledEnvironment`, a scheduler chooses the next event.
     """
 
-    machine_type: ClassVar[type[Machine]] = Machine
-
     def __init__(
         self,
         scenario: Scenario,
@@ -200,10 +199,10 @@ class Cluster:
         for machine in self.machines.values():
             machine.backlog.drop_unhandled()
         due = [call for call in self.env.calls() if call[0] == self.env.now]
-        for _, _, function, argument in sorted(due, key=itemgetter(1)):
-            if isinstance(argument, SendEvent):
-                receiver = function.__self__.name  # type: ignore[attr-defined] # it is `Machine.receive`
-                self.trace.add(DropEvent, self.env.now, receiver, argument.index, "end")
+        for call in sorted(due, key=itemgetter(1)):
+            event = event_of_call(call)
+            if event is not None and event.kind == "deliver":
+                self.trace.add(DropEvent, self.env.now, event.node, call[3].index, "end")
         self.trace.add(EndEvent, self.env.now, "")
 
     def start(self) -> None:
@@ -229,7 +228,7 @@ class Cluster:
         scenario, pump = self.scenario, None
         if scenario.pump != "plain" and name not in scenario.client_names:
             pump = partial(AdversarialPump, wait_us=scenario.pump_wait_us, skip=scenario.pump_skip)
-        machine = self.machine_type(name, create, self.network, self._on_change, pump)
+        machine = Machine(name, create, self.network, self._on_change, pump)
         self.machines[name] = machine
         if scenario.has_disks:
             model = DiskFaultModel(fsync=scenario.fsync, torn=scenario.disk_faults.torn)

@@ -19,16 +19,17 @@ from paxos_des.errors import ScenarioError
 from paxos_des.failure import Failure
 from paxos_des.names import NodeId, client_name, index_of, leader_name
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import check_scheduled, schedulable, scheduled_choices
+from paxos_des.scheduled_run import schedulable, scheduled_choices
 from paxos_des.shrink.event_script import (
     EventName,
     ScriptedEnvironment,
     ScriptedScheduler,
     causal_past,
-    executed_events,
 )
-from paxos_des.sim.scheduler import EnabledEvent
+from paxos_des.shrink.executed_events import executed_events
+from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation import Simulation
 
 RUNS_MAX = 1_000
 """Runs that the search takes by default."""
@@ -150,13 +151,15 @@ class CausalCoreSearch:
         scheduler = ScriptedScheduler(script, trace)
         env = ScriptedEnvironment(scheduler, len(script))
         choices = scheduled_choices(self.scenario, None, self._requests)
+        simulation = Simulation(self.scenario, choices, trace, (self._check,), env=env)
         try:
-            judges = check_scheduled(self.scenario, env, trace, (self._check,), choices=choices)
+            simulation.run()
         except AssertionError:
             # With fewer events, a broken protocol may fail an assertion of its own. That is not the
             # violation that we look for.
             return None
-        violations = (one for one in judges.violations if one.check == self._check)
+        simulation.break_cycles()
+        violations = (one for one in simulation.suite.violations if one.check == self._check)
         violation = next(violations, None)
         return None if violation is None else (env, scheduler, violation)
 

@@ -15,26 +15,13 @@ from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
-from paxos_des.cluster.cluster import Cluster
-from paxos_des.failure import Failure
 from paxos_des.names import NodeId
-from paxos_des.run import make_check_suite
 from paxos_des.scheduled_run import what_of
-from paxos_des.sim.choices import ChoiceSource, canonical_json
+from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.describe import describe_message, stored_item
-from paxos_des.sim.disk import Disk, DiskFaultModel, WriteBatch
 from paxos_des.sim.environment import Call
-from paxos_des.sim.events import DuplicateEvent, SendEvent
-from paxos_des.sim.machine import Machine
-from paxos_des.sim.scheduler import (
-    Action,
-    Allowed,
-    EnabledEvent,
-    EventKind,
-    ScheduledEnvironment,
-    Scheduler,
-)
-from paxos_des.sim.storage import When
+from paxos_des.sim.event_kinds import EnabledEvent, EventKind
+from paxos_des.sim.scheduler import Action, Allowed, ScheduledEnvironment, Scheduler
 from paxos_des.sim.trace import Trace
 
 T = TypeVar("T")
@@ -168,7 +155,7 @@ class ScriptedEnvironment(ScheduledEnvironment):
     def names(self) -> list[EventName]:
         """Return the names of the events that have happened, in order."""
         events = sorted((*(event for _, event in self.executed), *self.enabled))
-        copies = _copy_numbers(
+        copies = copy_numbers(
             (event.number, event.peer, event.node, event.content)
             for event in events
             if event.kind == "deliver" and event.number not in self.copies
@@ -184,7 +171,7 @@ class ScriptedEnvironment(ScheduledEnvironment):
         return names
 
 
-def _copy_numbers(sent: Iterable[tuple[T, NodeId, NodeId, Any]]) -> dict[T, int]:
+def copy_numbers(sent: Iterable[tuple[T, NodeId, NodeId, Any]]) -> dict[T, int]:
     """Return which of several equal messages on its link each message is, from 1.
 
     A message is given by a key, its sender, its receiver, and its content.
@@ -233,116 +220,3 @@ def _fields(what: str) -> frozenset[tuple[str, str]]:
     table = msgspec.json.decode(what)
     items = table.items() if isinstance(table, dict) else ()
     return frozenset((key, canonical_json(value)) for key, value in items)
-
-
-def executed_events(failure: Failure) -> list[EventName]:
-    """Replay a failure, and return the names of the events that happened, in order."""
-    trace = _RecordingTrace()
-    suite = make_check_suite(failure.scenario, (failure.check,), trace)
-    cluster = _RecordingCluster(failure.scenario, ChoiceSource(None, failure.schedule), trace)
-    suite.stop_on_violation(cluster.env.stop)
-    cluster.run()
-    cluster.break_cycles()
-    suite.break_cycles()
-    return trace.event_names()
-
-
-class _RecordingTrace(Trace):
-    """A trace that also records which events happen.
-
-    Attributes
-    ----------
-    happened
-        In order: the name of each event, or a message and its receiver. Before each crash is a
-        place for the fsync that it interrupted, which is None if its data was lost.
-    """
-
-    __slots__ = ("_sent", "happened")
-
-    def __init__(self) -> None:
-        super().__init__("trace")
-        self.happened: list[EventName | tuple[SendEvent, NodeId] | None] = []
-        self._sent: list[SendEvent] = []
-
-    def flush(self) -> None:
-        self._sent += [event for event in self.block if type(event) is SendEvent]
-        super().flush()
-
-    def event_names(self) -> list[EventName]:
-        self.flush()
-        copies = _copy_numbers(
-            ((event.index, target), event.node, target, event.message)
-            for event in self._sent
-            for target in event.to
-        )
-        names: list[EventName] = []
-        delivered: dict[tuple[int, NodeId], int] = {}
-        for event in self.happened:
-            if isinstance(event, EventName):
-                names.append(event)
-            elif event is not None:
-                envelope, node = event
-                index = envelope.index
-                if isinstance(envelope, DuplicateEvent):
-                    index = envelope.message_id
-                name = name_of_event("deliver", node, envelope.node, envelope.message)
-                before = delivered.setdefault((index, node), len(names))
-                again = int(before != len(names))
-                if again:
-                    names[before] = names[before]._replace(action="double")
-                names.append(name._replace(copy=copies[index, node], again=again))
-        return names
-
-
-class _RecordingMachine(Machine):
-    """A machine that records what its node handles, and its fsyncs, crashes and restarts."""
-
-    _trace: _RecordingTrace
-
-    def _boot(self) -> None:
-        super()._boot()
-        handle, trace = self.handle, self._trace
-
-        def record_and_handle(item: Any) -> None:  # noqa: ANN401 - a message or a timer
-            if isinstance(item, SendEvent):
-                trace.happened.append((item, self.name))
-            elif item is not None and not callable(item):
-                trace.happened.append(name_of_event("timer", self.name, "", item))
-            handle(item)
-
-        self.handle = record_and_handle
-
-    def use_disk(self, model: DiskFaultModel) -> Disk:
-        disk = super().use_disk(model)
-        done, happened = disk.on_durable, self._trace.happened
-
-        def record_done(batch: WriteBatch) -> None:
-            happened.append(name_of_event("fsync", self.name, "", batch))
-            done(batch)
-
-        disk.on_durable = record_done
-        return disk
-
-    def crash(self, when: When = "now") -> None:
-        if when == "now" and self.is_up:
-            assert self.disk is not None, f"{self.name} cannot crash"
-            self._interrupted = self.disk.batch_in_flight
-            self._crashed_at = len(self._trace.happened)
-            self._trace.happened += (None, EventName("crash", self.name))
-        super().crash(when)
-
-    def restart(self) -> None:
-        if not self.is_up:
-            self._trace.happened.append(EventName("restart", self.name))
-        super().restart()
-        assert self.disk is not None, f"{self.name} cannot restart"
-        if self.disk.unacknowledged and self._interrupted is not None:
-            # With controlled scheduling, an fsync either completes or does not. As its data is
-            # there, this one completed just before the crash.
-            name = name_of_event("fsync", self.name, "", self._interrupted)
-            self._trace.happened[self._crashed_at] = name
-            self._interrupted = None
-
-
-class _RecordingCluster(Cluster):
-    machine_type = _RecordingMachine

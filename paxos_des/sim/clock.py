@@ -10,6 +10,7 @@ from typing import Any
 
 from paxos_des.names import NodeId
 from paxos_des.sim.environment import DeterministicEnvironment
+from paxos_des.sim.event_kinds import Subject, event_of_kind
 
 NOMINAL_RATE_PPM = 1_000_000
 """The rate of a clock that is right; in ticks, a microsecond."""
@@ -113,6 +114,11 @@ class Timers:
         for timer in tuple(self._running):
             self.cancel(timer)
 
+    def _firing(self, call: tuple[Any, int]) -> Subject | None:
+        timer, order = call
+        return (self.node, "", timer) if self._running.get(timer) == order else None
+
+    @event_of_kind("timer", _firing)
     def on_due(self, call: tuple[Any, int]) -> None:
         """Fire a timer, unless it was stopped or set again."""
         timer, order = call

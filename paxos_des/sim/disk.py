@@ -22,6 +22,7 @@ from paxos_des.node import Write
 from paxos_des.sim.choices import ChoiceSource, probability_threshold, stream_id
 from paxos_des.sim.delays import Constant, Delay, median_us, quantile_function
 from paxos_des.sim.environment import MAX_TIME_US, DeterministicEnvironment
+from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.values.encoding import encodable, to_json
 
 HEAD_BYTES = 16
@@ -246,6 +247,10 @@ class Disk:
         else:
             self._end(fsync)
 
+    def _completion(self, fsync: _Fsync) -> Subject | None:
+        return (self.node, "", fsync.batch) if fsync is self._fsync else None
+
+    @event_of_kind("fsync", _completion)
     def end_fsync(self, fsync: _Fsync) -> None:
         """Acknowledge a batch, or fail, unless a crash has interrupted the fsync."""
         if fsync is not self._fsync:

@@ -15,12 +15,14 @@ from collections.abc import Callable
 from functools import partial
 from heapq import heappop, heappush
 from itertools import count
+from operator import itemgetter
 from typing import Any
 
 import simpy
 from simpy.core import EmptySchedule, StopSimulation
 from simpy.events import NORMAL, URGENT, Event, EventPriority
 
+from paxos_des.sim.event_kinds import EnabledEvent, event_of_call
 from paxos_des.sim.node_process import NodeProcess
 
 Call = tuple[int, int, Callable[[Any], object], Any]
@@ -62,6 +64,7 @@ class DeterministicEnvironment(simpy.Environment):
         self.next_arrival: Callable[[], int] = count(ARRIVALS).__next__
         self._is_running = False
         self._runs = 0
+        self.has_stopped = False  # by `stop`: after a violation, or at the stop condition
         self.executed_calls = 0  # up to the end of the last run
 
     @property
@@ -87,6 +90,11 @@ class DeterministicEnvironment(simpy.Environment):
         """Return the calls that are scheduled, in no order."""
         return tuple(self._queue)
 
+    def pending_events(self) -> list[EnabledEvent]:
+        """Return the calls that are declared events, in the order in which they are due."""
+        events = map(event_of_call, sorted(self._queue, key=itemgetter(0, 1)))
+        return [event for event in events if event is not None]
+
     def clear(self) -> None:
         """Remove all calls from the queue: the simulation is over."""
         self._queue.clear()
@@ -110,6 +118,7 @@ class DeterministicEnvironment(simpy.Environment):
 
     def stop(self) -> None:
         """Make `run` return None after the current call. Outside `run`, do nothing."""
+        self.has_stopped |= self._is_running
         heappush(self._queue, (self._now, _STOP, self._end_run, self._runs))
 
     def step(self) -> None:
@@ -118,6 +127,29 @@ class DeterministicEnvironment(simpy.Environment):
             raise EmptySchedule
         self._now, _, function, argument = heappop(self._queue)
         function(argument)
+
+    def step_event(self, until_us: int) -> EnabledEvent | None:
+        """Make the calls up to the next declared event, and return that event when it has happened;
+        None if the run stops first, or reaches a time.
+        """
+        self._runs += 1
+        self._is_running, event = True, None
+        try:
+            while event is None and not self.has_stopped:
+                if not self._queue or self._queue[0][0] >= until_us:
+                    self._now = max(self._now, until_us)
+                    break
+                event = event_of_call(self._queue[0])
+                self.executed_calls += 1
+                self.step()
+        finally:
+            self._is_running = False
+        return event
+
+    def run_to(self, at_us: int, order: int) -> None:
+        """Make all calls that come before a place in the queue."""
+        self.call_in_order(at_us, order, self._end_run, self._runs + 1)
+        self.run()
 
     def run(self, until: int | Event | None = None) -> Any:  # type: ignore[override] # noqa: ANN401 - the value of any event
         """Make all calls in order: every one, those before a horizon, or until an event.

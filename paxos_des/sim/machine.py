@@ -18,6 +18,7 @@ from paxos_des.sim.backlog import Backlog
 from paxos_des.sim.clock import NodeClock, Timers
 from paxos_des.sim.delays import Delay, median_us, quantile_function
 from paxos_des.sim.disk import CorruptDisk, Disk, DiskFaultModel
+from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.sim.events import DeliverEvent, SendEvent
 from paxos_des.sim.network import Network
 from paxos_des.sim.processes import Processes
@@ -106,6 +107,10 @@ class Machine:
             transmit = self.transmit  # CPython 3.11 calls a variable faster than an attribute
             transmit(self.name, targets, message)
 
+    def _delivery(self, envelope: SendEvent) -> Subject:
+        return self.name, envelope.node, envelope.message
+
+    @event_of_kind("deliver", _delivery)
     def receive(self, envelope: SendEvent) -> None:
         """Handle a message that arrives. The trace says so only if `SendEvent` does not."""
         if not self._is_plain:
@@ -119,6 +124,7 @@ class Machine:
         handle = self.handle  # as in `send`
         handle(envelope)
 
+    @event_of_kind("deliver", _delivery)
     def receive_late(self, envelope: SendEvent) -> None:
         """Take a message that is not handled when its `SendEvent` says so, or not at all."""
         self.backlog.put(envelope)

@@ -13,26 +13,13 @@ from collections.abc import Callable
 from heapq import heappush
 from typing import Any, Literal, NamedTuple, Protocol
 
+from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
-from paxos_des.sim.clock import Timers
-from paxos_des.sim.disk import Disk
 from paxos_des.sim.environment import Call, DeterministicEnvironment
-from paxos_des.sim.machine import Machine
+from paxos_des.sim.event_kinds import EnabledEvent, EventKind, event_of_call
 
-EventKind = Literal["deliver", "timer", "fsync", "crash", "restart"]
 Action = Literal["happen", "lose", "double"]
 """A message may also be lost, or be delivered and stay enabled once more."""
-
-
-class EnabledEvent(NamedTuple):
-    """An event that can happen next. `number` rises in the order in which events became enabled."""
-
-    number: int
-    kind: EventKind
-    node: NodeId
-    peer: NodeId  # the sender of a message; else empty
-    content: Any  # the message, the timer, or what the fsync writes; None for crashes and restarts
-    parent: int  # the number of the event that caused it, or -1 at the start
 
 
 class Scheduler(Protocol):
@@ -77,30 +64,20 @@ class ScheduledEnvironment(DeterministicEnvironment):
         self.history: list[tuple[EnabledEvent, int, int]] = []
         self.withdrawn_us: dict[int, int] = {}  # by number: when an event was withdrawn
         self.copies: dict[int, int] = {}  # by the number of a duplicate: that of the original
-        self.has_stopped = False  # by a violation, or by the stop condition
         self._current = -1
-        self._is_over = False
 
     def _enable_or_schedule(self, call: Call) -> None:
         """Enable a call that the scheduler controls; put any other into the queue."""
-        order, argument = call[1], call[3]
-        function: Any = call[2]
-        event: tuple[EventKind, NodeId, Any]
-        method = getattr(function, "__func__", None)
-        if method is Machine.receive or method is Machine.receive_late:
-            node, event = function.__self__.name, ("deliver", argument.node, argument.message)
-        elif method is Timers.on_due:
-            node, event = function.__self__.node, ("timer", "", argument[0])
-        elif method is Disk.end_fsync:
-            node, event = function.__self__.node, ("fsync", "", argument.batch)
-        else:
+        enabled = event_of_call(call, self._current)
+        if enabled is None:
             heappush(self._queue, call)
             return
-        kind, peer, content = event
-        enabled = EnabledEvent(order, kind, node, peer, content, self._current)
         self.enabled.append(enabled)
         self._enabled_calls.append(call)
         self.history.append((enabled, self._now, call[0] - self._now))
+
+    def pending_events(self) -> list[EnabledEvent]:
+        return list(self.enabled)
 
     def enable(self, kind: EventKind, node: NodeId, function: Callable[[Any], object]) -> None:
         """Enable a crash or a restart."""
@@ -110,8 +87,6 @@ class ScheduledEnvironment(DeterministicEnvironment):
 
     def withdraw(self, order: int) -> None:
         """Remove an event that cannot happen any more."""
-        if self._is_over:
-            return
         place = bisect_left(self.enabled, (order,))
         assert self.enabled[place].number == order, f"{order} is not enabled"
         self.withdrawn_us[order] = self._now
@@ -129,31 +104,42 @@ class ScheduledEnvironment(DeterministicEnvironment):
     def run(self, until: Any = None) -> None:  # noqa: ANN401 - as in other environments
         """Execute the chosen events until there is none, or the run is stopped or too long."""
         assert type(until) is int, f"expected a horizon in µs, got {until}"
-        enabled, calls, queue = self.enabled, self._enabled_calls, self._queue
-        next_event, actions = self._scheduler.next_event, self._allowed.actions
-        at_us = self._now
-        for _ in range(self._steps_max):
-            at_us += self.step_us
-            if queue and queue[0][0] < at_us:
-                self._make_calls((min(at_us, until),))
-            if self.has_stopped or not enabled or at_us >= until:
-                break
-            choice = next_event(enabled, actions)
-            if choice is None:
-                break
-            action, place = choice
-            event, call = enabled.pop(place), calls.pop(place)
-            if queue and self._make_calls((at_us, event.number)):
-                break
-            self._now, self._current = at_us, event.number
-            if action != "happen":
-                action = self._change(action, event, call)
-            self.executed.append((action, event))
-            if action != "lose":
-                call[2](call[3])
-        self._make_calls((until,))
-        self._is_over = True
-        self.executed_calls = len(self.executed)
+        while self.step_event(until) is not None:
+            pass
+
+    def step_event(
+        self, until_us: int, chosen: tuple[Action, EnabledEvent] | None = None
+    ) -> EnabledEvent | None:
+        """Execute the event that the scheduler or the caller chooses, and return it. If there is
+        none, make the other calls before a time.
+        """
+        enabled, queue, steps = self.enabled, self._queue, self.executed_calls
+        at_us = (steps + 1) * self.step_us
+        if queue and queue[0][0] < at_us:
+            self._make_calls((min(at_us, until_us),))
+        is_over = self.has_stopped or steps >= self._steps_max or not self._now <= at_us < until_us
+        if is_over or not enabled:
+            choice = None
+        elif chosen is None:
+            choice = self._scheduler.next_event(enabled, self._allowed.actions)
+        elif chosen[1] in enabled:
+            choice = chosen[0], enabled.index(chosen[1])
+        else:
+            raise InputError(mismatch("step", "an event that is enabled", str(chosen[1])))
+        if choice is None:
+            self._make_calls((until_us,))
+            return None
+        action, place = choice
+        event, call = enabled.pop(place), self._enabled_calls.pop(place)
+        if queue and self._make_calls((at_us, event.number)):
+            return None
+        self._now, self._current, self.executed_calls = at_us, event.number, steps + 1
+        if action != "happen":
+            action = self._change(action, event, call)
+        self.executed.append((action, event))
+        if action != "lose":
+            call[2](call[3])
+        return event
 
     def _make_calls(self, until: tuple[int, ...]) -> bool:
         """Make the calls before a place in the queue; return whether the run is stopped."""

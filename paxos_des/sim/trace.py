@@ -66,6 +66,7 @@ class Trace:
         # Events that wait to be encoded. `Network.send` adds its events here by itself, completes
         # them, and then encodes a full block.
         self.block: list[TraceEvent] = []
+        self.block_observers: list[Callable[[list[TraceEvent]], object]] = []  # before encoding
         # Called with the number of events and of bytes; may raise an error if the run is too long.
         self.check_length: Callable[[int, int], object] = lambda _, __: None
         self.uses_own_types = False  # a user's classes have to be made JSON first
@@ -136,6 +137,8 @@ class Trace:
         """Encode, hash and (where lines are kept) keep the entries of the block."""
         if not self.block:
             return
+        for observer in self.block_observers:
+            observer(self.block)
         if self.uses_own_types:
             self.block[:] = map(_to_json, self.block)
         lines = self._encoder.encode_lines(self.block)

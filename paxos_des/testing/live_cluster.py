@@ -1,18 +1,13 @@
 """A cluster that a test advances step by step, and changes in between."""
 
-from collections.abc import Callable
 from itertools import count, takewhile
-from typing import Any
 
 from paxos_des.checks.check import Violation
-from paxos_des.checks.suite import CHECKS
-from paxos_des.cluster.cluster import Cluster, prepare
 from paxos_des.cluster.fault_injector import NOTHING, injection
-from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.paxos.types import NOOP, Slot, Value
-from paxos_des.run import Run, check_choice, make_check_suite, simulate
+from paxos_des.run import Run, check_choice, simulate
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
@@ -20,6 +15,7 @@ from paxos_des.scenario.topology import require_known
 from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation import Simulation
 
 
 class LiveCluster:
@@ -38,15 +34,14 @@ class LiveCluster:
         }
         trace = Trace("digest")
         trace.observe(LearnEvent, self._on_learn)
-        self._suite = make_check_suite(self.scenario, CHECKS, trace)
         # With an override for faults, even this one, the cluster has a fault injector.
         choices = ChoiceSource(seed, [injection(0, NOTHING)])
-        self.cluster = Cluster(self.scenario, choices, trace)
+        self._simulation = Simulation(self.scenario, choices, trace)
+        self.cluster, self._suite = self._simulation.cluster, self._simulation.suite
         assert self.cluster.fault_injector is not None
         self._injector = self.cluster.fault_injector
-        self._suite.stop_on_violation(self.cluster.env.stop)
-        self._simulate(self.cluster.start)
-        self._simulate(self._run_until, 0)
+        self._simulation.start()
+        self._run_until(0)
 
     @property
     def now_us(self) -> int:
@@ -101,7 +96,7 @@ class LiveCluster:
         """Simulate this many µs."""
         if type(time_us) is not int or time_us < 1:
             raise InputError(mismatch("advance", "an integer of µs from 1", short_repr(time_us)))
-        self._simulate(self._run_until, self.now_us + time_us)
+        self._run_until(self.now_us + time_us)
 
     def inject(self, **fault: object) -> None:
         """Apply a fault now. It is written as in a scenario, without `at`: `pause="leader-0"`."""
@@ -110,7 +105,8 @@ class LiveCluster:
         check_choice(chosen, self.scenario, "inject")
         if not self.violations:
             self._injections.append(chosen)
-            self._simulate(self._injector.apply, found)
+            with self._simulation.guarded():
+                self._injector.apply(found)
 
     def request(self, client: NodeId) -> None:
         """Let a client send the next request of the scenario's workload."""
@@ -130,16 +126,10 @@ class LiveCluster:
     def heal_link(self, source: NodeId, target: NodeId) -> None:
         self.inject(heal=[source, target])
 
-    def _simulate(self, action: Callable[..., object], *arguments: Any) -> None:  # noqa: ANN401
-        if not self.violations:
-            with forbidden_calls(prepare(self.scenario).replacements):
-                action(*arguments)
-
     def _run_until(self, time_us: int) -> None:
         """Simulate up to the place in the queue where an ordinary run injects faults."""
-        env = self.cluster.env
-        env.call_in_order(time_us, self._injector.next_place, lambda _: env.stop(), None)
-        env.run()
+        if not self.violations:
+            self._simulation.advance(time_us, self._injector.next_place)
 
     def _on_learn(self, entry: LearnEvent) -> None:
         self._learned[entry.node][entry.slot] = entry.value

@@ -21,7 +21,8 @@ from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import ScheduledRun, limit_requests, run_scheduled
 from paxos_des.sim.choices import Random
-from paxos_des.sim.scheduler import Action, EnabledEvent
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.scheduler import Action
 
 ACTIONS: tuple[Action, ...] = ("happen", "lose", "double")
 CANDIDATES = 24

@@ -15,7 +15,8 @@ and reply at once. The other messages of the phase arrive late.
 from collections.abc import Hashable
 
 from paxos_des.sim.choices import Random
-from paxos_des.sim.scheduler import Action, EnabledEvent
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.scheduler import Action
 
 START_WEIGHT, TIMEOUT_WEIGHT, PHASE_WEIGHT, LATE_WEIGHT = 64, 16, 16, 1
 """Relative weights of what happens next.

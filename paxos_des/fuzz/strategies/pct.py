@@ -13,7 +13,8 @@ most bugs do.
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import ScheduledRun, limit_requests, run_scheduled, steps_of
 from paxos_des.sim.choices import Random
-from paxos_des.sim.scheduler import Action, EnabledEvent
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.scheduler import Action
 
 DEPTH_MAX = 4
 HIGH = 1 << 63

@@ -12,7 +12,7 @@ from paxos_des.fuzz.strategies.overlapping_rounds import OverlappingRounds
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import run_scheduled
 from paxos_des.sim.choices import Random
-from paxos_des.sim.scheduler import EnabledEvent
+from paxos_des.sim.event_kinds import EnabledEvent
 
 DUEL = Scenario.named("duel")
 CHECKS = ("agreement",)

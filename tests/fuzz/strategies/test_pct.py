@@ -5,7 +5,8 @@ import pytest
 from paxos_des.fuzz.strategies.pct import HIGH, Pct, pct_bound
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import run_scheduled
-from paxos_des.sim.scheduler import Action, EnabledEvent
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.scheduler import Action
 
 Steps = list[tuple[list[EnabledEvent], EnabledEvent]]
 

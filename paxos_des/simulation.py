@@ -1,0 +1,120 @@
+"""A cluster under its checks. Every kind of run is a `Simulation`."""
+
+from collections.abc import Collection
+from contextlib import AbstractContextManager, nullcontext
+
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.cluster import Cluster, prepare
+from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.errors import InputError, mismatch
+from paxos_des.names import NodeId
+from paxos_des.run import make_check_suite
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.environment import DeterministicEnvironment
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.scheduler import Action, ScheduledEnvironment
+from paxos_des.sim.trace import Trace
+
+
+class Simulation:
+    """Call `start`, then `advance` and `step` in any order, then `finish`. `run` does all of it.
+
+    By default, the simulation is *timed*: delays determine the order of events. In a
+    `ScheduledEnvironment`, any enabled event can be the next one, also a crash or a restart.
+    """
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        choices: ChoiceSource,
+        trace: Trace,
+        checks: Collection[str] = CHECKS,
+        *,
+        env: DeterministicEnvironment | None = None,
+    ) -> None:
+        self.scenario, self.choices, self.trace = scenario, choices, trace
+        self.suite = make_check_suite(scenario, checks, trace)
+        self.cluster = Cluster(scenario, choices, trace, env)
+        self.env = self.cluster.env
+        self.suite.stop_on_violation(self.env.stop)
+        self._replacements = prepare(scenario).replacements
+
+    def run(self) -> None:
+        """Simulate from the start up to a violation, the stop condition or the horizon."""
+        self.start()
+        self.advance(self.scenario.horizon_us)
+        self.finish()
+
+    def start(self) -> None:
+        """Start all nodes."""
+        with self.guarded():
+            self.cluster.start()
+        if isinstance(self.env, ScheduledEnvironment):
+            for name, machine in self.cluster.machines.items():
+                if machine.disk is not None:
+                    self._enable_crash(self.env, name)
+
+    def advance(self, until_us: int, order: int | None = None) -> None:
+        """Simulate all that happens before a time, unless a violation or the stop condition comes
+        first. With `order`, a timed simulation goes on to that place among the calls of the time.
+        """
+        if self.env.has_stopped:
+            return
+        with self.guarded():
+            if order is None:
+                self.env.run(until_us)
+            else:
+                self.env.run_to(until_us, order)
+
+    @property
+    def enabled(self) -> list[EnabledEvent]:
+        """The events that are pending. Those of a timed simulation are in the order of time."""
+        return [] if self.env.has_stopped else self.env.pending_events()
+
+    def step(
+        self, event: EnabledEvent | None = None, action: Action = "happen"
+    ) -> EnabledEvent | None:
+        """Let one event happen, after all faults and stock processes that are due before it. Return
+        the event, or None if the run is over.
+
+        It is the next one in time, or the scheduler's choice. In a `ScheduledEnvironment`, the
+        caller may choose instead.
+        """
+        env, until_us = self.env, self.scenario.horizon_us
+        with self.guarded():
+            if event is None and action == "happen":
+                return env.step_event(until_us)
+            if event is None or not isinstance(env, ScheduledEnvironment):
+                expected = "no arguments, or an event of a scheduled simulation"
+                raise InputError(mismatch("step", expected, f"{event} and {action!r}"))
+            return env.step_event(until_us, (action, event))
+
+    def finish(self) -> None:
+        """End the trace, and run the checks that need the whole run."""
+        self.cluster.end()
+        self.suite.finish(self.env.now)
+
+    def break_cycles(self) -> None:
+        """Free the nodes. The trace and the verdicts remain."""
+        self.cluster.break_cycles()
+        self.suite.break_cycles()
+
+    def guarded(self) -> AbstractContextManager[None]:
+        """Return the context for anything that runs code of the protocol: see `forbidden_calls`."""
+        return forbidden_calls(self._replacements) if self._replacements else nullcontext()
+
+    def _enable_crash(self, env: ScheduledEnvironment, name: NodeId) -> None:
+        """Let the scheduler crash a node; once that has happened, it can restart the node."""
+        machine = self.cluster.machines[name]
+
+        def crash(_: NodeId) -> None:
+            machine.crash()
+            env.enable("restart", name, restart)
+
+        def restart(_: NodeId) -> None:
+            machine.restart()
+            if machine.is_up:
+                self._enable_crash(env, name)
+
+        env.enable("crash", name, crash)
