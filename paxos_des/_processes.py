@@ -1,13 +1,13 @@
 """Worker processes that end when their parent ends, and leave Ctrl-C to it."""
 
 import os
+import signal
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from multiprocessing import parent_process, resource_tracker
 from multiprocessing.connection import wait
-from signal import SIG_BLOCK, SIG_IGN, SIG_SETMASK, SIGINT, pthread_sigmask, signal
 
 
 @contextmanager
@@ -19,20 +19,22 @@ def ignore_sigint_in_children() -> Iterator[None]:
 
     Children inherit the blocked signal. In this process, another thread may still receive it, so a
     handler records it. Only the main thread can set handlers; in other threads, this context does
-    nothing.
+    nothing. Nor does it on Windows, which cannot block signals.
     """
-    if threading.current_thread() is not threading.main_thread():
+    if threading.current_thread() is not threading.main_thread() or not hasattr(
+        signal, "pthread_sigmask"
+    ):
         yield
         return
     resource_tracker.ensure_running()  # starting it later would unblock interrupts
     received: list[int] = []
-    handler = signal(SIGINT, lambda number, _: received.append(number))
-    before = pthread_sigmask(SIG_BLOCK, {SIGINT})
+    handler = signal.signal(signal.SIGINT, lambda number, _: received.append(number))
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield
     finally:
-        pthread_sigmask(SIG_SETMASK, before)
-        signal(SIGINT, handler)
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        signal.signal(signal.SIGINT, handler)
     if received:
         raise KeyboardInterrupt
 
@@ -46,7 +48,8 @@ def process_pool(
     """
     with ProcessPoolExecutor(jobs, initializer=_initialize, initargs=(initialize,)) as pool:
         with ignore_sigint_in_children():
-            pool.submit(int).result()  # the first task starts all processes
+            for started in [pool.submit(int) for _ in range(jobs)]:  # each may start a process
+                started.result()
         try:
             yield pool
         except BaseException:
@@ -57,7 +60,7 @@ def process_pool(
 
 
 def _initialize(initialize: Callable[[], object]) -> None:
-    signal(SIGINT, SIG_IGN)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
     threading.Thread(target=_end_with_parent, daemon=True).start()
     initialize()
 

@@ -1,7 +1,7 @@
 """`paxos-des sweep`: run every combination of some scenario keys, and draw what clients see."""
 
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Executor
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
@@ -22,11 +22,11 @@ from paxos_des.errors import InputError
 from paxos_des.report.failure_text import with_import
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.dask_cluster import dask_executor
 from paxos_des.sweep.intervals import summarize
 from paxos_des.sweep.plan import DEFAULT, parse_vary, read_plan
 from paxos_des.sweep.runner import FAILURES, TABLE
 from paxos_des.sweep.runner import sweep as run_sweep
+from paxos_des.workers.dask_cluster import dask_executor
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -58,7 +58,7 @@ def sweep(  # noqa: PLR0913 - one for each option
         from paxos_des.sweep.plot import plot_service, save  # noqa: PLC0415
     with (
         progress("runs") as line,
-        _cluster(dask, jobs) as executor,
+        _cluster(dask, jobs, line.tell) as executor,
         warnings.catch_warnings(record=True) as left_out,
     ):
 
@@ -118,13 +118,15 @@ def _arguments(
     return {"vary": values, "scenario": scenario_of(scenario or DEFAULT, settings, protocol)}
 
 
-def _cluster(address: str | None, jobs: int | None) -> AbstractContextManager[Executor | None]:
+def _cluster(
+    address: str | None, jobs: int | None, tell: Callable[[str], object]
+) -> AbstractContextManager[Executor | None]:
     if address is None:
         return nullcontext()
     if address != "local" and jobs is not None:
         message = "--jobs: expected --dask local or no --dask: a cluster has its own processes"
         raise InputError(message)
-    return dask_executor(address, jobs or 1)
+    return dask_executor(address, jobs or 1, tell)
 
 
 def _points(table: "pd.DataFrame", varied: list[str]) -> "pd.DataFrame":

@@ -11,16 +11,14 @@ interrupted and continued. `coverage-guided` is an exception: what it tries depe
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Generator
-from concurrent.futures import Future
-from concurrent.futures.process import BrokenProcessPool
+from concurrent.futures import Executor, Future
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 
+import msgspec
 import numpy as np
 
-from paxos_des._processes import process_pool
 from paxos_des.checks.suite import CHECKS
 from paxos_des.errors import InputError, mismatch
 from paxos_des.failure import Failure, check_size
@@ -32,18 +30,19 @@ from paxos_des.fuzz.worker import (
     Chunk,
     Finding,
     FuzzConfig,
+    RemoteWorker,
     ShrinkReport,
     Worker,
     shrink_within_budget,
-    start_worker,
-    try_seeds,
 )
 from paxos_des.run import checks_of, make_check_suite
 from paxos_des.scenario.own_protocol import stop_import
-from paxos_des.scenario.protocols import defining_module
 from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
+from paxos_des.workers.pool import worker_pool
+from paxos_des.workers.shipment import OtherRunError
 
 CHUNKS_AHEAD = 4
 """Chunks per process that are tried while a failure is shrunk."""
@@ -65,6 +64,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     strategy: str = DEFAULT,
     checks: Collection[str] = CHECKS,
     jobs: int = 1,
+    executor: Executor | None = None,
     max_failures: int | None = None,
     folder: Path | None = None,
     save: Callable[[Failure, Path], object] = Failure.save,
@@ -84,6 +84,9 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     jobs
         Number of processes; with 1, everything runs in this process. With more, each process
         imports the main module, which therefore needs `if __name__ == "__main__":`.
+    executor
+        What tries the seeds instead, for example that of a Dask client; `jobs` is then the number
+        of its workers.
     max_failures
         Stop after so many distinct failures; None: try all seeds.
     folder
@@ -108,7 +111,6 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         scenario=scenario,
         strategy=strategy,
         checks=checks_of(scenario) if tuple(checks) == CHECKS else tuple(checks),
-        protocol_module=defining_module(scenario.protocol),
     )
     with ExitStack() as stack:
         worker = stack.enter_context(closing(Worker(config)))
@@ -126,7 +128,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         )  # fmt: skip
         fuzzer = _Fuzzer(
             config=config, worker=worker, journal=journal, folder=folder, save=save,
-            on_progress=on_progress, tell=tell, report=report,
+            on_progress=on_progress, tell=tell, report=report, executor=executor,
         )  # fmt: skip
         return fuzzer.run(max_failures)
 
@@ -177,6 +179,7 @@ class _Fuzzer:
     on_progress: Callable[[FuzzProgress], object]
     tell: Callable[[str], object]
     report: FuzzReport
+    executor: Executor | None
     bugs: dict[str, Bug] = field(default_factory=dict)
     throttles: defaultdict[str, ShrinkThrottle] = field(
         default_factory=lambda: defaultdict(ShrinkThrottle)
@@ -211,14 +214,38 @@ class _Fuzzer:
             return
         new = (
             _try_here(self.worker, untried)
-            if jobs == 1
-            else _try_in_processes(jobs, self.config, untried)
+            if jobs == 1 and self.executor is None
+            else self._try_in_workers(untried)
         )
         with closing(new):
             for chunk in new:
                 if self.journal is not None:
                     self.journal.add(chunk)
                 yield chunk
+
+    def _try_in_workers(self, seeds: range) -> Generator[Chunk]:
+        """Yield the results of some seeds in their order; workers try them in any order."""
+        scenario, jobs = self.config.scenario, self.report.jobs
+        size, unsent, files = 1, seeds, hashes_of(scenario.protocol)
+        results: deque[Future[Chunk]] = deque()
+        try:
+            with worker_pool(RemoteWorker(self.config), [scenario], jobs, self.executor) as submit:
+                while seeds:
+                    while unsent and len(results) < jobs * CHUNKS_AHEAD:
+                        results.append(submit(unsent[:size]))
+                        unsent = unsent[size:]
+                    chunk = results.popleft().result()
+                    size, seeds = _next_size(chunk), range(chunk.stop, seeds.stop)
+                    # The worker has run the code of this process, whatever its own files hold.
+                    files |= {one: hash_of(Path(one)) for one in chunk.files if Path(one).exists()}
+                    yield msgspec.structs.replace(chunk, files=files)
+                    files = {}
+        except OtherRunError:  # a finding, which the report explains
+            self.tell(
+                "a worker does not reproduce the runs of this process: going on without workers"
+            )
+            self.report.jobs = 1
+            yield from _try_here(self.worker, seeds)
 
     def _process(self, chunk: Chunk, max_failures: int | None) -> bool:
         """Process the results of a chunk; return whether there are `max_failures` bugs."""
@@ -321,24 +348,6 @@ def _try_here(worker: Worker, seeds: range) -> Generator[Chunk]:
         chunk = worker.try_seeds(seeds[:size])
         seeds, size = seeds[size:], _next_size(chunk)
         yield chunk
-
-
-def _try_in_processes(jobs: int, config: FuzzConfig, seeds: range) -> Generator[Chunk]:
-    """Yield the results of some seeds in their order; worker processes try them in any order."""
-    size = 1
-    results: deque[Future[Chunk]] = deque()
-    try:
-        with process_pool(jobs, partial(start_worker, config)) as pool:
-            while seeds or results:
-                while seeds and len(results) < jobs * CHUNKS_AHEAD:
-                    results.append(pool.submit(try_seeds, seeds[:size]))
-                    seeds = seeds[size:]
-                chunk = results.popleft().result()
-                size = _next_size(chunk)
-                yield chunk
-    except BrokenProcessPool:
-        message = "fuzz: a worker process died; it may have run out of memory"
-        raise InputError(message) from None
 
 
 def _next_size(chunk: Chunk) -> int:

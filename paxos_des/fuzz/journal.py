@@ -11,6 +11,7 @@ the disk within a second. A line about a failure reaches it before the failure i
 
 import os
 import time
+from hashlib import sha256
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -19,7 +20,8 @@ import msgspec
 from paxos_des._files import fsync_directory, lock, reject_os_errors, short_path
 from paxos_des.errors import InputError, short_repr
 from paxos_des.fuzz.worker import Chunk, FuzzConfig, ShrinkReport
-from paxos_des.scenario.user_code import hash_of, package_hash
+from paxos_des.scenario.user_code import hash_of
+from paxos_des.workers.shipment import hashes_in_memory
 
 JOURNAL = "journal.jsonl"
 SYNC_EVERY_S = 0.5
@@ -36,8 +38,13 @@ def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
         "strategy": config.strategy,
         "checks": list(config.checks),
         "first seed": first_seed,
-        "code": package_hash(),
+        "code": _hash_of_code(config.scenario.protocol),
     }
+
+
+def _hash_of_code(protocol: str) -> str | None:
+    hashes = hashes_in_memory(protocol)
+    return None if None in hashes.values() else sha256(_encode(hashes)).hexdigest()
 
 
 class Journal:
@@ -147,7 +154,7 @@ class Journal:
         for name in {**header, **self._header}:
             written, wanted = header.get(name), self._header.get(name)
             if name == "code":
-                self.has_other_code = written != wanted
+                self.has_other_code = written != wanted or wanted is None
             elif written != wanted:
                 values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"
                 self._reject(f" was written with {values}: use another folder")

@@ -2,7 +2,8 @@
 
 import sys
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
+from functools import cached_property
 from typing import Annotated, Any
 
 import msgspec
@@ -13,7 +14,6 @@ from paxos_des.failure.reproducibility import explain, why_not_reproducible
 from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.random_delays import Attempt
 from paxos_des.run import read_schedule
-from paxos_des.scenario.protocols import import_plugins
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
 from paxos_des.scheduled_run import ScheduledRun
@@ -40,14 +40,11 @@ SHRINK_S = 90.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FuzzConfig:
-    """What every worker needs to know. A worker process imports `protocol_module`, which registers
-    the scenario's protocol.
-    """
+    """What every worker needs to know."""
 
     scenario: Scenario
     strategy: str
     checks: tuple[str, ...]
-    protocol_module: str
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -217,16 +214,17 @@ def shrink_within_budget(failure: Failure) -> tuple[ShrinkReport, Shrunk]:
     return report, shrunk
 
 
-_worker: Worker
-"""The worker of a worker process."""
+class RemoteWorker:
+    """Tries seeds with a `Worker` that it makes in the process where it is first called."""
 
+    def __init__(self, config: FuzzConfig) -> None:
+        self._fields = {one.name: getattr(config, one.name) for one in fields(config)}
+        self._scenario = self._fields.pop("scenario").to_dict()
 
-def start_worker(config: FuzzConfig) -> None:
-    global _worker  # noqa: PLW0603 - a process pool passes functions, not objects
-    import_plugins(config.protocol_module, "fuzz")
-    _worker = Worker(config)
+    @cached_property
+    def _worker(self) -> Worker:
+        scenario = Scenario.from_dict(self._scenario, where="scenario")
+        return Worker(FuzzConfig(scenario=scenario, **self._fields))
 
-
-def try_seeds(seeds: range) -> Chunk:
-    """Run the schedules of some seeds with the worker of this process."""
-    return _worker.try_seeds(seeds)
+    def __call__(self, seeds: range) -> Chunk:
+        return self._worker.try_seeds(seeds)

@@ -28,6 +28,9 @@ Kinds = dict[str, type[Node]]
 ONLY_GROUP = "node"
 """The group of a protocol with one kind of node."""
 
+SENT_KINDS: dict[str, Kinds] = {}
+"""The protocols that a worker has got from its client."""
+
 _KINDS: dict[str, type[Node]] = {}
 
 
@@ -106,6 +109,8 @@ def is_own(protocol: str) -> bool:
 
 def kinds_of(protocol: str) -> Kinds:
     """Return the class of each group of nodes. What is not known yet is imported."""
+    if protocol in SENT_KINDS:
+        return SENT_KINDS[protocol]
     return {group: _class_named(name) for group, name in class_names(protocol).items()}
 
 

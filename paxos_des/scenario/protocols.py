@@ -21,7 +21,7 @@ from paxos_des.node import Node
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.config import ClusterConfig, Workload
 from paxos_des.paxos.leader import Leader
-from paxos_des.scenario.own_protocol import Kinds, is_own, kinds_of, not_imported
+from paxos_des.scenario.own_protocol import SENT_KINDS, Kinds, is_own, kinds_of, not_imported
 
 MakeAcceptor = Callable[[NodeId, ClusterConfig], Node]
 MakeLeader = Callable[[NodeId, ClusterConfig, NodeId | None], Node]
@@ -107,6 +107,22 @@ def registered(protocol: ProtocolDefinition) -> Iterator[ProtocolDefinition]:
         if protocol is not MULTI_PAXOS:
             _PROTOCOLS.pop(protocol.name, None)
             _HOMES.pop(protocol.name, None)
+
+
+@contextmanager
+def standing_in(protocol: ProtocolDefinition, home: str) -> Iterator[None]:
+    """Let a protocol that another process has sent stand for its name, in a `with` block."""
+    before = dict(_PROTOCOLS), dict(_HOMES), dict(SENT_KINDS)
+    _PROTOCOLS[protocol.name], _HOMES[protocol.name] = protocol, home
+    if protocol.kinds is not None:
+        SENT_KINDS[protocol.name] = protocol.kinds
+    try:
+        yield
+    finally:
+        tables: tuple[Any, ...] = _PROTOCOLS, _HOMES, SENT_KINDS
+        for table, old in zip(tables, before, strict=True):
+            table.pop(protocol.name, None)
+            table.update(old)
 
 
 def protocol_named(name: str) -> ProtocolDefinition:

@@ -4,6 +4,7 @@ import os
 import sys
 import sysconfig
 import time
+from collections.abc import Iterable
 from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
@@ -23,17 +24,23 @@ Hashes = dict[str, str | None]
 """The hashes of files; None if it is not known which content is in use."""
 
 
+def is_installed(file: str) -> bool:
+    """Whether a file is part of Python, of an installed package, or of this package."""
+    folders = (f"{os.sep}{name}-packages{os.sep}" for name in ("site", "dist"))
+    return file.startswith(_INSTALLED) or any(folder in file for folder in folders)
+
+
 def user_modules(protocol: str) -> dict[str, ModuleType]:
     """Return, by file, the imported modules on which a user's protocol may depend: all that are
     not part of Python, of an installed package, or of this package.
 
     Empty if the protocol itself is part of this package.
     """
-    homes = _homes(protocol)
+    homes = homes_of(protocol)
     found = {}
     for name, module in tuple(sys.modules.items()) if homes else ():
         file = getattr(module, "__file__", None) or ""
-        if name in homes or (file.endswith(".py") and not file.startswith(_INSTALLED)):
+        if name in homes or (file.endswith(".py") and not is_installed(file)):
             found[file] = module
     return found
 
@@ -42,14 +49,14 @@ def hashes_of(protocol: str) -> Hashes:
     """Return the hashes of a user's modules, and of data files beside them."""
     files = {Path(file) for file in user_modules(protocol)}
     for folder in {file.parent for file in files if file.name}:
-        files.update(file for file in folder.iterdir() if file.suffix in _DATA)
+        files.update(file for file in folder.glob("*") if file.suffix in _DATA)
     return {str(file): hash_of(file) for file in sorted(files)}
 
 
 def hashes_of_classes(protocol: str) -> Hashes:
     """Return the hashes of the files that define a user's protocol, by their names."""
     files = [
-        Path(getattr(sys.modules.get(name), "__file__", None) or "") for name in _homes(protocol)
+        Path(getattr(sys.modules.get(name), "__file__", None) or "") for name in homes_of(protocol)
     ]
     return {file.name: hash_of(file) for file in sorted(files)}
 
@@ -59,18 +66,23 @@ def hash_of(file: Path) -> str | None:
     memory may be older. Code without a file, as in a notebook, has none, either.
     """
     try:
-        is_known = file.stat().st_mtime < _STARTED_S
+        is_known = not _STARTED_S <= file.stat().st_mtime <= time.time()
         return sha256(file.read_bytes()).hexdigest() if is_known else None
     except OSError:
         return None
 
 
-def package_hash() -> str:
-    files = sorted(_PACKAGE.rglob("*.py"))
-    return sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
+def hash_of_files(files: Iterable[Path]) -> str | None:
+    """Return one hash of several files; None if one of them has none."""
+    hashes = list(map(hash_of, files))
+    return None if None in hashes else sha256(repr(hashes).encode()).hexdigest()
 
 
-def _homes(protocol: str) -> frozenset[str]:
+def package_hash() -> str | None:
+    return hash_of_files(sorted(_PACKAGE.rglob("*.py")))
+
+
+def homes_of(protocol: str) -> frozenset[str]:
     """Return the names of the user's modules that define a protocol."""
     names = {defining_module(protocol)}
     if is_own(protocol):

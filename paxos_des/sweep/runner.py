@@ -3,8 +3,9 @@
 import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import BrokenExecutor, CancelledError, Executor
-from contextlib import contextmanager, nullcontext
+from concurrent.futures import Executor
+from contextlib import contextmanager
+from functools import partial
 from hashlib import sha256
 from io import BytesIO
 from itertools import groupby
@@ -13,20 +14,19 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from paxos_des import __version__
 from paxos_des._files import format_json, short_path, write_bytes, write_text
-from paxos_des._processes import process_pool
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
 from paxos_des.paxos.checks.votes import Votes
 from paxos_des.run import simulate
 from paxos_des.scenario import parse
-from paxos_des.scenario.protocols import defining_module, import_plugins
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.scenario.user_code import Hashes, hashes_of, package_hash
+from paxos_des.scenario.user_code import Hashes, hashes_of
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.plan import DEFAULT, Cell, Point, Settings, Vary, points_of
+from paxos_des.workers.pool import worker_pool
+from paxos_des.workers.shipment import hashes_in_memory
 
 try:
     import pandas as pd
@@ -46,20 +46,12 @@ OnProgress = Callable[[int, int, int], object]
 
 
 class Task(NamedTuple):
-    """Some runs of one point.
-
-    Attributes
-    ----------
-    module
-        The module that registers the scenario's protocol.
-    """
+    """Some runs of one point."""
 
     cells: dict[str, Cell]
     scenario: Scenario
     seeds: range
     window: Window
-    module: str
-    version: str
 
 
 def sweep(
@@ -141,11 +133,8 @@ def _tasks(point: Point, settings: Settings) -> list[Task]:
     """Return the tasks that run a point as often as wanted."""
     seeds = range(settings.seed, settings.seed + settings.replications)
     window = Window(settings.warm_up_us, settings.deadline_us)
-    module = defining_module(point.scenario.protocol)
     return [
-        Task(
-            point.cells, point.scenario, seeds[at : at + RUNS_PER_TASK], window, module, __version__
-        )
+        Task(point.cells, point.scenario, seeds[at : at + RUNS_PER_TASK], window)
         for at in range(0, len(seeds), RUNS_PER_TASK)
     ]
 
@@ -156,8 +145,7 @@ def _code_of(points: list[Point]) -> dict[str, Hashes]:
     for scenario in protocols.values():
         if scenario.is_own:  # handlers may import further modules
             simulate(scenario.replace(), seed=0, record="nothing")  # a copy: it keeps objects
-    package: Hashes = {"paxos_des": package_hash()}
-    return {protocol: package | hashes_of(protocol) for protocol in protocols}
+    return {protocol: hashes_in_memory(protocol) | hashes_of(protocol) for protocol in protocols}
 
 
 def _key(point: Point, settings: Settings, code: dict[str, Hashes]) -> str:
@@ -174,36 +162,26 @@ def _results(
     tasks: list[Task], jobs: int, executor: Executor | None
 ) -> Iterator[Iterator[list[Row]]]:
     """Run tasks, and give their results in the same order."""
-    if executor is None and jobs == 1:
+    if not tasks or (executor is None and jobs == 1):
         yield map(run_task, tasks)
         return
-    try:
-        jobs = min(jobs, max(len(tasks), 1))
-        with process_pool(jobs) if executor is None else nullcontext(executor) as pool:
-            # Not `pool.map`: it cancels tasks when it is interrupted, and if their processes have
-            # ended by then, Python 3.11 prints an error.
-            futures = [pool.submit(run_task, task) for task in tasks][::-1]
-            yield (futures.pop().result() for _ in tasks)
-    except (BrokenExecutor, CancelledError) as error:
-        message = (
-            f"sweep: lost a worker process, perhaps for lack of memory ({type(error).__name__}); "
-            f"the same command continues"
-        )
-        raise InputError(message) from None
+    scenarios = {task.scenario.protocol: task.scenario for task in reversed(tasks)}
+    function = partial(_run_sent, run_task)
+    with worker_pool(function, scenarios.values(), min(jobs, len(tasks)), executor) as submit:
+        # Not `Executor.map`: it cancels tasks when it is interrupted, and if their processes have
+        # ended by then, Python 3.11 prints an error.
+        sent = (task._asdict() | {"scenario": task.scenario.to_dict()} for task in tasks)
+        futures = list(map(submit, sent))[::-1]
+        yield (futures.pop().result() for _ in tasks)
+
+
+def _run_sent(run: Callable[[Task], list[Row]], fields: dict[str, Any]) -> list[Row]:
+    scenario = Scenario.from_dict(fields["scenario"], where="scenario")
+    return run(Task(**fields | {"scenario": scenario}))
 
 
 def run_task(task: Task) -> list[Row]:
-    """Run a task in a worker process, and return a row for each run.
-
-    Raises
-    ------
-    InputError
-        If this process, on another machine, has another version of paxos_des.
-    """
-    if task.version != __version__:
-        message = f"sweep: expected workers with paxos_des {task.version}, got {__version__}"
-        raise InputError(message)
-    import_plugins(task.module, "sweep")
+    """Run a task, and return a row for each run."""
     return [_run(task, seed) for seed in task.seeds]
 
 

@@ -168,7 +168,7 @@ def test_the_death_of_a_worker_process_is_reported(monkeypatch: pytest.MonkeyPat
             os.kill(os.getpid(), signal.SIGKILL)
             return super().attempt(seed)
 
-    with pytest.raises(InputError, match="a worker process died"):
+    with pytest.raises(InputError, match="lost a worker process"):
         fuzz_with(Dying(), monkeypatch, jobs=2)
 
 

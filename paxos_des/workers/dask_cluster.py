@@ -1,10 +1,11 @@
-"""Dask as an executor, for sweeps that need more than one machine."""
+"""Dask as an executor, for work that needs more than one machine."""
 
 import logging
 import socket
-from collections.abc import Iterator
+import threading
+from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from paxos_des._processes import ignore_sigint_in_children
@@ -12,12 +13,16 @@ from paxos_des.errors import InputError, short_repr
 
 CONNECT_S = 5.0
 """The time that a scheduler has to answer."""
+WATCH_EVERY_S = 1.0
 GREETING_BYTES_MAX = 65_536
 
 
 @contextmanager
-def dask_executor(address: str, jobs: int) -> Iterator[Executor]:
+def dask_executor(
+    address: str, jobs: int, tell: Callable[[str], object] = str
+) -> Iterator[Executor]:
     """Connect to a Dask scheduler; with the address `local`, start a cluster of `jobs` processes.
+    `tell` is called with a sentence whenever the cluster is without workers.
 
     Raises
     ------
@@ -39,13 +44,33 @@ def dask_executor(address: str, jobs: int) -> Iterator[Executor]:
                     set_as_default=False,
                 ) if address == "local" else _connect(distributed, address)
             )  # fmt: skip
-        with client:
+        with client, _watching(client, tell):
             yield client.get_executor(pure=False)
     except distributed.KilledWorker as error:
         message = f"--dask: {error}"
         raise InputError(message) from None
     finally:
         logging.disable(logging.NOTSET)
+
+
+@contextmanager
+def _watching(client: Any, tell: Callable[[str], object]) -> Iterator[None]:  # noqa: ANN401 - Dask has no types
+    ended = threading.Event()
+
+    def watch() -> None:
+        had_workers = True
+        with suppress(Exception):  # the scheduler is gone: the tasks report it
+            while not ended.wait(WATCH_EVERY_S):
+                has_workers = bool(client.nthreads())
+                if had_workers and not has_workers:
+                    tell(f"waiting for workers: start `dask worker {client.scheduler.address}`")
+                had_workers = has_workers
+
+    threading.Thread(target=watch, daemon=True).start()
+    try:
+        yield
+    finally:
+        ended.set()
 
 
 def _connect(distributed: Any, address: str) -> Any:  # noqa: ANN401 - Dask has no types

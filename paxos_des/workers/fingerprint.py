@@ -1,0 +1,226 @@
+"""The fingerprint of code in memory: its functions, their settings, and the packages they use.
+
+Files alone do not say what runs: a script may set an attribute of a class from its arguments, and
+an installed package may be replaced.
+"""
+
+import dis
+import re
+import sys
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from functools import partial
+from hashlib import sha256
+from importlib import import_module
+from importlib.machinery import EXTENSION_SUFFIXES
+from importlib.util import find_spec, resolve_name
+from pathlib import Path
+from types import CodeType, FunctionType, ModuleType
+from typing import Any
+
+from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed
+
+_IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
+_OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
+"""A run of this package is the same with any version of its dependencies."""
+_LOOKUPS = frozenset(("globals", "eval", "exec", "modules", "get_type_hints"))
+"""A function with one of these names may use any name of its module."""
+_CACHES = frozenset(
+    ("__slotnames__", "__builtins__", "__spec__", "__loader__", "__warningregistry__")
+)
+_PLAIN = frozenset((type(None), bool, int, float, complex, str, bytes))
+
+
+class Fingerprint:
+    """Follows some objects to all of the user's code that they use.
+
+    Attributes
+    ----------
+    digest
+        A hash of that code, and of the values that it refers to.
+    modules
+        The user's modules that contain it, by name. Those in `homes` are the user's even if they
+        are installed.
+    whole
+        The names of the modules of which it may use anything.
+    packages
+        The names of the installed packages that it uses.
+    """
+
+    def __init__(self, objects: object, homes: Collection[str] = ()) -> None:
+        self.modules: dict[str, ModuleType] = {}
+        self.whole: set[str] = set()
+        self.packages: set[str] = set()
+        self._homes = homes
+        seen: dict[int, tuple[int, object]] = {}  # keeps each object, so that its id stays its own
+        digest, todo = sha256(), [objects]
+        while todo:
+            one = todo.pop()
+            if type(one) in _PLAIN:
+                text = hex(one) if type(one) is int else ascii(one)
+            elif id(one) in seen:
+                text = f"#{seen[id(one)][0]}"
+            else:
+                if type(one) not in (tuple, frozenset, CodeType):  # the compiler may share these
+                    seen[id(one)] = len(seen), one
+                parts = list(self._parts(one))
+                text = f"{type(one).__name__} {len(parts)}"
+                todo += parts
+            digest.update(f"{text},".encode())
+        self.digest = digest.hexdigest()
+
+    def _parts(self, one: Any) -> Iterator[object]:  # noqa: ANN401 - any object of the user
+        if type(one) in (list, tuple):
+            yield from one
+        elif type(one) in (set, frozenset):
+            yield from sorted(one, key=repr)
+        elif type(one) is dict:
+            yield from one.items()
+        elif isinstance(one, CodeType):
+            yield from (one.co_code, one.co_names, one.co_consts)
+        elif isinstance(one, FunctionType):
+            yield from self._parts_of_function(one)
+        elif isinstance(one, type):
+            yield one.__qualname__
+            if self._is_users(one.__module__):
+                yield from (type(one), one.__bases__, names_of(one))
+        elif isinstance(one, ModuleType):
+            yield one.__name__
+            if self._is_users(one.__name__):
+                self.whole.add(one.__name__)
+                yield names_of(one)
+        else:
+            yield from _parts_of_instance(one)
+
+    def _parts_of_function(self, function: FunctionType) -> Iterator[object]:
+        names = function.__globals__
+        is_users = self._is_users(names.get("__name__") or "builtins")
+        yield function.__qualname__
+        for cell in function.__closure__ or ():  # a library's decorator holds the user's function
+            with suppress(ValueError):  # it is empty
+                yield cell.cell_contents
+        if not is_users:
+            return
+        yield from (
+            function.__code__,
+            function.__defaults__,
+            function.__kwdefaults__,
+            vars(function),
+        )
+        for code in _nested(function.__code__):
+            yield from (
+                names[name] for name in code.co_names if name in names and name not in _CACHES
+            )
+            yield from _imported_by(code, names.get("__package__"))
+            if _LOOKUPS.intersection(code.co_names):
+                yield sys.modules.get(names["__name__"])
+
+    def _is_users(self, name: str) -> bool:
+        """Take note of a module, and return whether it is the user's."""
+        module, package = sys.modules.get(name), name.partition(".")[0]
+        if module is None or name in self.modules:
+            return True
+        places = getattr(module, "__file__", None), *getattr(module, "__path__", ())
+        place = next(filter(None, places), "")
+        is_source = bool(place) and not place.endswith(tuple(EXTENSION_SUFFIXES))
+        if name in ("__main__", *self._homes) or (is_source and not is_installed(place)):
+            self.modules[name] = module
+            return True
+        self.packages.add(package)
+        return False
+
+
+def names_of(owner: type | ModuleType) -> dict[str, Any]:
+    """Return the attributes of a class or module, without those that Python keeps for itself."""
+    return {name: value for name, value in vars(owner).items() if name not in _CACHES}
+
+
+def _parts_of_instance(one: Any) -> Iterator[object]:  # noqa: ANN401 - likewise
+    yield type(one)
+    if isinstance(one, property):
+        yield from (one.fget, one.fset)
+    elif isinstance(one, partial):
+        yield from (one.func, one.args, one.keywords)
+    elif hasattr(type(one), "__func__"):
+        yield from (one.__func__, getattr(one, "__self__", None))
+    elif hasattr(type(one), "cache_info"):
+        yield one.__wrapped__
+    else:
+        with suppress(Exception):  # as for a lock or an open file: only its type is known
+            yield from (
+                list(part) if isinstance(part, Iterator) else part for part in one.__reduce_ex__(4)
+            )
+
+
+def _nested(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _nested(constant)
+
+
+def _imported_by(code: CodeType, package: str | None) -> Iterator[ModuleType]:
+    """Import the modules that a function imports when it is called, and yield them."""
+    steps = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
+    names: list[str] = []
+    for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
+        if step.opname == "IMPORT_NAME":
+            with suppress(ImportError):
+                name = resolve_name("." * level.argval + step.argval, package)
+                names += [name.partition(".")[0], name]
+                names += [f"{name}.{member}" for member in members.argval or ()]
+    if "import_module" in code.co_names:
+        names += [one for one in code.co_consts if isinstance(one, str) and one in sys.modules]
+    modules = []
+    for name in names:
+        if name.partition(".")[0] not in sys.stdlib_module_names:
+            with suppress(Exception):  # the run reports it, if it gets there
+                modules.append(import_module(name))
+    yield from modules
+
+
+def hashes_of_packages(names: Iterable[str]) -> Hashes:
+    """Return a hash of each installed package, and of those that they import.
+
+    A package with compiled parts has other files on each system, so its version stands for it.
+    """
+    found: Hashes = {}
+    todo = set(names)
+    while todo := todo - found.keys() - sys.stdlib_module_names - _OURS:
+        name = todo.pop()
+        files = _files_of(name)
+        is_compiled = any(file.suffix != ".py" for file in files)
+        if is_compiled and (versions := _versions_of(name)):
+            found[name] = hash_of_files(files[:1]) and versions
+            continue
+        found[name] = hash_of_files(files) if files else "not installed"
+        for file in () if is_compiled else files:
+            for one, several in _IMPORT.findall(file.read_bytes()):
+                todo.update(re.findall(r"(?:^|,) *(\w+)", (one or several).decode()))
+    return dict(sorted(found.items()))
+
+
+def _files_of(package: str) -> list[Path]:
+    try:
+        spec = find_spec(package)
+    except (ImportError, ValueError):
+        spec = None
+    if spec is None:
+        return []
+    folders = spec.submodule_search_locations
+    if folders is None:
+        return [Path(spec.origin)] if spec.origin and spec.has_location else []
+    return sorted(
+        file
+        for folder in folders
+        for file in Path(folder).rglob("*")
+        if file.suffix in (".py", ".so", ".pyd") and "tests" not in file.relative_to(folder).parts
+    )
+
+
+def _versions_of(package: str) -> str:
+    from importlib import metadata  # noqa: PLC0415 - it is slow to import, and few protocols need it
+
+    with suppress(metadata.PackageNotFoundError):
+        return metadata.version(package)
+    return " ".join(map(metadata.version, metadata.packages_distributions().get(package, ())))

@@ -1,0 +1,38 @@
+"""The workers of sweeps and of fuzzing: processes of this machine, or any executor."""
+
+import multiprocessing
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import BrokenExecutor, CancelledError, Executor, Future
+from contextlib import contextmanager, nullcontext
+from functools import partial
+from typing import Any
+
+from paxos_des._processes import process_pool
+from paxos_des.errors import InputError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.workers.shipment import Function, run_shipped, shipping
+
+
+@contextmanager
+def worker_pool(
+    function: Function, scenarios: Collection[Scenario], jobs: int, executor: Executor | None = None
+) -> Iterator[Callable[[object], Future[Any]]]:
+    """Give a function that submits a task. A worker then calls `function` with it.
+
+    `scenarios` has one for each protocol that the tasks need. `function` may hold functions of the
+    user. Tasks and results are plain data. Without an executor, there are `jobs` new processes.
+    """
+    method = multiprocessing.get_start_method(allow_none=True)
+    forks = executor is None and (method or multiprocessing.get_all_start_methods()[0]) == "fork"
+    try:
+        with (
+            shipping(function, scenarios, forks=forks) as shipment,
+            process_pool(jobs) if executor is None else nullcontext(executor) as pool,
+        ):
+            yield partial(pool.submit, partial(run_shipped, shipment))
+    except (BrokenExecutor, CancelledError) as error:
+        message = (
+            f"lost a worker process, perhaps for lack of memory ({type(error).__name__}); "
+            f"the same command continues"
+        )
+        raise InputError(message) from None
