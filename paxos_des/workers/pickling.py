@@ -5,12 +5,13 @@ Some kinds of class that protocols use for their messages need a rule of their o
 """
 
 import dataclasses
+import marshal
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from enum import Enum
 from functools import lru_cache
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import IO, Any
 from weakref import WeakKeyDictionary
 
@@ -59,6 +60,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if isinstance(one, ModuleType) and one.__name__ in self._modules:
             known = vars(one).keys() & ("__file__", "__package__")
             return ModuleType, (one.__name__,), {name: vars(one)[name] for name in known}
+        if isinstance(one, CodeType):  # cloudpickle drops the name of its file
+            return marshal.loads, (marshal.dumps(one),)
         if type(one) in _LOCKS:
             return _LOCKS[type(one)], ()
         if type(one) is WeakKeyDictionary:  # `singledispatch` has one
