@@ -17,7 +17,8 @@ import msgspec
 from paxos_des.errors import FailureError, InputError, short_repr
 
 FAILURE_FORMAT = "paxos-des-failure"
-FAILURE_VERSION = 1
+FAILURE_VERSION = 2
+"""Version 2 adds `original`. A failure without it is written as version 1."""
 
 BYTES_MAX = 32_000_000
 """Maximum size of a failure file: about 100,000 overrides. Most failures have ten."""
@@ -82,11 +83,11 @@ def read_document(path: Path) -> dict[str, Any]:
         got = short_repr(document.get("format"))
         reject_file(f"{where}, format", f"expected {FAILURE_FORMAT!r}, got {got}")
     version = document.get("version")
-    if type(version) is not int or version != FAILURE_VERSION:
+    if type(version) is not int or not 1 <= version <= FAILURE_VERSION:
         is_later = type(version) is int and version > FAILURE_VERSION
         hint = " (written by a later version of paxos-des)" if is_later else ""
         reject_file(
-            f"{where}, version", f"expected {FAILURE_VERSION}, got {short_repr(version)}{hint}"
+            f"{where}, version", f"expected 1 to {FAILURE_VERSION}, got {short_repr(version)}{hint}"
         )
     return document
 

@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from shell import assert_refuses, in_process
 
 from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
@@ -12,7 +13,6 @@ from paxos_des.failure.tokens import token_of
 from paxos_des.mutants.mutant import saved_schedule
 from paxos_des.scenario import own_protocol
 from paxos_des.testing.failures import assert_fixed
-from tests.shell import assert_refuses, in_process
 
 MARK = Path("IMPORTED")
 GUEST = """

@@ -8,6 +8,7 @@ import signal
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from textwrap import shorten
 
 from paxos_des._files import short_path, write_text
 from paxos_des.checks.suite import CheckSuite
@@ -119,6 +120,19 @@ def limited_time() -> Iterator[None]:
     finally:
         signal.setitimer(signal.ITIMER_VIRTUAL, 0)
         signal.signal(signal.SIGVTALRM, before)
+
+
+def changed_rows(failure: Failure) -> list[tuple[str, str]]:
+    """Return the row of a table that says what shrinking has changed in the scenario, if any."""
+    changes = [
+        f"{key} {_brief(old)} → {_brief(new)}"
+        for key, (old, new) in failure.scenario_changes.items()
+    ]
+    return [("changed", ", ".join(changes))] if changes else []
+
+
+def _brief(value: object) -> str:
+    return shorten(value if isinstance(value, str) else json.dumps(value), 40, placeholder=" …")
 
 
 def save_with_test(failure: Failure, path: Path) -> Path:

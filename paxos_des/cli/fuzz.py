@@ -17,7 +17,7 @@ from paxos_des.cli.console import (
     progress,
     rate,
 )
-from paxos_des.cli.files import save_with_test, scenario_of
+from paxos_des.cli.files import changed_rows, save_with_test, scenario_of
 from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
@@ -134,6 +134,7 @@ def _bug(bug: Bug) -> Iterator[Row]:
     core = "" if failure.core is None else f"; causal core: {pluralize(len(failure.core), 'event')}"
     more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"
     overrides = pluralize(len(failure.schedule), "override")
+    yield from changed_rows(failure)
     yield "schedule", f"{overrides}, {bug.report.before:,} before shrinking{core}{more}"
     for override in failure.schedule[:OVERRIDES_SHOWN]:
         yield "", f"- {describe(override)}"
@@ -209,6 +210,7 @@ def _bug_document(bug: Bug, folder: Path | None) -> dict[str, Any]:
         "before": bug.report.before,
         "after": len(bug.failure.schedule),
         "core": None if bug.failure.core is None else len(bug.failure.core),
+        "changes": bug.failure.scenario_changes,
         "is_minimal": bug.report.is_minimal,
         "file": file,
         "failure": bug.failure.to_dict() if file is None else None,

@@ -1,5 +1,6 @@
 """`paxos-des show`: a failure or a saved trace as a diagram."""
 
+import json
 import sys
 from collections.abc import Iterable
 from hashlib import sha256
@@ -88,9 +89,7 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
     """
     header, lines = read_trace(path)
     scenario = scenario_of_trace(path, header, trust=trust)
-    digest = sha256()
-    for line, _ in lines:
-        digest.update(line)
+    saved = _unordered_digest(json.loads(line.decode(errors="replace")) for line, _ in lines)
     run = simulate(
         scenario,
         seed=header.seed,
@@ -98,13 +97,21 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
         checks=header.checks,
         extend=limit_trace,
     )
-    if run.digest != digest.hexdigest():
+    if _unordered_digest(run.trace) != saved:
         message = (
             f"cannot make a page of {short_path(path)}: the code has changed, and this seed and "
             "schedule now give another run"
         )
         raise InputError(message)
     return run
+
+
+def _unordered_digest(entries: Iterable[object]) -> bytes:
+    """Return a hash of trace entries that does not depend on the order of their keys."""
+    digest = sha256()
+    for entry in entries:
+        digest.update(json.dumps(entry, sort_keys=True).encode())
+    return digest.digest()
 
 
 def _failure(path: Path, *, trust: bool) -> Shown:

@@ -12,9 +12,9 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
 )
-from paxos_des.cli.files import load_failure, save_with_test
-from paxos_des.failure import Failure, is_same_bug
-from paxos_des.failure.similar_runs import find_again
+from paxos_des.cli.files import changed_rows, load_failure, save_with_test
+from paxos_des.failure import Failure
+from paxos_des.failure.similar_runs import with_current_code
 from paxos_des.failure.tokens import is_token, token_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.scenario.scenario import pluralize
@@ -48,6 +48,7 @@ def shrink(*, file: Path, out: Path | None, trust: bool, as_json: bool) -> int:
                 "before": shrunk.before,
                 "after": len(small.schedule),
                 "core": None if small.core is None else len(small.core),
+                "changes": small.scenario_changes,
                 "runs": shrunk.runs,
                 "is_minimal": shrunk.is_minimal,
                 "failure": small.to_dict(),
@@ -61,6 +62,7 @@ def shrink(*, file: Path, out: Path | None, trust: bool, as_json: bool) -> int:
     print_table(
         [
             ("shrunk", f"from {shrunk.before:,} to {after}, in {pluralize(shrunk.runs, 'run')}"),
+            *changed_rows(small),
             ("saved", f"{out}, and {test}, a regression test"),
             *([("page", f"{page}: open it in a browser")] if page.is_file() else []),
         ]
@@ -74,12 +76,11 @@ def shrink(*, file: Path, out: Path | None, trust: bool, as_json: bool) -> int:
 
 def _with_current_code(failure: Failure) -> Failure | None:
     """Return the failure as it is with the code as it is now; None if it cannot be found again."""
-    run = failure.replay()
-    if not is_same_bug(run.first_violation, failure):
-        return find_again(failure, SEARCH_EVENTS)
-    if run.digest == failure.digest:
-        return failure
-    return Failure.of(failure.scenario, run.schedule, failure.check, failure.found)
+    for events in (0, SEARCH_EVENTS):
+        for start in filter(None, (failure, failure.original)):
+            if current := with_current_code(start, events):
+                return replace(current, original=failure.original)
+    return None
 
 
 def _not_found(file: Path, failure: Failure, *, as_json: bool) -> int:

@@ -1,9 +1,11 @@
 """Failures: small files that contain a bug's scenario and schedule, and replay it on any machine.
 
-    {"format": "paxos-des-failure", "version": 1, "scenario": {…}, "protocol": "own-value",
+    {"format": "paxos-des-failure", "version": 2, "scenario": {…}, "protocol": "own-value",
      "violation": {"check": "agreement", "what": "…", "at_us": 11000},
      "schedule": [{"key": {…}, "answer": …, "number": 1, "says": "lose the Accept of …"}, …],
-     "digest": "…", "found": {"seed": 4711, "strategy": "pct"}, "core": […]}
+     "digest": "…", "found": {"seed": 4711, "strategy": "pct"}, "core": […], "original": "…"}
+
+`original` is the failure before shrinking: the same JSON, compressed with zlib, in Base64.
 
 A replay uses no random choices. Everything has its default (median delays, no loss, no faults),
 except for the overrides in `schedule`. Only the violated check is run, so that the replay ends
@@ -14,8 +16,10 @@ under the rule of `trust`, and the size of what they ask for is limited.
 """
 
 import re
+import zlib
+from base64 import b64decode, b64encode
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -23,6 +27,7 @@ import msgspec
 from msgspec import Meta
 
 from paxos_des._files import (
+    BYTES_MAX,
     FAILURE_FORMAT,
     FAILURE_VERSION,
     convert_json,
@@ -62,6 +67,8 @@ class Failure:
         How the failure was found (`seed`, `strategy`, …), for people to read.
     core
         The events that are enough to cause the violation, in order; None if it was not computed.
+    original
+        The failure as it was found, if this one was shrunk from it. It may have another cause.
     """
 
     scenario: Scenario
@@ -73,6 +80,7 @@ class Failure:
     found: dict[str, Any] = field(default_factory=dict)
     core: tuple[dict[str, Any], ...] | None = None
     numbers: tuple[int, ...] = ()
+    original: "Failure | None" = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "scenario", self.scenario.with_fault_kinds)
@@ -131,6 +139,14 @@ class Failure:
         is_better = len(numbered.unused_overrides) < len(unused)
         return numbered if is_better or numbered.first_violation is not None else run
 
+    @property
+    def scenario_changes(self) -> dict[str, tuple[Any, Any]]:
+        """The keys of the scenario that shrinking has changed, with their old and new values."""
+        old, new = (self.original or self).scenario.to_dict(), self.scenario.to_dict()
+        return {
+            key: (old.get(key), new.get(key)) for key in old | new if old.get(key) != new.get(key)
+        }
+
     def timeline(self, path: str | Path) -> None:
         """Write a web page that explains the failure: see `Run.timeline`."""
         self.replay().timeline(path)
@@ -149,9 +165,10 @@ class Failure:
     def to_dict(self) -> dict[str, Any]:
         """Return the content of the failure file."""
         core = {} if self.core is None else {"core": list(self.core)}
+        original = None if self.original is None else _packed(self.original)
         return {
             "format": FAILURE_FORMAT,
-            "version": FAILURE_VERSION,
+            "version": 1 if original is None else FAILURE_VERSION,
             "scenario": self.scenario.to_dict(),
             "protocol": self.scenario.protocol,
             "violation": {"check": self.check, "what": self.message, "at_us": self.time_us},
@@ -162,6 +179,7 @@ class Failure:
             "digest": self.digest,
             "found": self.found,
             **core,
+            **({} if original is None else {"original": original}),
         }
 
     @classmethod
@@ -204,6 +222,7 @@ class Failure:
             found=found.found,
             core=found.core,
             numbers=tuple(item.get("number", 0) for item in found.schedule),
+            original=_unpacked(found.original, scenario.protocol, f"{where}, original"),
         )
 
 
@@ -223,6 +242,35 @@ class _Document(msgspec.Struct):
     digest: Annotated[str, Meta(pattern="^[0-9a-f]{64}$")]
     found: dict[str, Any]
     core: tuple[dict[str, Any], ...] | None = None
+    original: str | None = None
+
+
+def _packed(failure: Failure) -> str | None:
+    """Return a failure as a text without its protocol; None if a failure file cannot hold it."""
+    try:
+        check_size(failure.scenario, "original", failure.schedule)
+    except FailureError:
+        return None
+    document = replace(failure, original=None).to_dict()
+    del document["protocol"], document["scenario"]["protocol"]
+    for override in document["schedule"]:
+        del override["says"]
+    content = msgspec.json.encode(document)
+    return b64encode(zlib.compress(content)).decode() if len(content) <= BYTES_MAX else None
+
+
+def _unpacked(text: str | None, protocol: str, where: str) -> Failure | None:
+    """Return a packed failure. It has the protocol that readers of the file can see."""
+    if text is None:
+        return None
+    try:
+        expander = zlib.decompressobj()
+        content = expander.decompress(b64decode(text), BYTES_MAX + 1)
+        document = msgspec.json.decode(content if expander.eof else b"")
+        document["protocol"] = document["scenario"]["protocol"] = protocol
+    except (zlib.error, ValueError, TypeError, KeyError, RecursionError):
+        reject_file(where, "expected a compressed failure, got damaged text")
+    return Failure.from_dict(document | {"original": None}, where)
 
 
 def _numbered(override: Choice, number: int) -> Choice:
@@ -291,7 +339,7 @@ def _parse_schedule(
     numbers: dict[Any, int] = {}
     for number, override in enumerate(schedule):
         here = f"{where}, item {number}"
-        first = numbers.setdefault(override.key, number)
+        first = numbers.setdefault(override.key.unordered(), number)
         if first != number:
             reject_file(here, f"expected a key of its own, got the key of item {first}")
         check_choice(override, scenario, here)

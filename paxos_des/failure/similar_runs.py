@@ -15,11 +15,25 @@ EVENTS_PER_START = 300
 """Starting a run takes as long as so many events."""
 
 
+def with_current_code(failure: Failure, events: int) -> Failure | None:
+    """Return a failure as it is with today's code, if need be that of a similar run: see
+    `find_again`.
+    """
+    run = failure.replay()
+    if not is_same_bug(run.first_violation, failure):
+        return find_again(failure, events)
+    if run.digest == failure.digest:
+        return failure
+    return Failure.of(failure.scenario, run.schedule, failure.check, failure.found)
+
+
 def find_again(failure: Failure, events: int) -> Failure | None:
     """Search for a failure in similar runs, until they have had so many events; None if none has
     it.
     """
     for number in count():
+        if events <= 0:
+            break
         schedule, seed = _similar_run(failure.schedule, number)
         run = simulate(
             failure.scenario,
@@ -32,8 +46,6 @@ def find_again(failure: Failure, events: int) -> Failure | None:
         if is_same_bug(run.first_violation, failure):
             return Failure.of(failure.scenario, run.schedule, failure.check, failure.found)
         events -= run.stats.events + EVENTS_PER_START
-        if events <= 0:
-            break
     return None
 
 

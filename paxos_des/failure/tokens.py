@@ -26,7 +26,7 @@ def is_token(name: object) -> bool:
 
 def token_of(failure: Failure) -> str | None:
     """Return the token of a failure; None if it would be too long."""
-    document = replace(failure, message="", time_us=0, found={}, core=None).to_dict()
+    document = replace(failure, message="", time_us=0, found={}, core=None, original=None).to_dict()
     for override in document["schedule"]:
         del override["says"]
     document["digest"] = bytes.fromhex(failure.digest)  # half as long

@@ -9,7 +9,7 @@ from paxos_des.errors import InputError, short_repr
 from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import why_not_reproducible
-from paxos_des.failure.similar_runs import find_again
+from paxos_des.failure.similar_runs import with_current_code
 from paxos_des.failure.size_limits import limit_trace
 from paxos_des.run import Run, simulate
 from paxos_des.scenario.scenario import pluralize
@@ -34,7 +34,8 @@ class Replayed:
         Checked by the failure's check and, if that passes, by all checks. None if it raised an
         exception.
     similar
-        The failure of a similar run, if the schedule itself no longer violates the check.
+        The failure of a similar run or of the original one, if the schedule itself no longer
+        violates the check.
     """
 
     failure: Failure
@@ -52,23 +53,41 @@ def replay_failure(failure: Failure) -> Replayed:
     """Replay a failure with the code as it is now.
 
     After a change, the same schedule may no longer lead to the bug, although it is still there. So
-    if the check passes, similar runs are tried, too.
+    if the check passes, similar runs are tried, too. Shrinking may have ended at another bug, so
+    the schedule that was found has to pass as well; it need not use all its overrides.
     """
-    similar = None
     try:
         run = failure.replay()
+        if is_same_bug(run.first_violation, failure):
+            return Replayed(failure, *_judge(run, failure), run)
         if run.first_violation is None:
-            similar = find_again(failure, SIMILAR_EVENTS)
             run = simulate(failure.scenario, schedule=run.overrides, extend=limit_trace)
+        replayed = _in_other_runs(failure, run)
     except InputError:
         raise
     except Exception as error:  # noqa: BLE001 - the protocol's own: the checks could not decide
         reason = f"the run raised {type(error).__name__}: {short_repr(str(error))}"
         return Replayed(failure, "unknown", reason, None)
-    if similar is not None:
-        reason = f"{failure.check} is violated in a similar run: {similar.message}"
-        return Replayed(failure, "violated", reason, run, similar)
-    return Replayed(failure, *_judge(run, failure), run)
+    return replayed or Replayed(failure, *_judge(run, failure), run)
+
+
+def _in_other_runs(failure: Failure, run: Run) -> Replayed | None:
+    """Return what the original schedule and similar runs show; None if all of them pass."""
+    original = failure.original
+    for start, events, where in (
+        (original, 0, "by the schedule that was found, before shrinking"),
+        (failure, SIMILAR_EVENTS, "in a similar run"),
+        (original, SIMILAR_EVENTS // 2, "in a run similar to the one that was found"),
+    ):
+        similar = None if start is None else with_current_code(start, events)
+        if similar is not None:
+            reason = f"{failure.check} is violated {where}: {similar.message}"
+            return Replayed(failure, "violated", reason, run, similar)
+    other = None if original is None else original.replay("nothing").first_violation
+    if other is None or run.first_violation is not None:
+        return None
+    reason = f"this bug does not occur, but the schedule that was found violates {other.check}"
+    return Replayed(failure, "unknown", f"{reason}: {other.message}", run)
 
 
 def _judge(run: Run, failure: Failure) -> tuple[Verdict, str]:

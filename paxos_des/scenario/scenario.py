@@ -287,7 +287,18 @@ class Scenario:
     def to_dict(self) -> dict[str, Any]:
         """Return all keys, as a file has them. `from_dict` makes the same scenario of them."""
         left_out = ONLY_PAXOS if self.is_own else ("nodes",)
-        return format_keys({key: getattr(self, key) for key in FIELDS if key not in left_out})
+        keys = format_keys({key: getattr(self, key) for key in FIELDS if key not in left_out})
+        if self._has_overlapping_regions:  # later rules win, and a table in JSON has no order
+            keys["regions"] = list(map(list, self.regions))
+        return keys
+
+    @cached_property
+    def _has_overlapping_regions(self) -> bool:
+        return any(
+            fnmatchcase(node, pattern) and self._regions[node] != city
+            for pattern, city in self.regions
+            for node in self.node_names
+        )
 
     @property
     def is_own(self) -> bool:
@@ -462,7 +473,9 @@ class Scenario:
         for key, value in keys.items():
             name, dot, inner = key.partition(".")
             if dot and attribute_of(name) in FIELDS:
-                table = found.get(name, self.to_dict()[name])
+                table = found.get(
+                    name, dict(self.regions) if name == "regions" else self.to_dict()[name]
+                )
                 found[name] = {**(table if isinstance(table, Mapping) else {}), inner: value}
             else:
                 found[key] = value

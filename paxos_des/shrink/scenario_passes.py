@@ -19,7 +19,10 @@ overrides still apply to the same messages, and the same leader has the highest 
 
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Set as AbstractSet
 from contextlib import suppress
+from functools import reduce
+from itertools import combinations, islice
 from typing import Any
 
 import msgspec
@@ -30,6 +33,7 @@ from paxos_des.errors import InputError
 from paxos_des.failure import fault_of
 from paxos_des.names import NodeId, group_of, index_of
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
+from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import COUNTS, FIELDS, Scenario
 from paxos_des.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.shrink.choice_passes import (
@@ -42,6 +46,8 @@ from paxos_des.sim.clock import NOMINAL_RATE_PPM
 
 Schedule = tuple[Choice, ...]
 
+SUBSETS_MAX = 20
+"""Sets of nodes of one size that are tried for removal."""
 _NODE = re.compile(r"[a-z][a-z0-9_]*-\d+", re.ASCII)
 _BALLOTS = ("ballot", "promised")
 """Fields of messages that hold a ballot: a round, and the index of a leader."""
@@ -286,9 +292,20 @@ def _fewer_nodes(count: str, names: str, least: int) -> Pass:
 
 
 def _fewer_of_a_group(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    """Remove single nodes of one's own protocol, as long as its group has another one."""
-    for names in scenario.groups.values():
-        yield from _without_each(scenario, schedule, names if len(names) > 1 else ())
+    """Remove nodes of a group, down to a size in the `cluster_sizes` of its class.
+
+    With any other size, the protocol may fail for a reason that is no bug.
+    """
+    for group, kind in (protocol_named(scenario.protocol).kinds or {}).items():
+        names, sizes = scenario.groups[group], getattr(kind, "cluster_sizes", ())
+        for size in range(1, len(names)):
+            if isinstance(sizes, tuple | list | range | AbstractSet) and size in sizes:
+                for removed in islice(combinations(names[::-1], len(names) - size), SUBSETS_MAX):
+                    with suppress(InputError):
+                        yield (
+                            reduce(without_node, removed, scenario),
+                            reduce(schedule_without, removed, schedule),
+                        )
 
 
 def _fewer_standbys(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:

@@ -116,8 +116,9 @@ def shrink(
     if not was_interrupted:
         core = shrinker.smallest_core(small)
         small = replace(small, core=tuple(event.to_dict() for event in core) or None)
+    is_same = (small.scenario, small.schedule) == (failure.scenario, failure.schedule)
     return Shrunk(
-        failure=small,
+        failure=replace(small, original=failure.original or (None if is_same else failure)),
         runs=shrinker.oracle.runs,
         is_minimal=is_minimal,
         before=len(failure.schedule),

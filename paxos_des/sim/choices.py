@@ -63,6 +63,20 @@ class ChoiceKey(msgspec.Struct, frozen=True, gc=False):
     link, or the timers or writes of the node. So a schedule still fits if a message has other
     fields."""
 
+    def unordered(self) -> "UnorderedKey":
+        """Return what is equal for all keys of one choice, in any order of its fields."""
+        return self.kind, self.place, _sorted_json(self.what), self.copy
+
+
+UnorderedKey = tuple[Kind, tuple[NodeId, ...], str, int]
+
+
+@lru_cache(maxsize=16_384)
+def _sorted_json(text: str) -> str:
+    if "," not in text:
+        return text
+    return msgspec.json.encode(msgspec.json.decode(text), order="sorted").decode()
+
 
 class Choice(msgspec.Struct, frozen=True, gc=False):
     """A choice and its answer. A schedule consists of these."""
@@ -91,7 +105,12 @@ class Choice(msgspec.Struct, frozen=True, gc=False):
         if len(key.place) != nodes:
             _refuse(f"{where}: place", f"{nodes} node names", key.place)
         answer = _checked_answer(kind, override.answer, where)
-        return cls(ChoiceKey(kind, key.place, canonical_json(key.what), key.copy), answer)
+        first = next(({name: None} for name in _FIRST_FIELDS if name in key.what), {})
+        return cls(ChoiceKey(kind, key.place, canonical_json(first | key.what), key.copy), answer)
+
+
+_FIRST_FIELDS = ("type", "name", "life")
+"""What a choice is about begins with the field that says its category, wherever a file has it."""
 
 
 class _Key(msgspec.Struct):
@@ -171,7 +190,7 @@ class ChoiceSource:
         self.random = None if seed is None else SeededRandom(seed)
         self.operations = self.random  # a scheduled run may draw operations, and nothing else
         overrides = tuple(schedule)
-        self._answers = {one.key: one.answer for one in overrides if not one.key.number}
+        self._overrides = {one.key.unordered(): one for one in overrides if not one.key.number}
         self._numbered: dict[_Number, list[Choice]] = {}
         for one in overrides:
             if one.key.number:
@@ -185,7 +204,7 @@ class ChoiceSource:
         if remember == "nothing":
             self.keyed_places = frozenset(one.key.place for one in overrides)
         self.remembered: list[Choice] = []
-        self._unused = dict.fromkeys(self._answers)
+        self._unused = dict(self._overrides)
         self._copies: dict[tuple[tuple[NodeId, ...], str], int] = {}
         self._category_counts: dict[tuple[tuple[NodeId, ...], str], int] = {}
         self._numbers: dict[tuple[tuple[NodeId, ...], str, int], int] = {}
@@ -194,18 +213,17 @@ class ChoiceSource:
     @property
     def injected_faults(self) -> tuple[Choice, ...]:
         """Overrides that add a fault to those of the scenario."""
-        found = (Choice(key, answer) for key, answer in self._answers.items())
-        return tuple(decision for decision in found if decision.key.kind == "fault")
+        return tuple(one for one in self._overrides.values() if one.key.kind == "fault")
 
     @property
     def unused_overrides(self) -> tuple[Choice, ...]:
         """Overrides of choices that were never made."""
-        named = (Choice(key, self._answers[key]) for key in self._unused)
+        named = self._unused.values()
         return (*named, *(one for some in self._numbered.values() for one in some))
 
     def number_of(self, key: ChoiceKey) -> int:
         """Return the number of a choice that was made: see `ChoiceKey`; 0 if it has none."""
-        return self._numbers.get((key.place, key.what, key.copy), 0)
+        return self._numbers.get((key.place, _sorted_json(key.what), key.copy), 0)
 
     def has_keys(self, place: tuple[NodeId, ...]) -> bool:
         """Whether choices at this place need keys. Ordinary runs save the time to make them."""
@@ -213,17 +231,16 @@ class ChoiceSource:
 
     def next_occurrence(self, place: tuple[NodeId, ...], what: str) -> int:
         """Return how often something was chosen at a place, including this time."""
-        copy = self._copies.get((place, what), 0) + 1
-        self._copies[place, what] = copy
+        fields = _sorted_json(what)
+        copy = self._copies[place, fields] = self._copies.get((place, fields), 0) + 1
         if self._has_overrides:
             category = _category_of(what)
             number = self._category_counts.get((place, category), 0) + 1
-            self._category_counts[place, category] = self._numbers[place, what, copy] = number
+            self._category_counts[place, category] = self._numbers[place, fields, copy] = number
             for one in self._numbered.pop((place, category, number), ()):
                 key = ChoiceKey(one.key.kind, place, what, copy)
-                if key not in self._answers:  # from now on, it has this name
-                    self._answers[key] = one.answer
-                    self._unused[key] = None
+                if (name := key.unordered()) not in self._overrides:  # its name from now on
+                    self._overrides[name] = self._unused[name] = Choice(key, one.answer)
         return copy
 
     def count(self, stream: int) -> int:
@@ -244,12 +261,12 @@ class ChoiceSource:
 
         An override that is not `among` the possible answers stays unused.
         """
-        answer = self._answers.get(key, drawn)
-        if among is not None and answer not in among:
-            answer = drawn
-        elif key in self._unused:
-            del self._unused[key]
-            self.on_used(key)
+        answer = drawn
+        override = self._overrides.get(name := key.unordered())
+        if override is not None and (among is None or override.answer in among):
+            answer = override.answer
+            if self._unused.pop(name, None) is not None:
+                self.on_used(override.key)
         if self._remember == "decisions" or (self._remember == "schedule" and answer != default):
             self.remembered.append(Choice(key, answer))
         return answer
