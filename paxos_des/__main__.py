@@ -7,6 +7,7 @@ and would take the exit code of a traceback for the bug.
 import os
 import sys
 
+_PROGRAMS = ("paxos-des", "paxos-des.exe", "paxos_des")
 SKIP = 125
 """Tells `git bisect run` that a commit cannot be tested."""
 
@@ -22,9 +23,10 @@ def main() -> int:
     except KeyboardInterrupt:
         sys.stderr.write("paxos-des: interrupted\n")
         return 130
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001 - Python would end with 1, which means "violated"
         if "--bisect" not in sys.argv[1:]:
-            raise
+            sys.excepthook(type(error), error, error.__traceback__)
+            return 3
         sys.stderr.write(f"paxos-des: cannot be imported: {type(error).__name__}: {error}\n")
         return SKIP
     return run()
@@ -35,10 +37,18 @@ def _fix_order_of_sets() -> None:
     protocol may depend on it, and its failures could not be replayed.
     """
     program = sys.orig_argv[-len(sys.argv) :][0]  # with `python -m`, the name of the module
-    is_started = os.path.basename(program) in ("paxos-des", "paxos_des")  # noqa: PTH119 - quick
-    if is_started and os.name == "posix" and "PYTHONHASHSEED" not in os.environ:
-        environment = {**os.environ, "PYTHONHASHSEED": "0"}
-        os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)  # noqa: S606
+    is_started = os.path.basename(program) in _PROGRAMS  # noqa: PTH119 - quick
+    if not is_started or "PYTHONHASHSEED" in os.environ:
+        return
+    command = [sys.executable, *sys.orig_argv[1:]]
+    environment = {**os.environ, "PYTHONHASHSEED": "0"}
+    if os.name == "posix":
+        os.execve(sys.executable, command, environment)  # noqa: S606
+    import signal  # noqa: PLC0415 - only Windows needs these: it cannot replace a process
+    import subprocess  # noqa: PLC0415
+
+    signal.signal(signal.SIGINT, lambda *_: None)  # the new process handles it
+    sys.exit(subprocess.call(command, env=environment))  # noqa: S603 - this Python
 
 
 if __name__ == "__main__":

@@ -30,9 +30,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     is_bisecting = "--bisect" in given  # asked before parsing: `git bisect` takes 2 for a bug
     try:
         code = _run(given)
-    except Exception as error:
+    except Exception as error:  # noqa: BLE001 - Python would end with 1, which means "violated"
         if not is_bisecting:
-            raise
+            sys.excepthook(type(error), error, error.__traceback__)
         _complain(f"{type(error).__name__}: {error}")
         code = UNKNOWN
     return SKIP if is_bisecting and code in (WRONG_INPUT, UNKNOWN) else code
