@@ -8,6 +8,7 @@ from concurrent.futures import Executor
 from contextlib import contextmanager, suppress
 from typing import Any
 
+from paxos_des._extras import require_packages
 from paxos_des._processes import ignore_sigint_in_children
 from paxos_des.errors import InputError, short_repr
 
@@ -29,11 +30,9 @@ def dask_executor(
     InputError
         If Dask is not installed, no scheduler answers, or the workers of a run died repeatedly.
     """
-    try:
-        import distributed  # noqa: PLC0415 - it takes a second, and few need it
-    except ImportError:
-        message = "--dask needs Dask: pip install 'paxos_des[dask]'"
-        raise InputError(message) from None
+    require_packages("--dask", "distributed")
+    import distributed  # noqa: PLC0415 - it takes a second, and few need it
+
     logging.disable(logging.CRITICAL)  # Dask logs what it also raises
     try:
         with ignore_sigint_in_children():
