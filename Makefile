@@ -7,7 +7,7 @@ NEEDS := pyproject.toml constraints.txt
 AXE := .cache/axe-core/4.14.1.stamp
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test suite lint slow deep browser picture sweeps notebook docs nightly bench compare clean
+.PHONY: help demo test suite lint slow platforms deep browser picture sweeps notebook docs nightly bench compare clean
 
 help:  ## list these targets
 	@sed -n 's/^\([a-z]*\):.*  ## /  make \1\t/p' Makefile
@@ -40,6 +40,10 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
 	@echo "slow: pytest -m slow, on two cores"
 	@$(BIN)/python -m pytest -q -m slow -n 2
+
+platforms: .cache/lowest/made.stamp  ## run the tests with the lowest versions, and under spawn
+	@echo "platforms: pytest, with the lowest versions and the start method of macOS and Windows"
+	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python -m pytest -q -n 2
 
 deep: .venv/slow.stamp  ## run the tests that take minutes each
 	@echo "deep: pytest -m deep, on two cores"
@@ -109,6 +113,14 @@ clean:  ## remove .venv and all caches
 .venv/browser.stamp: .venv/dev.stamp
 	@echo "setup: installing the packages for browser tests"
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[dev,browser]'
+	@touch $@
+
+.cache/lowest/made.stamp: pyproject.toml
+	@echo "setup: installing the lowest versions that pyproject.toml allows"
+	@$(PYTHON) -m venv $(@D)
+	@$(PYTHON) tests/lowest_versions.py > $(@D)/constraints.txt
+	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check \
+	  -c $(@D)/constraints.txt -e '.[dev]'
 	@touch $@
 
 $(AXE):

@@ -1,5 +1,7 @@
 """Settings of all tests: what Hypothesis does, and the order in which tests run."""
 
+import multiprocessing
+import os
 from pathlib import Path
 
 import pytest
@@ -10,6 +12,8 @@ from paxos_des.testing.profiles import PROFILES
 # The same examples each time, and no deadline: a busy machine must not fail a test.
 settings.register_profile("tests", PROFILES["ci"], max_examples=100)
 settings.load_profile("tests")
+
+multiprocessing.set_start_method(os.environ.get("START_METHOD"), force=True)
 
 HERE = Path(__file__).parent
 FIRST = HERE / "schedules"
