@@ -36,6 +36,7 @@ from paxos_des.scenario.topology import check_fault_target
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
 from paxos_des.sim.describe import describe
 from paxos_des.sim.trace import Recording, Trace
+from paxos_des.untested import warn_of_unused_classes
 
 RECORDINGS: tuple[Recording, ...] = ("digest", "trace", "nothing")
 
@@ -163,6 +164,7 @@ def simulate(
     checks: Collection[str] = CHECKS,
     extend: Callable[[Cluster], object] | None = None,
     observe: Callable[[Cluster, Votes], object] | None = None,
+    stop_at: Collection[str] | None = None,
 ) -> "Run":
     """Simulate a scenario once. The same arguments give the same run, on any machine. Invalid ones
     are an InputError.
@@ -187,6 +189,9 @@ def simulate(
         Called with the cluster and the votes before it starts, to collect data. It must not change
         the run. It is called once, and not again when `Run.trace` or `Run.schedule` repeat the
         simulation.
+    stop_at
+        Names of the checks whose violation ends the run; by default, all. Violations of other
+        checks are reported too, but the run goes on. An exception in a node always ends it.
     """
     stop_import()
     if record not in RECORDINGS:
@@ -197,7 +202,10 @@ def simulate(
     if seed is None and schedule is None:
         seed = 0
     overrides = read_schedule(schedule or ())
-    return Run(scenario, seed, overrides, record, tuple(checks), extend, observe)
+    stop_at = None if stop_at is None else tuple(stop_at)
+    if seed is not None and not overrides:
+        warn_of_unused_classes(scenario)
+    return Run(scenario, seed, overrides, record, tuple(checks), extend, observe, stop_at)
 
 
 def read_schedule(schedule: Iterable[Choice | dict[str, Any]]) -> tuple[Choice, ...]:
@@ -293,7 +301,7 @@ class Run:
         Whether the run reached its stop condition, rather than its horizon.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0917 - those of `simulate`
         self,
         scenario: Scenario,
         seed: int | None,
@@ -302,8 +310,10 @@ class Run:
         checks: tuple[str, ...],
         extend: Callable[[Cluster], object] | None,
         observe: Callable[[Cluster, Votes], object] | None = None,
+        stop_at: tuple[str, ...] | None = None,
     ) -> None:
         self.scenario = scenario
+        self.stop_at = stop_at
         self.seed = seed
         self.overrides = schedule
         self.checks = checks
@@ -337,6 +347,8 @@ class Run:
             given.append("schedule=[]")
         if self.checks != CHECKS:
             given.append(f"checks={self.checks}")
+        if self.stop_at is not None:
+            given.append(f"stop_at={self.stop_at}")
         return f"simulate({', '.join(given)})"
 
     @cached_property
@@ -420,7 +432,7 @@ class Run:
         for override in self.overrides:
             check_choice(override, self.scenario)
         cluster = Cluster(self.scenario, choices, trace)
-        suite.stop_on_violation(cluster.env.stop)
+        suite.stop_on_violation(cluster.env.stop, self.stop_at)
         if self.extend is not None:
             self.extend(cluster)
         if observe is not None:

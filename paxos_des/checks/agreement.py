@@ -24,11 +24,17 @@ class LearnedValues:
     `durability` reports it.
     """
 
-    def __init__(self, watermark: LowWatermark) -> None:
+    def __init__(self, watermark: LowWatermark, *, is_optional: bool = False) -> None:
+        self._is_optional = is_optional
         watermark.on_rise.append(self._drop)
         self._watermark = watermark
         self.first: dict[Slot, NodeId] = {}
         self.by: defaultdict[NodeId, dict[Slot, Any]] = defaultdict(dict)
+
+    @property
+    def is_unused(self) -> bool:
+        """Whether the protocol need not report learned values, and has reported none."""
+        return self._is_optional and not self.by
 
     @property
     def has_command(self) -> bool:
@@ -66,6 +72,10 @@ class Agreement(Check):
             SnapshotEvent: self._on_snapshot,
             InstallEvent: self._on_snapshot,
         }
+
+    @property
+    def verdict(self) -> Verdict:
+        return "not checked" if self._learned.is_unused else super().verdict
 
     def _on_snapshot(self, entry: SnapshotEvent) -> None:
         first = self._snapshots.setdefault(entry.slot, entry)
@@ -107,6 +117,10 @@ class NeverUnlearned(Check):
     def __init__(self, learned: LearnedValues, evidence: Evidence) -> None:
         self._learned = learned
         self._evidence = evidence
+
+    @property
+    def verdict(self) -> Verdict:
+        return "not checked" if self._learned.is_unused else super().verdict
 
     def observers(self) -> Observers:
         return {LearnEvent: self._on_learn}

@@ -3,6 +3,7 @@
 When it is violated, its message says what the nodes wait for, and whether the run repeats itself.
 """
 
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, NamedTuple
 
@@ -29,8 +30,9 @@ from paxos_des.sim.events import (
     TraceEvent,
 )
 
-_SAMPLES = 64
-"""Number of times per deadline that the state of a run is sampled, to find repetitions."""
+_STATES_KEPT = 128
+_ROUNDS_MIN = 3
+"""How often a sequence of states must occur in a row to count as a cycle."""
 
 
 class LearnedPrefix:
@@ -134,41 +136,38 @@ class WaitGraph:
 
 
 class LivelockDetector:
-    """Samples the state of a run, and finds out whether the last states repeat."""
+    """Finds out whether a run ends in a cycle of elections, or since when it stands still."""
 
-    def __init__(self, deadline_us: int) -> None:
-        self._period_us = max(1, deadline_us // _SAMPLES)
-        self.next_us = self._period_us  # time of the next sample
-        self._states: list[object] = []
+    def __init__(self) -> None:
+        self.changed_us = 0
+        self._states: deque[tuple[int, object]] = deque(maxlen=_STATES_KEPT)
 
     def restart(self, now_us: int) -> None:
         self._states.clear()
-        self.next_us = now_us + self._period_us
+        self.changed_us = now_us
 
-    def sample(self, state: object, now_us: int) -> None:
-        """Add the state that the run has had since the last sample, once per period. Samples from
-        more than two deadlines ago are dropped.
-        """
-        periods = -(-(now_us - self.next_us) // self._period_us)
-        self.next_us += periods * self._period_us
-        self._states += [state] * min(periods, 2 * _SAMPLES)
-        del self._states[: -2 * _SAMPLES]
+    def add(self, state: object, now_us: int) -> None:
+        """Add the state after a node has started a ballot, or follows another primary."""
+        self.changed_us = now_us
+        self._states.append((now_us, state))
 
-    def describe(self) -> str:
-        """Return a sentence that says whether the last states repeat, and how often."""
-        states = self._states
-        for size in range(1, len(states) // 2 + 1):
-            last = states[-size:]
+    def describe(self, end_us: int) -> str:
+        states = [state for _, state in self._states]
+        for size in range(1, len(states) // _ROUNDS_MIN + 1):
             rounds = 1
-            while states[-(rounds + 1) * size : -rounds * size] == last:
+            while states[-(rounds + 1) * size : -rounds * size] == states[-size:]:
                 rounds += 1
-            if rounds > 1 and rounds * size >= min(4, len(states)):
-                period_us = size * self._period_us
+            first_us, last_us = self._states[-1 - (rounds - 1) * size][0], self._states[-1][0]
+            if rounds >= _ROUNDS_MIN and end_us - last_us < last_us - first_us:
+                period = format_duration((last_us - first_us) // (rounds - 1))
                 return (
-                    f"The state repeats every {format_duration(period_us)}, {rounds} times up to "
-                    f"the end (beliefs, relative ballots and slots, open requests)."
+                    f"The state repeats every {period} on average, at least {rounds} times up to "
+                    f"{format_duration(last_us)}."
                 )
-        return "The state does not repeat."
+        return (
+            f"Nothing has changed since {format_duration(self.changed_us)}: no new request, "
+            "answer, learned value, election or fault."
+        )
 
 
 _DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
@@ -223,7 +222,7 @@ class Liveness(Check):
         self._target: Slot = 0
         self._caught_up_us: dict[NodeId, int] = dict.fromkeys(leaders, 0)
         self._waiting = WaitGraph(quorums, leaders)
-        self._livelock = LivelockDetector(deadline_us)
+        self._livelock = LivelockDetector()
         self._is_unknown = False
 
     def observers(self) -> Observers:
@@ -250,7 +249,6 @@ class Liveness(Check):
     def finish(self, end_us: int) -> None:
         if self._nemesis == "unbounded":
             return
-        self._sample(end_us)
         is_over = self._nemesis is None or self._is_healed
         if not is_over or end_us < self._fault_us + self._deadline_us:
             self._is_unknown = any(
@@ -262,7 +260,7 @@ class Liveness(Check):
         if missed is not None and self._lacks_quorum():
             self._is_unknown = True
         elif missed is not None:
-            reasons = f"{self._waiting.describe(self._learned)} {self._livelock.describe()}"
+            reasons = f"{self._waiting.describe(self._learned)} {self._livelock.describe(end_us)}"
             self.violate(missed.due_us, f"{missed.message}. {reasons}", *missed.evidence)
 
     def _lacks_quorum(self) -> bool:
@@ -306,11 +304,8 @@ class Liveness(Check):
         )
         return _Missed(due_us, message, (*evidence, self._fault_number if is_fault else -1))
 
-    def _sample(self, now_us: int) -> None:
-        """Sample the state that the run has had up to now, if a sample is due."""
-        if now_us > self._livelock.next_us:
-            state = (self._waiting.state(self._learned), len(self._open))
-            self._livelock.sample(state, now_us)
+    def _add_state(self, now_us: int) -> None:
+        self._livelock.add((self._waiting.state(self._learned), len(self._open)), now_us)
 
     def _on_fault(self, entry: TraceEvent) -> None:
         node, action = entry.node, getattr(entry, "action", None)
@@ -335,11 +330,11 @@ class Liveness(Check):
             self._check_caught_up(name, entry.time_us)
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
-        self._sample(entry.time_us)
+        self._livelock.changed_us = entry.time_us
         self._open.setdefault(entry.command, entry)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
-        self._sample(entry.time_us)
+        self._livelock.changed_us = entry.time_us
         request = self._open.pop(entry.command, None)
         if request is None or self._late is not None:
             return
@@ -348,7 +343,7 @@ class Liveness(Check):
             self._late = self._unanswered(entry.command, due_us, request.index, entry.index)
 
     def _on_learn(self, entry: LearnEvent) -> None:
-        self._sample(entry.time_us)
+        self._livelock.changed_us = entry.time_us
         if entry.node in self._learned:
             self._learned[entry.node].learn(entry.slot)
             self._check_caught_up(entry.node, entry.time_us)
@@ -370,16 +365,18 @@ class Liveness(Check):
             self._caught_up_us.setdefault(name, now_us)
 
     def _on_primary(self, entry: PrimaryEvent) -> None:
-        self._sample(entry.time_us)
-        self._waiting.beliefs[entry.node] = entry.primary
+        if self._waiting.beliefs.get(entry.node) != entry.primary:
+            self._waiting.beliefs[entry.node] = entry.primary
+            self._add_state(entry.time_us)
 
     def _on_recover(self, entry: RecoverEvent) -> None:
         if entry.refused is not None:
             self._waiting.down[entry.node] = "refused to recover"
 
     def _on_prepare(self, entry: SendEvent) -> None:
-        self._sample(entry.time_us)
-        self._waiting.ballots[entry.node] = entry.message.ballot
+        if self._waiting.ballots.get(entry.node) != entry.message.ballot:
+            self._waiting.ballots[entry.node] = entry.message.ballot
+            self._add_state(entry.time_us)
 
     def _on_request(self, entry: SendEvent) -> None:
         for leader in entry.to[:1]:  # in a damaged trace, there may be none

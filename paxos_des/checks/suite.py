@@ -73,7 +73,7 @@ class CheckSuite:
         watermark = self._watermark = LowWatermark(context.leaders, acceptors.floors)
         configurations = QuorumsBySlot(quorums, context.reconfiguration_lag)
         self.votes = Votes(configurations, watermark)
-        learned = LearnedValues(watermark)
+        learned = LearnedValues(watermark, is_optional=not context.leaders)
         evidence = VoteEvidence()
         promises = Promises(acceptors, evidence)
         checks: list[Check] = [
@@ -123,9 +123,15 @@ class CheckSuite:
                 observers[key].append(function)
         self.votes.on_first += observers.pop(FirstVote, ())
 
-    def stop_on_violation(self, stop: Callable[[], object]) -> None:
+    def stop_on_violation(
+        self, stop: Callable[[], object], names: Collection[str] | None = None
+    ) -> None:
+        """Call `stop` when one of these checks is violated, by default any, or a node raises."""
+        if names is not None:
+            _validate(names, tuple(dict.fromkeys((*CHECKS, *self._names))))
         for check in self.checks:
-            check.on_violation = stop  # type: ignore[method-assign] # of this check, not the class
+            if names is None or check.name in (*names, NoErrors.name):
+                check.on_violation = stop  # type: ignore[method-assign] # not that of the class
 
     def finish(self, end_us: int) -> None:
         """Run the checks that need to know when the run ended."""

@@ -122,6 +122,15 @@ class Leader(Node):
             if settings.reads == "lease" and settings.phase1 == "stable":
                 held_us = holder_duration_us(settings.lease_duration_us, settings.max_clock_drift)
                 self.lease = lease(self, replica, held_us)
+        self._unused_parts = [
+            (part, needs)
+            for part, usual, is_used, needs in (
+                (per_slot, BasicProposer, settings.phase1 == "per-slot", 'phase1 = "per-slot"'),
+                (stable, StableProposer, settings.phase1 == "stable", 'phase1 = "stable"'),
+                (lease, Lease, self.lease is not None, 'reads = "lease"'),
+            )
+            if part is not usual and not is_used
+        ]
 
     def on_start(self) -> None:
         if self.initial_primary is not None:

@@ -102,7 +102,7 @@ def no_primary(story: Story) -> None:
 def duel(story: Story) -> None:
     for leader in LEADERS:
         story.primary(leader, leader)
-    for number in range(40):
+    for number in range(100):
         story.now_us = 50 * number + 1
         story.send(LEADERS[number % 2], ACCEPTORS[0], Prepare(Ballot(number, number % 2), slot=0))
 
@@ -122,8 +122,8 @@ def test_the_message_says_what_the_nodes_wait_for() -> None:
     for tell, *sentences in (
         (no_quorum, "wait for a quorum of acceptors: acceptor-0 crashed, acceptor-2 refused to"),
         (no_primary, f"There is no primary: {L0} waits for {L1}, {L1} waits for a heartbeat"),
-        (duel, "duel: leader-0 in ballot (38, 0), leader-1 in ballot (39, 1)",
-         "The state repeats every"),
+        (duel, "duel: leader-0 in ballot (98, 0), leader-1 in ballot (99, 1)",
+         "The state repeats every 100 µs on average"),
         (stalled_slot, f"A slot is stalled: {L1} waits for slot 0, and has learned slot 3"),
         (client_asks_another, f"The primary is {L1}, and client-0 asks {L0}, which takes {L1}"),
     ):  # fmt: skip

@@ -1,0 +1,53 @@
+"""What a run that passes has not tested: classes that it never uses, and checks that it skips."""
+
+import warnings
+
+from paxos_des.cluster.cluster import once_per_scenario, prepare
+from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.errors import InputError
+from paxos_des.scenario.protocols import protocol_named
+from paxos_des.scenario.scenario import Scenario
+
+
+class UntestedWarning(UserWarning):
+    """Runs pass without testing something that they were meant to test."""
+
+
+@once_per_scenario
+def unused_classes(scenario: Scenario) -> tuple[str, ...]:
+    """Return a sentence for each class of the protocol that no node of the scenario uses.
+
+    It is a ScenarioError if the protocol refuses the scenario.
+    """
+    if scenario.is_own:
+        return ()
+    make_leader, prepared = protocol_named(scenario.protocol).leader, prepare(scenario)
+    try:
+        with forbidden_calls(prepared.replacements):
+            leader = make_leader(scenario.leader_names[0], prepared.settings, None)
+    except InputError:
+        raise
+    except Exception:  # noqa: BLE001 - the run reports it
+        return ()
+    return tuple(
+        f"{getattr(part, '__name__', part)} of {scenario.protocol} is never used: it needs {needs}"
+        for part, needs in getattr(leader, "_unused_parts", ())
+    )
+
+
+def warn_of_unused_classes(scenario: Scenario) -> None:
+    for sentence in unused_classes(scenario):
+        warnings.warn(sentence, UntestedWarning, stacklevel=3)
+
+
+def why_skipped(check: str, scenario: Scenario) -> str:
+    """Return why a check that was selected has the verdict "not checked"."""
+    if check == "liveness":
+        if scenario.liveness_deadline_us is None:
+            return "liveness_deadline is not set"
+        return "the faults were not bounded (set nemesis.bounded=yes)"
+    return {
+        "agreement": "no node called learned",
+        "stable-history": "no node called learned",
+        "linearizability": "there is no state_machine or model",
+    }.get(check, "the scenario has nothing that it could judge")
