@@ -15,10 +15,12 @@ from paxos_des.checks.check import Check
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
 from paxos_des.fuzz.strategies import STRATEGIES
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.paxos.partitions import ROLE_SHAPES
+from paxos_des.protocol.partitions import SHAPES
 from paxos_des.scenario.faults import OPTIONS, RULES, Fault
-from paxos_des.scenario.partitions import SHAPES
+from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
 from paxos_des.scenario.rules import Table, unparse
-from paxos_des.scenario.scenario import FIELDS, Scenario, format_keys
 from paxos_des.sim.events import TraceEvent, event_types
 from paxos_des.sweep.metrics import COLUMNS
 
@@ -45,13 +47,18 @@ def on_page_markdown(markdown: str, page: "Page", **_: object) -> str:
     )
 
 
-def scenario_keys() -> str:
-    defaults = format_keys({name: field.default for name, field in FIELDS.items()})
-    described = _attribute_docs(Scenario)
+def _keys(declared: type) -> str:
+    fields = declared_keys(declared)
+    defaults = format_keys({name: field.default for name, field in fields.items()})
+    described = _attribute_docs(declared)
     rows = (
         (f"`{key}`", _type(field.type), _default(defaults[key]), described[field.name])
-        for key, field in zip(defaults, FIELDS.values(), strict=True)
+        for key, field in zip(defaults, fields.values(), strict=True)
     )
+    return _table(("key", "type", "default", "description"), rows)
+
+
+def scenario_keys() -> str:
     return f"""# Scenario keys
 
 The same keys are used in a scenario's TOML file, in `Scenario(…)`, and in `--set KEY=VALUE`. All of
@@ -61,7 +68,13 @@ A duration has a unit: `500us`, `2ms`, `1.5s` or `1m`. Python also accepts whole
 key ends in `_us`: `horizon_us=60_000_000` is the same as `horizon="60s"`. A delay is a duration or
 a distribution: see [Scenarios and faults](../scenarios-and-faults.md#delays).
 
-{_table(("key", "type", "default", "description"), rows)}"""
+## Every protocol
+
+{_keys(CommonKeys)}
+
+## Multi-Paxos and its variants
+
+{_keys(MULTI_PAXOS.settings_type)}"""
 
 
 def faults() -> str:
@@ -91,7 +104,7 @@ def faults() -> str:
         )
         for name, option in OPTIONS.items()
     )
-    shapes = ((f"`{name}`", _summary(shape)) for name, shape in SHAPES.items())
+    shapes = ((f"`{name}`", effect, _summary(ROLE_SHAPES[name])) for name, effect in SHAPES.items())
     return f"""# Faults
 
 A fault is a table with a time `at`, one fault from this list with its target, and options:
@@ -107,7 +120,7 @@ examples.
 
 ## Partitions with a name
 
-{_table(("partition", "effect"), shapes)}"""
+{_table(("partition", "effect", "effect in Paxos"), shapes)}"""
 
 
 def checks() -> str:

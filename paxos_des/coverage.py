@@ -1,114 +1,17 @@
-"""Abstractions of runs, by which fuzzing recognizes new behaviour.
+"""The signature of a run, by which fuzzing estimates how many different runs there are."""
 
-`StateCoverage` reports the abstract states that a run reaches, for coverage-guided fuzzing.
-`TraceSignature` summarizes a whole run, to estimate how many different ones there are.
-"""
-
-from collections.abc import Callable
 from hashlib import blake2b
 from typing import Any
 
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.names import NodeId
-from paxos_des.paxos.events import Phase1CompleteEvent
-from paxos_des.paxos.records import Promised, Voted
-from paxos_des.paxos.types import NULL_BALLOT
-from paxos_des.sim.events import CrashEvent, DurableEvent, EmitEvent, LearnEvent
-
-Row = list[Any]
-"""For an acceptor: the promised ballot, the ballot of its vote, and the value. For a leader: the
-ballot for which it has a phase-1 quorum, nothing, and the learned value."""
-_ALL = None
-"""The slot key of promises for all slots."""
-
-
-class StateCoverage:
-    """Observes a run, and reports each abstract state that a slot reaches.
-
-    The state of a slot consists of what acceptors have promised and voted for, the ballots in which
-    leaders have a phase-1 quorum, and whether any leader has learned a value. Ballots are replaced
-    by their ranks, values are numbered in the order in which they occur, and nodes have no names.
-    So runs reach the same states if they differ only in the size of ballots or in who did what.
-
-    `on_state` is called with a 64-bit hash of the state, which is the same in every process, and
-    with its contention: the cube of the number of values that acceptors have voted for, which
-    counts double while only one leader has learned a value. Ballots do not count, as their number
-    keeps growing after all have agreed on a value.
-    """
-
-    def __init__(self, on_state: Callable[[int, int], object]) -> None:
-        self._on_state = on_state
-        self._acceptors: dict[int | None, dict[NodeId, Row]] = {_ALL: {}}
-        self._leaders: dict[int | None, dict[NodeId, Row]] = {_ALL: {}}
-
-    def observe(self, cluster: Cluster) -> None:
-        trace = cluster.trace
-        trace.observe(Promised, self._on_promised)
-        trace.observe(Voted, self._on_voted)
-        trace.observe(Phase1CompleteEvent, self._on_adopt)
-        trace.observe(LearnEvent, self._on_learn)
-
-    def _on_promised(self, entry: DurableEvent) -> None:
-        promised: Any = entry.value
-        self._row(self._acceptors, promised.slot, entry.node)[0] = promised.ballot
-        self._report(promised.slot)
-
-    def _on_voted(self, entry: DurableEvent) -> None:
-        voted: Any = entry.value
-        self._row(self._acceptors, voted.slot, entry.node)[1:] = voted.ballot, voted.value
-        self._report(voted.slot)
-
-    def _on_adopt(self, entry: Phase1CompleteEvent) -> None:
-        self._row(self._leaders, entry.slot, entry.node)[0] = entry.ballot
-        self._report(entry.slot)
-
-    def _on_learn(self, entry: LearnEvent) -> None:
-        self._row(self._leaders, entry.slot, entry.node)[2] = entry.value
-        self._report(entry.slot)
-
-    def _row(
-        self, rows: dict[int | None, dict[NodeId, Row]], slot: int | None, node: NodeId
-    ) -> Row:
-        return rows.setdefault(slot, {}).setdefault(node, [NULL_BALLOT, NULL_BALLOT, None])
-
-    def _report(self, slot: int | None) -> None:
-        acceptors = sorted(_rows_of(self._acceptors, slot), key=lambda row: (row[0], row[1]))
-        leaders = _rows_of(self._leaders, slot)
-        used = {row[place] for row in (*acceptors, *leaders) for place in (0, 1)}
-        ranks = {ballot: rank for rank, ballot in enumerate(sorted({NULL_BALLOT, *used}))}
-        numbers: dict[Any, int] = {None: 0}
-        of_acceptors = [
-            (ranks[promised], ranks[voted], numbers.setdefault(value, len(numbers)))
-            for promised, voted, value in acceptors
-        ]
-        adopted = sorted(ranks[row[0]] for row in leaders)
-        learned = sum(1 for row in leaders if row[2] is not None)
-        state = (of_acceptors, adopted, learned > 0)
-        digest = blake2b(msgspec.msgpack.encode(state), digest_size=8).digest()
-        values = len({value for _, _, value in of_acceptors if value})
-        contention: int = (max(1, values) * (2 if learned == 1 else 1)) ** 3
-        self._on_state(int.from_bytes(digest, "little"), contention)
-
-
-def _rows_of(rows: dict[int | None, dict[NodeId, Row]], slot: int | None) -> list[Row]:
-    """Return the rows of a slot, including the ballots of promises for all slots."""
-    own, to_all = rows.get(slot, {}), rows[_ALL]
-    if not to_all:
-        return list(own.values())
-    empty: Row = [NULL_BALLOT, NULL_BALLOT, None]
-    found = []
-    for name in dict.fromkeys((*to_all, *own)):
-        row = own.get(name, empty)
-        found.append([max(row[0], to_all.get(name, empty)[0]), *row[1:]])
-    return found
+from paxos_des.sim.events import CrashEvent, EmitEvent, LearnEvent
 
 
 class TraceSignature:
-    """Observes a run, and summarizes it as the sequence of steps of each node: its promises, votes,
-    phase-1 quorums, learned slots, notes and crashes. Of one's own protocol, it takes the names of
-    what a node stores in place of promises and votes.
+    """Observes a run, and summarizes it as the sequence of steps of each node: its learned
+    slots, notes and crashes, and the steps that the protocol reports, such as promises and votes.
 
     Times, values and messages are left out. So are the order of steps on different nodes, and the
     order in which a leader received promises and votes. This makes signatures useful for counting:
@@ -122,26 +25,15 @@ class TraceSignature:
     def observe(self, cluster: Cluster) -> None:
         """Observe a cluster that has not started. Pass it to `simulate` as `extend`."""
         trace = cluster.trace
-        trace.observe(Promised, self._on_durable)
-        trace.observe(Voted, self._on_durable)
-        trace.observe(Phase1CompleteEvent, self._on_adopt)
         trace.observe(LearnEvent, self._on_learn)
         trace.observe(CrashEvent, self._on_crash)
         trace.observe(EmitEvent, self._on_note)
-        if cluster.own_protocol is not None:
-            cluster.own_protocol.on_write = self._note
+        cluster.scenario.definition.observe_steps(cluster, self._note)
 
     def digest(self) -> int:
         """Return a 64-bit hash, which is the same in every process."""
         text = msgspec.json.encode(sorted(self._steps.items()))
         return int.from_bytes(blake2b(text, digest_size=8).digest(), "little")
-
-    def _on_durable(self, entry: DurableEvent) -> None:
-        record: Any = entry.value
-        self._note(entry.node, (type(record) is Voted, record.slot, record.ballot))
-
-    def _on_adopt(self, entry: Phase1CompleteEvent) -> None:
-        self._note(entry.node, (entry.ballot, sorted(entry.promises)))
 
     def _on_learn(self, entry: LearnEvent) -> None:
         self._note(entry.node, (entry.slot, sorted(entry.votes)))

@@ -4,7 +4,7 @@ A node's name is its role or group, a dash and its index: `leader-1`, `acceptor-
 Ballots carry the index of a leader, not its name: names would put leader-10 before leader-9.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from difflib import get_close_matches
 from functools import lru_cache
 
@@ -39,3 +39,8 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
     """Return a half-sentence that names the known word closest to `name`, or nothing."""
     close = get_close_matches(name, tuple(known), n=1)
     return f" (did you mean {close[0]!r}?)" if close else ""
+
+
+def invariant_name(function: Callable[..., object]) -> str:
+    """Return the name of the check that an invariant is: `one_leader` is `one-leader`."""
+    return function.__name__.strip("_").replace("_", "-")

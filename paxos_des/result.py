@@ -9,13 +9,11 @@ from typing import Any, Literal
 import msgspec
 
 from paxos_des.checks.check import Verdict
+from paxos_des.checks.chosen import ChosenValues
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
-from paxos_des.paxos.checks.votes import Votes
-from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.messages import KINDS
-from paxos_des.protocol.history import LeaderHistory
 from paxos_des.runtime.commands import Command, Slot
+from paxos_des.runtime.messages import Redirect, Reply, Request
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hashes_of_classes
 from paxos_des.sim.choices import Choice
@@ -42,19 +40,6 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     operation: Any
     slot: Slot | None = None  # with `ok`: where it was chosen; None for a read under a lease
     result: Any = None
-
-
-def histories_of(cluster: Cluster) -> dict[NodeId, LeaderHistory]:
-    """Return the history of each leader, or of each node of one's own protocol."""
-    if cluster.own_protocol is not None:
-        learned = cluster.own_protocol.learned
-        return {name: LeaderHistory(values) for name, values in learned.items()}
-    return {
-        name: LeaderHistory(leader.learner.learned, leader.learner.forgotten)
-        if isinstance(leader, Leader)
-        else LeaderHistory(getattr(leader, "history", {}))
-        for name, leader in cluster.leaders.items()
-    }
 
 
 class RunTrace:
@@ -97,9 +82,6 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
     """Time from the first request for a command until it was chosen, in the order of choosing."""
     reply_us: Sequence[int]  # the same until it was answered, in the order of answers
     elections: int  # how often a leader started to take itself for the primary
-
-
-_NO_MESSAGES = {kind.__name__: 0 for kind in KINDS}
 
 
 class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -164,7 +146,7 @@ class HistoryRecorder:
 class StatsCollector:
     """Collects the statistics while a run goes on."""
 
-    def __init__(self, trace: Trace, votes: Votes) -> None:
+    def __init__(self, trace: Trace, votes: ChosenValues) -> None:
         self._votes = votes
         # For each open command, when it was first requested.
         self._invoked_at_us: dict[Any, int] = {}
@@ -178,18 +160,16 @@ class StatsCollector:
         trace.observe(PrimaryEvent, self._on_primary)
 
     def stats(self, cluster: Cluster) -> Stats:
-        sent = cluster.network.sent_by_type
-        messages = {} if cluster.own_protocol is not None else dict(_NO_MESSAGES)
-        messages |= {kind.__name__: count for kind, count in sent.items()}
+        protocol = cluster.scenario.definition
         return Stats(
-            messages=messages,
+            messages=message_counts(cluster.network.sent_by_type, protocol.counted_messages),
             events=cluster.env.executed_calls,
             simulated_us=cluster.env.now,
             chosen=self._votes.commands.count,
             chosen_slots=self._votes.slots,
             answered=len(self._reply_us),
             unanswered=len(self._invoked_at_us),
-            leased_reads=self._leased_reads if cluster.scenario.reads == "lease" else 0,
+            leased_reads=protocol.leased_reads(cluster.scenario, self._leased_reads),
             choose_us=self._choose_us,
             reply_us=self._reply_us,
             elections=self._elections,
@@ -209,6 +189,19 @@ class StatsCollector:
 
     def _on_primary(self, entry: PrimaryEvent) -> None:
         self._elections += entry.primary == entry.node
+
+
+def message_counts(sent: Mapping[type, int], listed: Iterable[str] = ()) -> dict[str, int]:
+    """Return the counts by the names of their types. If a protocol has a `Reply` of its own, that
+    to clients is `Reply (client)`.
+    """
+    counts = dict.fromkeys(listed, 0)
+    names = [kind.__name__ for kind in sent]
+    for name, (kind, count) in zip(names, sent.items(), strict=True):
+        is_taken = kind in (Request, Reply, Redirect) and names.count(name) > 1
+        key = f"{name} (client)" if is_taken else name
+        counts[key] = counts.get(key, 0) + count
+    return counts
 
 
 def header_of(
@@ -244,3 +237,7 @@ def nearest_rank(ordered: Sequence[int], per_mille: int) -> int:
     of them do not exceed. It is always one of the values.
     """
     return ordered[-(-per_mille * len(ordered) // 1000) - 1]
+
+
+def format_counts(counts: Mapping[str, int]) -> str:
+    return ", ".join(f"{count:,} {kind}" for kind, count in counts.items() if count) or "none"

@@ -3,19 +3,20 @@
 from collections.abc import Callable, Collection, Iterable
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Literal, NamedTuple, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 import msgspec
 
-from paxos_des.checks.check import Check, CheckContext, NoErrors, Verdict, Violation
-from paxos_des.checks.linearizability.models import Model
-from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, OF_ANY_PROTOCOL, CheckSuite, worst
-from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
+from paxos_des.checks.check import Verdict, Violation
+from paxos_des.checks.chosen import ChosenValues
+from paxos_des.checks.suite import CHECKS, Suite, worst
+from paxos_des.cluster.check_selection import (
+    make_check_suite,
+)
+from paxos_des.cluster.cluster import Cluster, prepare
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING
-from paxos_des.cluster.own_node import invariant_name
 from paxos_des.errors import InputError, ScenarioError, ScheduleError, mismatch, short_repr
 from paxos_des.names import did_you_mean
-from paxos_des.paxos.checks.votes import Votes
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.result import (
     ClientRecord,
@@ -25,12 +26,10 @@ from paxos_des.result import (
     Stats,
     StatsCollector,
     header_of,
-    histories_of,
     nemesis_record,
 )
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
-from paxos_des.scenario.own_protocol import kinds_of, stop_import
-from paxos_des.scenario.protocols import ProtocolDefinition, protocol_named
+from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import check_fault_target
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
@@ -38,121 +37,14 @@ from paxos_des.sim.describe import describe
 from paxos_des.sim.trace import Recording, Trace
 from paxos_des.untested import warn_of_unused_classes
 
+__all__ = ["RECORDINGS", "Run", "check_choice", "make_check_suite", "read_schedule", "simulate"]
+
 RECORDINGS: tuple[Recording, ...] = ("digest", "trace", "nothing")
 
 
 if not __debug__:  # pragma: no branch - tests always run with assertions
     message = "paxos_des cannot run under python -O: it relies on assertions"
     raise ImportError(message)
-
-
-def make_check_context(scenario: Scenario) -> CheckContext:
-    """Return what the checks of a saved trace need to know about its scenario."""
-    lag = scenario.reconfiguration_lag
-    return CheckContext(
-        leaders=() if scenario.is_own else scenario.leader_names,
-        voters=scenario.voters if scenario.is_own else scenario.voters[:1],
-        reconfiguration_lag=None if lag == "never" else lag,
-        liveness_deadline_us=scenario.liveness_deadline_us,
-        replica=model_of(scenario),
-    )
-
-
-def model_of(scenario: Scenario) -> Model | Literal["none"]:
-    """Return what the results of clients are compared with."""
-    kinds = kinds_of(scenario.protocol).values() if scenario.is_own else ()
-    models = (kind.model for kind in kinds if kind.model is not None)
-    return next(models, scenario.state_machine)
-
-
-def known_checks(scenario: Scenario) -> tuple[str, ...]:
-    """Return the names of the built-in checks and of those that the protocol brings."""
-    protocol = protocol_named(scenario.protocol)
-    return (*CHECKS, *(check.name for check in protocol.checks), *_invariants(protocol))
-
-
-def checks_of(scenario: Scenario) -> tuple[str, ...]:
-    """Return the names of the checks that are run by default."""
-    protocol = protocol_named(scenario.protocol)
-    if protocol.kinds is None:
-        return known_checks(scenario) if protocol.checks else CHECKS
-    missing = set() if scenario.requests else {"something-chosen"}
-    missing |= {"liveness"} if scenario.liveness_deadline_us is None else set()
-    usual = (name for name in OF_ANY_PROTOCOL if name not in missing)
-    return (*usual, *_invariants(protocol))
-
-
-def make_check_suite(scenario: Scenario, checks: Collection[str], trace: Trace) -> CheckSuite:
-    """Return the checks for a run that is about to start, connected to its trace. `CHECKS` stands
-    for the default checks of the scenario's protocol. An unknown check is an InputError.
-
-    Violations have all their evidence only if the trace is kept, which needs more memory anyway.
-    """
-    usual = checks_of(scenario)
-    if usual != CHECKS and tuple(checks) == CHECKS:
-        checks = usual  # compare with ==, as `checks` may come from another process
-    suite = CheckSuite(
-        scenario.quorum_system,
-        checks,
-        context=_run_context(scenario),
-        protocol_checks=_protocol_checks(scenario),
-        usual=usual,
-        keeps_evidence=trace.recording == "trace",
-    )
-    suite.observe(trace.observers)
-    return suite
-
-
-def make_saved_suite(scenario: Scenario, checks: Collection[str]) -> CheckSuite:
-    """Return the checks for a saved trace, of those that judged the run.
-
-    A trace says which invariants did not hold. Checks that a registered protocol brings need its
-    code, and do not run.
-    """
-    invariants = tuple(name for name in checks if name not in CHECKS and scenario.is_own)
-    return CheckSuite(
-        scenario.quorum_system,
-        (*(name for name in CHECKS if name in checks), *invariants),
-        context=make_check_context(scenario),
-        protocol_checks=tuple(map(NoErrors, invariants)),
-        usual=checks_of(scenario) if scenario.is_own else CHECKS,
-        keeps_evidence=True,
-    )
-
-
-def is_final_check(scenario: Scenario, check: str) -> bool:
-    """Whether the verdict of a check depends on when the run ends. A violation of any other check
-    remains one in every longer run.
-    """
-    own = (one for one in _protocol_checks(scenario) if type(one).finish is not Check.finish)
-    return check in (*FINAL_CHECKS, *(one.name for one in own))
-
-
-def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:
-    """Return new instances of the checks that the scenario's protocol brings."""
-    protocol = protocol_named(scenario.protocol)
-    if protocol.checks:
-        settings = prepare(scenario).settings
-        return tuple(make(settings) for make in protocol.checks)
-    return tuple(map(NoErrors, _invariants(protocol)))
-
-
-def _invariants(protocol: ProtocolDefinition) -> tuple[str, ...]:
-    """Return the names of the checks that the invariants of one's own protocol are."""
-    kinds = () if protocol.kinds is None else protocol.kinds.values()
-    return tuple(dict.fromkeys(invariant_name(one) for kind in kinds for one in kind.invariants))
-
-
-@once_per_scenario
-def _run_context(scenario: Scenario) -> CheckContext:
-    """Return what the checks of a run need to know about its scenario. Unlike a saved trace, a run
-    is known not to contain some events.
-    """
-    return msgspec.structs.replace(
-        make_check_context(scenario),
-        may_recover=scenario.has_disks,
-        may_apply=scenario.state_machine != "none" and not scenario.is_own,
-    )
 
 
 def simulate(
@@ -163,7 +55,7 @@ def simulate(
     record: Recording = "digest",
     checks: Collection[str] = CHECKS,
     extend: Callable[[Cluster], object] | None = None,
-    observe: Callable[[Cluster, Votes], object] | None = None,
+    observe: Callable[[Cluster, ChosenValues], object] | None = None,
     stop_at: Collection[str] | None = None,
 ) -> "Run":
     """Simulate a scenario once. The same arguments give the same run, on any machine. Invalid ones
@@ -267,7 +159,7 @@ class _Simulation(NamedTuple):
     """The objects of a finished simulation."""
 
     cluster: Cluster
-    suite: CheckSuite
+    suite: Suite
     choices: ChoiceSource
     collector: StatsCollector
     histories: dict[str, LeaderHistory]
@@ -309,7 +201,7 @@ class Run:
         record: Recording,
         checks: tuple[str, ...],
         extend: Callable[[Cluster], object] | None,
-        observe: Callable[[Cluster, Votes], object] | None = None,
+        observe: Callable[[Cluster, ChosenValues], object] | None = None,
         stop_at: tuple[str, ...] | None = None,
     ) -> None:
         self.scenario = scenario
@@ -423,7 +315,7 @@ class Run:
         self,
         record: Recording,
         remember: RecordChoices = "nothing",
-        observe: Callable[[Cluster, Votes], object] | None = None,
+        observe: Callable[[Cluster, ChosenValues], object] | None = None,
     ) -> _Simulation:
         choices = ChoiceSource(self.seed, self.overrides, remember=remember)
         trace = Trace(record)
@@ -439,7 +331,7 @@ class Run:
             observe(cluster, suite.votes)
         cluster.run()
         suite.finish(cluster.env.now)
-        histories = histories_of(cluster)
+        histories = self.scenario.definition.histories(cluster)
         cluster.break_cycles()
         suite.break_cycles()
         return _Simulation(cluster, suite, choices, collector, histories)

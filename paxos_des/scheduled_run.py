@@ -19,10 +19,8 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.fault_injector import injection
 from paxos_des.coverage import TraceSignature
-from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
-from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import (
     Answer,
@@ -66,18 +64,7 @@ def schedulable(scenario: Scenario) -> Scenario:
     If the nodes have disks, they keep them, and can crash. If safety depends on clocks, it is a
     ScenarioError: a timer may fire at any time.
     """
-    if scenario.is_own:
-        message = (
-            f"cannot control the scheduling of {short_name(scenario.protocol)}: timers would fire "
-            "in any order, and most elections would never end"
-        )
-        raise ScenarioError(message)
-    if scenario.reads == "lease":
-        message = (
-            "cannot control the scheduling of a scenario with reads = 'lease': leases need clocks, "
-            "but timers may fire at any time (set reads = 'log')"
-        )
-        raise ScenarioError(message)
+    scenario.definition.steps_per_request(scenario)  # it refuses what needs clocks
     disks = "on" if scenario.has_disks else scenario.disks
     left_out = {
         "faults": (), "nemesis": "none", "random_failures": (), "clocks": (),
@@ -100,15 +87,13 @@ def steps_of(scenario: Scenario) -> tuple[int, int]:
     """Return the length of a step in µs, and the default maximum number of steps.
 
     A step is a tenth of the median delay from leaders to acceptors, rounded down to 1, 2 or 5 times
-    a power of ten. It is shorter if the steps would not fit into the scenario's horizon. The number
-    of steps is enough for three ballots per request.
+    a power of ten. It is shorter if the steps would not fit into the scenario's horizon.
     """
-    steps_per_ballot = scenario.acceptors * (3 + scenario.leaders)
-    steps_max = 100 + 3 * scenario.total_requests * steps_per_ballot
+    steps_max = 100 + scenario.total_requests * scenario.definition.steps_per_request(scenario)
     delays = sorted(
-        median_us(scenario.link_model(leader, acceptor).delay)
+        median_us(scenario.link_model(leader, voter).delay)
         for leader in scenario.leader_names
-        for acceptor in scenario.acceptor_names
+        for voter in scenario.roles.voters
     )
     delay_us = delays[len(delays) // 2]
     step_us = min(delay_us // STEPS_PER_DELAY, scenario.horizon_us // (steps_max + 1))

@@ -4,11 +4,11 @@ from collections.abc import Collection
 from contextlib import AbstractContextManager, nullcontext
 
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
-from paxos_des.run import make_check_suite
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.environment import DeterministicEnvironment

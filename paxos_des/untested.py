@@ -5,7 +5,6 @@ import warnings
 from paxos_des.cluster.cluster import once_per_scenario, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError
-from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 
 
@@ -19,20 +18,13 @@ def unused_classes(scenario: Scenario) -> tuple[str, ...]:
 
     It is a ScenarioError if the protocol refuses the scenario.
     """
-    if scenario.is_own:
-        return ()
-    make_leader, prepared = protocol_named(scenario.protocol).leader, prepare(scenario)
     try:
-        with forbidden_calls(prepared.replacements):
-            leader = make_leader(scenario.leader_names[0], prepared.settings, None)
+        with forbidden_calls(prepare(scenario).replacements):
+            return scenario.definition.unused_classes(scenario)
     except InputError:
         raise
     except Exception:  # noqa: BLE001 - the run reports it
         return ()
-    return tuple(
-        f"{getattr(part, '__name__', part)} of {scenario.protocol} is never used: it needs {needs}"
-        for part, needs in getattr(leader, "_unused_parts", ())
-    )
 
 
 def warn_of_unused_classes(scenario: Scenario) -> None:

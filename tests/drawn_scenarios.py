@@ -8,11 +8,13 @@ from hypothesis import strategies as st
 from paxos_des import Scenario
 from paxos_des.cluster.nemesis import PERMANENT, random_fault
 from paxos_des.names import acceptor_name, leader_name
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.paxos.settings import Change
+from paxos_des.protocol.topology import Topology
 from paxos_des.scenario.faults import RULES, Fault, FaultKind
 from paxos_des.scenario.nemesis_config import DRAWN, Bounded, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
-from paxos_des.scenario.rules import Change
-from paxos_des.scenario.topology import Topology, has_link
+from paxos_des.scenario.topology import has_link
 
 Keys = dict[str, Any]
 """Keys of a scenario, or of a table in it."""
@@ -335,6 +337,7 @@ def _faults(
             roles,
             model,
             lambda _, size: draw(st.integers(0, size - 1)),
+            MULTI_PAXOS.fault_mix,
         )
         if kind in DRAWN:
             return fault

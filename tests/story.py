@@ -4,8 +4,9 @@ from collections.abc import Callable
 from typing import Any
 
 from paxos_des.checks.check import CheckContext
-from paxos_des.checks.suite import CHECKS, CheckSuite
+from paxos_des.checks.suite import CHECKS
 from paxos_des.names import NodeId
+from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accepted, Message, Promise
 from paxos_des.paxos.quorum import Majority

@@ -12,8 +12,9 @@ from paxos_des.names import NodeId
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import CatchUpRequest, LeaderMessage, Redirect, Reply, Standing
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.records import Timer
-from paxos_des.scenario.protocols import MULTI_PAXOS, registered
+from paxos_des.scenario.protocols import registered
 
 SCENARIO = Scenario(
     leaders=2, clients=2, requests=40, max_in_flight=2, think_max="20ms",

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 
 from paxos_des import Scenario, simulate
 from paxos_des.scenario.faults import FaultKind
-from paxos_des.scenario.scenario import FIELDS
+from tests.scenario_keys import FIELDS
 
 SEEDS = range(20)
 SEEDS_DEEP = range(1_000, 2_000)

@@ -10,6 +10,10 @@ PACKAGE = Path(paxos_des.__file__).parent
 MODULES = sorted(PACKAGE.rglob("*.py"))
 
 SAME_SUBJECT = {
+    **dict.fromkeys(
+        ("coverage", "partitions", "progress", "suite", "topology", "trace_types", "validate"),
+        "what every protocol has, and what Paxos adds to it",
+    ),
     "acceptor": "a role, also of the 2009 program",
     "availability": "a metric and its closed form",
     "client": "the client of all protocols, also at its path in Paxos",

@@ -18,11 +18,11 @@ from typing import Any
 import simpy
 
 from paxos_des import Scenario
-from paxos_des.cluster.cluster import cluster_config
 from paxos_des.cluster.workload import client_config, client_of
 from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node, Write
 from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.assembly import cluster_config
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Message
 from paxos_des.paxos.records import Timer

@@ -5,13 +5,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from paxos_des.checks.check import Violation
-from paxos_des.checks.suite import CHECKS, CheckSuite
+from paxos_des.checks.suite import CHECKS, Suite
+from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.failure import Failure
 from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.random_delays import Attempt
 from paxos_des.mutants import mutant_named
-from paxos_des.run import make_check_suite, simulate
+from paxos_des.run import simulate
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import ScheduledRun
 from paxos_des.shrink.shrink import shrink
@@ -120,7 +121,7 @@ def all_violations(
     scenario: Scenario, *, seed: int | None = None, schedule: Iterable[Choice] | None = None
 ) -> tuple[Violation, ...]:
     """Return the violations of all checks in one run, which none of them ends."""
-    suites: list[CheckSuite] = []
+    suites: list[Suite] = []
 
     def watch(cluster: Cluster) -> None:
         suites.append(make_check_suite(scenario, CHECKS, cluster.trace))

@@ -1,7 +1,7 @@
 """The interface of a check: what it observes and what it reports; and what checks share."""
 
-from collections.abc import Callable, Mapping
-from typing import Any, ClassVar, Literal
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, ClassVar, Literal, NamedTuple
 
 import msgspec
 
@@ -77,18 +77,22 @@ class Check:
 class NoErrors(Check):
     """No node raises an exception. An invariant of a protocol is a check of this kind, too: `name`
     selects the `ErrorEvent`s that violate it.
+
+    With `known`, so do those of invariants that are not among these names. Nothing else would
+    report them: their node was made by a function, or a trace is checked without its code.
     """
 
     name: ClassVar[str] = "no-exceptions"
 
-    def __init__(self, name: str = name) -> None:
+    def __init__(self, name: str = name, known: Collection[str] | None = None) -> None:
+        self._known = known
         self.name = name  # type: ignore[misc] # of this check, not the class
 
     def observers(self) -> Observers:
         return {ErrorEvent: self._on_error}
 
     def _on_error(self, entry: ErrorEvent) -> None:
-        if entry.check == self.name:
+        if entry.check == self.name or (self._known is not None and entry.check not in self._known):
             where = f" ({entry.traceback[-1]})" if entry.traceback else ""
             message = f"{entry.error}{where}"
             if self.name == NoErrors.name:
@@ -96,14 +100,24 @@ class NoErrors(Check):
             self.violate(entry.time_us, message, entry.index)
 
 
+class VoterSet(NamedTuple):
+    """Nodes of which enough have to be up."""
+
+    members: tuple[NodeId, ...]
+    can_progress: Callable[[Collection[NodeId]], bool]
+    """Whether progress can be expected while only these members are up."""
+    is_spared: bool = True
+    """Whether a bounded nemesis always leaves enough of them up."""
+
+
 class CheckContext(msgspec.Struct, frozen=True, kw_only=True):
-    """What checks need to know about a scenario besides its quorums."""
+    """What checks need to know about a scenario."""
 
     leaders: tuple[NodeId, ...] = ()
-    """Checks drop what they know of a slot once every leader has truncated it; without names, they
-    never do.
+    """Nodes that have to learn every slot. Checks drop what they know of a slot once all of these
+    have truncated it; without names, they never do.
     """
-    voters: tuple[tuple[NodeId, ...], ...] = ()
+    voters: tuple[VoterSet, ...] = ()
     """Sets of nodes: no progress is expected while a quorum of any of them is stopped."""
     reconfiguration_lag: int | None = None
     """Number of slots after which a chosen change of the acceptors takes effect; None if the

@@ -4,15 +4,13 @@ When it is violated, its message says what the nodes wait for, and whether the r
 """
 
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.checks.check import Check, CheckContext, Observers, Verdict
 from paxos_des.checks.values import describe_value
-from paxos_des.names import NodeId, acceptor_name
-from paxos_des.paxos.messages import Prepare
-from paxos_des.paxos.quorum import MAJORITY_FROM, Majority, Quorums
-from paxos_des.paxos.types import Ballot
+from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Command, Slot
 from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
 from paxos_des.runtime.messages import Request
@@ -66,73 +64,23 @@ class LearnedPrefix:
 class WaitGraph:
     """Which nodes wait for which others."""
 
-    def __init__(self, quorums: Quorums, leaders: Sequence[NodeId]) -> None:
+    def __init__(self) -> None:
         self.down: dict[NodeId, str] = {}  # why a node does not run, such as "crashed"
         self.beliefs: dict[NodeId, NodeId] = {}  # the node that a leader takes for the primary
         self.asked: dict[NodeId, NodeId] = {}  # the leader that a client has asked last
-        self.ballots: dict[NodeId, Ballot] = {}  # the last one in which a leader started phase 1
-        self._leaders = leaders
-        self._quorums = quorums
 
-    def state(self, learned: Mapping[NodeId, LearnedPrefix]) -> tuple[object, ...]:
-        """Return the state, to be compared with later ones. Ballots and slots only grow, so they
-        are counted from the lowest one.
-        """
-        rounds = {name: ballot.round for name, ballot in self.ballots.items()}
-        lowest_round = min(rounds.values(), default=0)
-        lowest_slot = min((prefix.below for prefix in learned.values()), default=0)
-        return (
-            tuple(sorted(self.beliefs.items())),
-            tuple(sorted((name, number - lowest_round) for name, number in rounds.items())),
-            tuple(prefix.below - lowest_slot for prefix in learned.values()),
-            tuple(sorted(self.down)),
-        )
+    def updates(self) -> Mapping[type, Callable[[Any], bool]]:
+        """Return observers of further entries. Each returns whether the state has changed."""
+        return {}
 
-    def describe(self, learned: Mapping[NodeId, LearnedPrefix]) -> str:
-        if not self._leaders:  # a protocol that is not Paxos
-            nodes = (f"{name} {state}" for name, state in self.down.items())
-            asked = (f"{client} asks {node}" for client, node in sorted(self.asked.items()))
-            return f"{'; '.join((*nodes, *asked))}."
-        acceptors = list(map(acceptor_name, range(self._quorums.acceptors)))
-        up = [name for name in acceptors if name not in self.down]
-        leaders = [name for name in self._leaders if name not in self.down]
-        if not leaders:
-            return "All leaders are down."
-        if not (self._quorums.is_phase1(up) and self._quorums.is_phase2(up)):
-            down = (f"{name} {self.down[name]}" for name in acceptors if name in self.down)
-            return f"The leaders wait for a quorum of acceptors: {', '.join(down)}."
-        primaries = [name for name in leaders if self.beliefs.get(name) == name]
-        if not primaries:
-            waiting = (
-                f"{name} waits for {self.beliefs.get(name, 'a heartbeat')}" for name in leaders
-            )
-            return f"There is no primary: {', '.join(waiting)}."
-        if len(primaries) > 1:
-            ballots = ", ".join(
-                f"{name} in ballot {tuple(self.ballots[name])}"
-                for name in primaries
-                if name in self.ballots
-            )
-            return f"Several leaders take themselves for the primary, and duel: {ballots}."
-        return self._describe_under(primaries[0], learned)
+    def state(self, _: Mapping[NodeId, LearnedPrefix], /) -> tuple[object, ...]:
+        """Return the state, to be compared with later ones."""
+        return tuple(sorted(self.beliefs.items())), tuple(sorted(self.down))
 
-    def _describe_under(self, primary: NodeId, learned: Mapping[NodeId, LearnedPrefix]) -> str:
-        """Return the sentence for a run with exactly one primary."""
-        stalled = [
-            f"{name} waits for slot {prefix.below}, and has learned slot {prefix.top - 1}"
-            for name, prefix in learned.items()
-            if name not in self.down and prefix.below < prefix.top
-        ]
-        if stalled:
-            return f"A slot is stalled: {'; '.join(stalled)}."
-        misdirected = [
-            f"{client} asks {leader}, which takes {self.beliefs.get(leader)} for the primary"
-            for client, leader in sorted(self.asked.items())
-            if leader != primary
-        ]
-        if misdirected:
-            return f"The primary is {primary}, and {'; '.join(misdirected)}."
-        return f"All nodes wait for {primary}, which is the primary."
+    def describe(self, _: Mapping[NodeId, LearnedPrefix], /) -> str:
+        nodes = (f"{name} {state}" for name, state in self.down.items())
+        asked = (f"{client} asks {node}" for client, node in sorted(self.asked.items()))
+        return f"{'; '.join((*nodes, *asked))}."
 
 
 class LivelockDetector:
@@ -205,12 +153,11 @@ class Liveness(Check):
 
     name: ClassVar[str] = "liveness"
 
-    def __init__(self, quorums: Quorums, context: CheckContext) -> None:
+    def __init__(self, waiting: WaitGraph, context: CheckContext) -> None:
         assert context.liveness_deadline_us is not None, context
         leaders, deadline_us = context.leaders, context.liveness_deadline_us
         self._deadline_us = deadline_us
         self._leaders = leaders
-        self._quorums = quorums
         self._voters = context.voters
         # What the nemesis says of itself: "bounded" or "unbounded"; None without a nemesis.
         self._nemesis: str | None = None
@@ -221,7 +168,7 @@ class Liveness(Check):
         self._learned = {name: LearnedPrefix() for name in leaders}
         self._target: Slot = 0
         self._caught_up_us: dict[NodeId, int] = dict.fromkeys(leaders, 0)
-        self._waiting = WaitGraph(quorums, leaders)
+        self._waiting = waiting
         self._livelock = LivelockDetector()
         self._is_unknown = False
 
@@ -235,9 +182,10 @@ class Liveness(Check):
             InstallEvent: self._on_snapshot,
             PrimaryEvent: self._on_primary,
             RecoverEvent: self._on_recover,
-            Prepare: self._on_prepare,
             Request: self._on_request,
         }
+        for kind, update in self._waiting.updates().items():
+            observers[kind] = partial(self._on_other, update)
         return observers | dict.fromkeys(_FAULTS, self._on_fault)
 
     @property
@@ -266,13 +214,7 @@ class Liveness(Check):
     def _lacks_quorum(self) -> bool:
         """Whether faults have stopped so many nodes that no progress can be expected."""
         stopped = {name for name, why in self._waiting.down.items() if why in _DOWN.values()}
-        for names in self._voters:
-            up = [name for name in names if name not in stopped]
-            quorums = self._quorums if self._leaders else Majority(len(names))
-            is_quorum = quorums.is_phase1(up) and quorums.is_phase2(up)
-            if not is_quorum and (not up or len(names) >= MAJORITY_FROM):
-                return True
-        return False
+        return not all(one.can_progress(set(one.members) - stopped) for one in self._voters)
 
     def _missed(self, end_us: int) -> Iterator[_Missed]:
         if self._late is not None:
@@ -373,9 +315,8 @@ class Liveness(Check):
         if entry.refused is not None:
             self._waiting.down[entry.node] = "refused to recover"
 
-    def _on_prepare(self, entry: SendEvent) -> None:
-        if self._waiting.ballots.get(entry.node) != entry.message.ballot:
-            self._waiting.ballots[entry.node] = entry.message.ballot
+    def _on_other(self, update: Callable[[Any], bool], entry: TraceEvent) -> None:
+        if update(entry):
             self._add_state(entry.time_us)
 
     def _on_request(self, entry: SendEvent) -> None:

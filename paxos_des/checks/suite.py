@@ -2,8 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
+from paxos_des._lazy import lazy_getattr
 from paxos_des.checks.agreement import Agreement, LearnedValues, NeverUnlearned, SomethingChosen
 from paxos_des.checks.check import (
     Check,
@@ -14,22 +15,15 @@ from paxos_des.checks.check import (
     Violation,
     ignore,
 )
+from paxos_des.checks.chosen import ChosenValues
+from paxos_des.checks.evidence import Evidence
 from paxos_des.checks.linearizability.checker import Linearizability
-from paxos_des.checks.liveness import Liveness
+from paxos_des.checks.liveness import Liveness, WaitGraph
 from paxos_des.checks.replicas import ExactlyOnce, InOrderApply
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
-from paxos_des.paxos.checks.acceptor_state import AcceptorStates
-from paxos_des.paxos.checks.ballots import BallotRules, Promises, ReportedVotes
-from paxos_des.paxos.checks.durability import Durability
-from paxos_des.paxos.checks.learned import LearnedIsChosen, Validity
-from paxos_des.paxos.checks.proposals import Proposals
-from paxos_des.paxos.checks.vote_evidence import VoteEvidence
-from paxos_des.paxos.checks.votes import ChosenOnce, FirstVote, QuorumsBySlot, Votes
-from paxos_des.paxos.quorum import Quorums
-from paxos_des.paxos.records import Voted
-from paxos_des.sim.events import LearnEvent, RecoverEvent
+from paxos_des.sim.events import LearnEvent
 
 CHECKS = (
     "agreement", "chosen-once", "learned-chosen", "stable-history", "validity", "ballots",
@@ -38,90 +32,90 @@ CHECKS = (
 )  # fmt: skip
 """The names of all built-in checks."""
 
-OF_ANY_PROTOCOL = (
+COMMON_CHECKS = (
     "agreement", "stable-history", "linearizability", "liveness", "something-chosen",
     "no-exceptions",
 )  # fmt: skip
-"""Those that can judge protocols other than Paxos."""
+"""Those that can judge any protocol."""
 
 FINAL_CHECKS = ("liveness", "something-chosen")
 """Checks whose verdict depends on when the run ends."""
 
 
-class CheckSuite:
-    """The checks of one run or saved trace.
+__getattr__ = lazy_getattr(
+    __name__, {"CheckSuite": "paxos_des.paxos.checks.suite"}
+)  # released here
 
-    `names` selects the checks to run, also of those that a protocol brings. `no-exceptions` always
-    runs: after an exception, the other checks would judge a broken node. `verdicts` lists the
-    `usual` ones even if they do not run. With `keeps_evidence`, violations have all their evidence.
+
+class Selection(NamedTuple):
+    """Which checks a suite runs. `no-exceptions` always runs: after an exception, the other checks
+    would judge a broken node.
     """
 
-    def __init__(
-        self,
-        quorums: Quorums,
-        names: Collection[str] = CHECKS,
-        *,
-        context: CheckContext,
-        protocol_checks: tuple[Check, ...] = (),
-        usual: tuple[str, ...] = CHECKS,
-        keeps_evidence: bool = False,
-    ) -> None:
+    names: Collection[str]
+    protocol_checks: tuple[Check, ...]
+    """Checks that `names` can select besides those of the suite."""
+    usual: tuple[str, ...]
+    """Checks that have a verdict even if they do not run."""
+    keeps_evidence: bool
+    """Whether violations have all their evidence."""
+
+
+class Suite:
+    """The checks of one run or saved trace that can judge any protocol. A subclass adds others."""
+
+    def __init__(self, context: CheckContext, selection: Selection) -> None:
+        names, further, self._usual, keeps_evidence = selection
+        known = [check.name for check in further]
+        self._names = names
+        self._make_shared(context)
+        self._learned = LearnedValues(self._watermark, is_optional=not context.leaders)
+        checks = self._make_checks(context)
         if names is not CHECKS:
-            _validate(names, (*CHECKS, *(check.name for check in protocol_checks)))
-        self._usual = usual
-        acceptors = self._acceptors = AcceptorStates()
-        watermark = self._watermark = LowWatermark(context.leaders, acceptors.floors)
-        configurations = QuorumsBySlot(quorums, context.reconfiguration_lag)
-        self.votes = Votes(configurations, watermark)
-        learned = LearnedValues(watermark, is_optional=not context.leaders)
-        evidence = VoteEvidence()
-        promises = Promises(acceptors, evidence)
+            _validate(names, (*CHECKS, *known))
+            checks = [check for check in (*checks, *further) if check.name in names]
+        self.checks = (*checks, NoErrors(known=known))
+        # The order matters. What several checks share is updated before they are called; slots are
+        # dropped after all checks have seen that they are truncated.
+        self._observers = [self._evidence.observers()] if keeps_evidence else []
+        self._observers += self._shared_observers(context)
+        self._observers += [check.observers() for check in self.checks]
+        if context.may_truncate:
+            self._observers.append(self._watermark.observers())
+
+    def _make_shared(self, context: CheckContext) -> None:
+        """Make what several checks use."""
+        self._watermark = LowWatermark(context.leaders)
+        self._evidence = Evidence()
+        self.votes = ChosenValues()
+
+    def _make_checks(self, context: CheckContext) -> list[Check]:
+        """Return the checks that have something to judge. Others are "not checked"."""
+        learned, watermark, evidence = self._learned, self._watermark, self._evidence
         checks: list[Check] = [
             Agreement(learned, watermark, evidence),
-            ChosenOnce(self.votes, evidence),
-            LearnedIsChosen(self.votes, watermark, configurations),
             NeverUnlearned(learned, evidence),
-            Validity(self.votes),
-            BallotRules(watermark, evidence),
-            Proposals(configurations),
-            promises,
-            ReportedVotes(acceptors, evidence),
-            Durability(acceptors, self.votes, watermark, context, evidence),
             SomethingChosen(learned),
         ]
-        # Checks that have nothing to judge are left out; `verdicts` reports them as "not checked".
         if context.may_apply:
             checks += [ExactlyOnce(watermark, evidence), InOrderApply(learned, watermark)]
         if context.replica != "none":
             checks.append(Linearizability(context.replica))
         if context.liveness_deadline_us is not None:
-            checks.append(Liveness(quorums, context))
-        if names is not CHECKS:
-            checks = [check for check in (*checks, *protocol_checks) if check.name in names]
-        checks.append(NoErrors())
-        self._names = names
-        self.checks = tuple(checks)
-        # The order matters. What several checks share is updated before they are called; slots are
-        # dropped after all checks have seen that they are truncated.
-        self._observers: list[Observers] = [
-            *((evidence.observers(),) if keeps_evidence else ()),
-            {Voted: self.votes.on_voted},
-            {LearnEvent: learned.on_learn},
-        ]
-        if context.may_truncate:
-            self._observers += [{RecoverEvent: self.votes.on_recover}, acceptors.observers()]
-        if "promises" not in names and ("reported-votes" in names or "durability" in names):
-            self._observers.append(promises.observers())
-        self._observers += [check.observers() for check in self.checks]
-        if context.may_truncate:
-            self._observers.append(watermark.observers())
+            checks.append(Liveness(self._make_wait_graph(context), context))
+        return checks
+
+    def _make_wait_graph(self, _: CheckContext, /) -> WaitGraph:
+        return WaitGraph()
+
+    def _shared_observers(self, _: CheckContext, /) -> list[Observers]:
+        return [{LearnEvent: self._learned.on_learn}]
 
     def observe(self, observers: defaultdict[type, list[Callable[[Any], None]]]) -> None:
         """Add the functions of the checks to the observers of a trace."""
         for functions in self._observers:
             for key, function in functions.items():
                 observers[key].append(function)
-        self.votes.on_first += observers.pop(FirstVote, ())
 
     def stop_on_violation(
         self, stop: Callable[[], object], names: Collection[str] | None = None
@@ -143,7 +137,6 @@ class CheckSuite:
         """Break reference cycles, so that the run is freed without a garbage collection."""
         self._watermark.on_rise.clear()
         self.votes.break_cycles()
-        self._acceptors.break_cycles()
 
     @property
     def violations(self) -> tuple[Violation, ...]:
@@ -155,7 +148,7 @@ class CheckSuite:
 
     @property
     def verdicts(self) -> dict[str, Verdict]:
-        verdicts: dict[str, Verdict] = dict.fromkeys(self._usual, "not checked")
+        verdicts: dict[str, Verdict] = dict.fromkeys((*self._usual, *self._names), "not checked")
         for check in self.checks:
             if check.name in self._names or check.violation is not None:
                 verdicts[check.name] = check.verdict

@@ -5,51 +5,32 @@ The file is read line by line, as it may be larger than memory. Nothing in it is
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from hashlib import sha256
 from itertools import islice
 from pathlib import Path
-from typing import Any, Required, TypedDict
+from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from paxos_des._files import short_path
-from paxos_des.checks.suite import CheckSuite
+from paxos_des.checks.suite import Suite
 from paxos_des.errors import TraceError
-from paxos_des.paxos.messages import KINDS, AnyMessage
-from paxos_des.paxos.records import Promised, Timer, Voted
-from paxos_des.paxos.types import Ballot, Vote
-from paxos_des.runtime.commands import Command, Slot, Value
-from paxos_des.scenario.own_protocol import is_own
-from paxos_des.sim.events import DurableEvent, RecoverEvent, SendEvent, TraceEvent, event_types
+from paxos_des.protocol.trace_types import TraceTypes
+from paxos_des.runtime.commands import Command
+from paxos_des.runtime.messages import Redirect, Reply, Request
+from paxos_des.runtime.timers import Timer
+from paxos_des.scenario.protocols import definition_without_code
+from paxos_des.sim.events import DurableEvent, SendEvent, TraceEvent, event_types
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_CLASSES, TraceHeader
 
 LINE_MAX = 2**24
 """Maximum length of a line, in bytes."""
 
-_EVENTS = event_types()
 
-
-class _Promise(TypedDict, total=False):
-    """A promise in a `recover` entry."""
-
-    ballot: Required[Ballot]
-    slot: Slot
-    from_slot: Slot
-
-
-_TYPES: dict[str, Any] = {
-    "message": AnyMessage,
-    "ballot": Ballot,
-    "value": Value,
-    "command": Command,
-    "timer": Timer,
-}
-"""The types of fields that `sim.events` declares as `Any`, because they depend on the protocol."""
-
-_MESSAGES = frozenset(kind.__name__ for kind in KINDS)
-"""The messages of Paxos. Events with others, of other protocols, are skipped."""
-_STORED = {"Promised": Promised, "Voted": Voted}
-"""The types of stored values that checks need. Others stay as they are."""
+_FIELDS = {"command": Command, "timer": Timer}
+_OF_CLIENTS = {kind.__name__: kind for kind in (Request, Reply, Redirect)}
 
 
 class _Event(msgspec.Struct):
@@ -57,15 +38,6 @@ class _Event(msgspec.Struct):
 
 
 _event_of = msgspec.json.Decoder(_Event).decode
-_decoders = {event: msgspec.json.Decoder(kind) for event, kind in _EVENTS.items()}
-_fields = {
-    kind: {name: _TYPES[name] for name in kind.__struct_fields__ if name in _TYPES}
-    for kind in _EVENTS.values()
-}
-_fields[DurableEvent] = {}
-_fields[RecoverEvent] = {"promised": tuple[_Promise, ...], "votes": tuple[Vote, ...]}
-
-
 Lines = Iterator[tuple[bytes, TraceEvent | None]]
 
 
@@ -79,7 +51,8 @@ def read_trace(path: Path) -> tuple[TraceHeader, Lines]:
     """
     lines = _lines(path)
     header = _header(next(lines, b""), path)
-    return header, _entries(lines, path, is_paxos=not is_own(header.protocol))
+    protocol = definition_without_code(header.protocol, header.scenario)
+    return header, _entries(lines, path, _EntryDecoder(protocol.trace_types))
 
 
 def _lines(path: Path) -> Iterator[bytes]:
@@ -111,13 +84,13 @@ def _header(line: bytes, path: Path) -> TraceHeader:
     return header
 
 
-def _entries(lines: Iterator[bytes], path: Path, *, is_paxos: bool) -> Lines:
+def _entries(lines: Iterator[bytes], path: Path, decoder: "_EntryDecoder") -> Lines:
     for number, line in enumerate(lines, start=2):
         try:
             if not line.endswith(b"\n"):
                 message = "the line is cut off"
                 raise msgspec.DecodeError(message)  # noqa: TRY301 - the line number is added below
-            entry = _entry(line, is_paxos=is_paxos)
+            entry = decoder.decode(line)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             reason = str(error).replace("\n", " ")[:120]
             message = f"{path}, line {number}: invalid trace entry: {reason}"
@@ -125,44 +98,52 @@ def _entries(lines: Iterator[bytes], path: Path, *, is_paxos: bool) -> Lines:
         yield line, entry
 
 
-def _entry(line: bytes, *, is_paxos: bool) -> TraceEvent | None:
-    event = _event_of(line).event
-    if event not in _decoders:
-        return None
-    entry = _decoders[event].decode(line)
-    typed = {}
-    for field, kind in _fields[type(entry)].items():
-        content = getattr(entry, field)
-        if field == "message" and _is_foreign(content):
+class _EntryDecoder:
+    """Decodes lines, and converts what events declare as `Any` to the types of the protocol."""
+
+    def __init__(self, types: TraceTypes) -> None:
+        self._types = types
+        events, known = event_types(), {**_FIELDS, **types.fields}
+        self._decoders = {event: msgspec.json.Decoder(kind) for event, kind in events.items()}
+        self._fields = {
+            kind: {
+                field.name: known[field.name]
+                for field in msgspec.structs.fields(kind)
+                if field.name in known and field.type in (Any, tuple[Any, ...])
+            }
+            for kind in events.values()
+        }
+
+    def decode(self, line: bytes) -> TraceEvent | None:
+        event = _event_of(line).event
+        if event not in self._decoders:
             return None
-        if content is None and field == "ballot":
-            continue  # the value was learned from another leader, without a ballot
-        if field == "value" and not is_paxos:
-            continue  # any data
-        try:
-            typed[field] = msgspec.convert(content, kind)
-        except msgspec.ValidationError:
-            if is_paxos or field != "message":
-                raise
-            return None  # a message of one's own with the name of one of Paxos
-    if isinstance(entry, DurableEvent) and isinstance(entry.value, dict):
-        stored = _STORED.get(str(entry.value.get("type")))
-        if stored is not None:
-            typed["value"] = msgspec.convert(entry.value, stored)
-    return msgspec.structs.replace(entry, **typed)
+        entry = self._decoders[event].decode(line)
+        if isinstance(entry, SendEvent):
+            message = self._message(entry.message)
+            return None if message is None else replace(entry, message=message)
+        if isinstance(entry, DurableEvent):
+            name = entry.value.get("type") if isinstance(entry.value, dict) else None
+            kind = self._types.stored.get(str(name), Any)
+            return replace(entry, value=msgspec.convert(entry.value, kind))
+        fields = self._fields[type(entry)].items()
+        return replace(
+            entry, **{name: msgspec.convert(getattr(entry, name), kind) for name, kind in fields}
+        )
+
+    def _message(self, content: object) -> object:
+        """Return a message, or None if no check needs its type."""
+        name = content.get("type", "") if isinstance(content, dict) else None
+        if not isinstance(name, str):
+            return msgspec.convert(content, Request) if self._types.messages else None  # damaged
+        if name in self._types.messages:
+            return msgspec.convert(content, self._types.messages[name])
+        with suppress(KeyError, msgspec.ValidationError):  # a protocol may use these names, too
+            return msgspec.convert(content, _OF_CLIENTS[name])
+        return None
 
 
-def _is_foreign(content: object) -> bool:
-    """Whether a message belongs to another protocol. If its type is not a string, it is damaged
-    instead.
-    """
-    if not isinstance(content, dict):
-        return False
-    kind = content.get("type", "")
-    return isinstance(kind, str) and kind not in _MESSAGES
-
-
-def check_lines(suite: CheckSuite, lines: Lines) -> tuple[int, str]:
+def check_lines(suite: Suite, lines: Lines) -> tuple[int, str]:
     """Run checks on a saved trace. Return its number of entries and its digest."""
     observers: defaultdict[type, list[Callable[[Any], None]]] = defaultdict(list)
     suite.observe(observers)
@@ -188,7 +169,8 @@ def read_known_entries(path: Path) -> Iterator[dict[str, Any]]:
     """Yield the entries of a trace that has been read before without an error, as they are in the
     file. Entries of unknown events, whose fields nobody has checked, are left out.
     """
+    events = event_types()
     for line in islice(_lines(path), 1, None):
-        if _event_of(line).event in _EVENTS:
+        if _event_of(line).event in events:
             # The first reading skips fields that no check needs, whatever bytes they have.
             yield msgspec.json.decode(line.decode(errors="replace"))

@@ -17,8 +17,8 @@ from paxos_des.cli.console import (
     verdict_rows,
 )
 from paxos_des.cli.files import scenario_of_trace, suite_without_code
+from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.report.tla import write_specification
-from paxos_des.run import make_saved_suite
 
 
 def check(*, file: Path, tla: Path | None, trust: bool, as_json: bool) -> int:

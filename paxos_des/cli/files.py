@@ -11,7 +11,8 @@ from pathlib import Path
 from textwrap import shorten
 
 from paxos_des._files import short_path, write_text
-from paxos_des.checks.suite import CheckSuite
+from paxos_des.checks.suite import Suite
+from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import FailureError, InputError, ScenarioError, short_repr
 from paxos_des.failure import Failure
 from paxos_des.failure.saved_scenario import scenario_with_code, scenario_without_code
@@ -21,9 +22,9 @@ from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.mutant import saved_schedule
 from paxos_des.names import did_you_mean
 from paxos_des.report.page.page import save_page
-from paxos_des.run import make_saved_suite
-from paxos_des.scenario.own_protocol import is_own
-from paxos_des.scenario.protocols import module_to_import
+from paxos_des.scenario.keys import parse_setting
+from paxos_des.scenario.own_protocol import protocol_name
+from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module_to_import
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TraceHeader
 
@@ -34,11 +35,18 @@ CPU_SECONDS_MAX = 60
 def scenario_of(name: str | None, settings: Sequence[str], protocol: str | None) -> Scenario:
     """Return the scenario that a name, `--set` and `--protocol` describe.
 
-    Without a name, it is `own` for a protocol of the user's, and else `2009`.
+    Without a name, it is the preset of the protocol.
     """
     if name is None:
-        named = (one.partition("=")[2] for one in settings if one.startswith("protocol="))
-        name = "own" if is_own(protocol or next(named, "")) else "2009"
+        named = (
+            protocol_name(parse_setting(one)[1], "--set protocol")
+            for one in settings
+            if one.startswith("protocol=")
+        )
+        name = definition_of(protocol or next(named, DEFAULT_PROTOCOL)).preset
+    is_file = name.endswith(".toml") or os.sep in name or os.path.lexists(name)
+    if is_file and name not in (*Scenario.names(), *MUTANTS):
+        return Scenario.load(name, protocol=protocol, settings=settings)
     scenario = _scenario_named(name)
     if protocol is not None:
         scenario = scenario.replace(protocol=protocol)
@@ -46,13 +54,11 @@ def scenario_of(name: str | None, settings: Sequence[str], protocol: str | None)
 
 
 def _scenario_named(name: str) -> Scenario:
-    """Return a built-in scenario, the scenario of a mutant, or the one in a TOML file."""
+    """Return a built-in scenario, or the scenario of a mutant."""
     if name in Scenario.names():
         return Scenario.named(name)
     if name in MUTANTS:
         return MUTANTS[name].scenario
-    if name.endswith(".toml") or os.sep in name or os.path.lexists(name):
-        return Scenario.load(name)
     message = (
         f"unknown scenario {short_repr(name)}{did_you_mean(name, (*Scenario.names(), *MUTANTS))}. "
         "`paxos-des scenarios` and `paxos-des mutants` list all"
@@ -80,7 +86,7 @@ def scenario_of_trace(path: Path, header: TraceHeader, *, trust: bool) -> Scenar
     return scenario_with_code(header.scenario, where, path.resolve().parent, trust=trust)
 
 
-def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, CheckSuite]:
+def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite]:
     """Return the scenario of a saved trace, and those of its checks that need no import."""
     scenario = scenario_without_code(header.scenario, f"{short_path(path)}, line 1, scenario")
     checks = [one for one in header.checks if one != "linearizability" or not header.own_model]

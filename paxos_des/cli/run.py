@@ -2,7 +2,7 @@
 
 import os
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from shlex import join
@@ -19,18 +19,16 @@ from paxos_des.cli.console import (
     verdict_rows,
 )
 from paxos_des.cli.files import scenario_of
+from paxos_des.cluster.check_selection import checks_of
 from paxos_des.errors import InputError, short_repr
 from paxos_des.failure.fresh_process import RunRequest
 from paxos_des.failure.reproducibility import find_difference
 from paxos_des.report.failure_text import with_import
-from paxos_des.result import Stats, quantiles
-from paxos_des.run import Run, checks_of, simulate
+from paxos_des.result import format_counts, quantiles
+from paxos_des.run import Run, simulate
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
-
-CONSENSUS_MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
-"""The messages of the protocol itself, without those of clients and heartbeats."""
 
 
 def run(
@@ -84,18 +82,15 @@ def run(
 
 def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     stats = done.stats
-    is_own = done.scenario.is_own
-    if not is_own:
-        chosen = f"{stats.chosen:,} of {done.scenario.total_requests:,} requests"
-        yield "chosen", f"{chosen}, in {pluralize(stats.chosen_slots, 'slot')}"
-    if stats.leased_reads:
-        yield "reads", f"{stats.leased_reads:,} answered under a lease, without a slot"
+    rows = done.scenario.definition.summary_rows(done.scenario, stats)
+    messages = rows.pop("messages", format_counts(stats.messages))
+    yield from rows.items()
     if done.scenario.total_requests:
         yield "answered", f"{pluralize(stats.answered, 'request')}{_latencies(stats.reply_us)}"
     if stats.unanswered:
         yield "unanswered", pluralize(stats.unanswered, "request")
     yield from _histories(done)
-    yield "messages", _counts(stats.messages) if is_own else _messages(stats)
+    yield "messages", messages
     yield from _faults(done)
     yield "ended", _end(done)
     yield from verdict_rows(done.verdicts)
@@ -114,7 +109,7 @@ def _latencies(times_us: Sequence[int]) -> str:
 
 def _histories(done: Run) -> Iterator[Row]:
     histories = done.leader_histories
-    if done.scenario.is_own and not any(histories.values()):
+    if not any(histories.values()):
         return
     are_equal = len(histories) > 1 and len({one.hash for one in histories.values()}) == 1
     for name, history in histories.items():
@@ -127,20 +122,6 @@ def _histories(done: Run) -> Iterator[Row]:
         )
 
 
-def _messages(stats: Stats) -> str:
-    counts, chosen = stats.messages, stats.chosen
-    consensus = {kind: counts[kind] for kind in CONSENSUS_MESSAGES}
-    total = sum(consensus.values())
-    per_value = f", {total / chosen:.4g} per chosen value" if chosen else ""
-    others = {kind: count for kind, count in counts.items() if kind not in consensus}
-    also = f"; also {_counts(others)}" if any(others.values()) else ""
-    return f"{total:,} for consensus{per_value}: {_counts(consensus)}{also}"
-
-
-def _counts(counts: Mapping[str, int]) -> str:
-    return ", ".join(f"{count:,} {kind}" for kind, count in counts.items() if count) or "none"
-
-
 def _faults(done: Run) -> Iterator[Row]:
     """Yield which random faults were enabled, and which were injected."""
     faults = done.nemesis
@@ -148,7 +129,7 @@ def _faults(done: Run) -> Iterator[Row]:
         return
     limit = "at most as many as the protocol tolerates" if faults.bounded else "without a limit"
     yield "faults", f"{', '.join(faults.kinds) or 'none'}; {limit}"
-    yield "injected", _counts(faults.happened)
+    yield "injected", format_counts(faults.happened)
     for name, reason in faults.refused.items():
         yield "stopped", f"{name} did not restart: {reason}"
 
@@ -158,8 +139,7 @@ def _end(done: Run) -> str:
     if done.verdict == "violated":
         return f"{at}, at the first violation"
     if done.finished:
-        slots, requests = done.scenario.max_slots, done.scenario.total_requests
-        what = "slot" if slots != "unbounded" and slots < requests else "request"
+        what = done.scenario.definition.awaited(done.scenario)
         return f"{at}, when every {what} was {done.scenario.stop_when}"
     return f"{at}, at the horizon"
 

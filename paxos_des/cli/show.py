@@ -14,6 +14,7 @@ from paxos_des.checks.check import Violation
 from paxos_des.checks.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.cli.console import print_diagram, print_json, print_page, print_text
 from paxos_des.cli.files import limited_time, load_failure, scenario_of_trace, suite_without_code
+from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import InputError, printable
 from paxos_des.failure import limit_trace
 from paxos_des.report.ascii_diagram import diagram_of
@@ -21,7 +22,7 @@ from paxos_des.report.failure_text import failure_page, variation
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.shiviz import shiviz_of
-from paxos_des.run import Run, make_saved_suite, simulate
+from paxos_des.run import Run, simulate
 from paxos_des.sim.trace import TRACE_FORMAT
 
 Shown = tuple[str, Violation | None, Iterable[dict[str, Any]]]

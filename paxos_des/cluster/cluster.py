@@ -1,30 +1,28 @@
 """The cluster of one run: machines, the network between them, and the faults."""
 
 from collections.abc import Callable
-from dataclasses import fields, replace
 from functools import partial, wraps
 from operator import itemgetter
-from typing import Any, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
 from simpy import Process
 
+from paxos_des._lazy import lazy_getattr
 from paxos_des.cluster.failure_repair import FailureRepairProcess
 from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.cluster.forbidden_calls import Replacement, forbidden_calls, replacements_for
 from paxos_des.cluster.nemesis import FaultTolerance, Nemesis
 from paxos_des.cluster.own_node import OwnProtocol
 from paxos_des.cluster.stop_condition import StopCondition
-from paxos_des.cluster.workload import client_config, client_of, workload_of
-from paxos_des.names import NodeId, index_of
+from paxos_des.cluster.workload import client_config, client_of
+from paxos_des.names import NodeId
 from paxos_des.node import Node
-from paxos_des.paxos.client import ClientConfig
-from paxos_des.paxos.config import ClusterConfig
-from paxos_des.paxos.quorum import MAJORITY_FROM
+from paxos_des.protocol.topology import Topology
+from paxos_des.runtime.client import ClientConfig
 from paxos_des.scenario.faults import TRUE_RATE_PPM
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.topology import Topology
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.delays import Constant
@@ -38,6 +36,9 @@ from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.trace import Trace
 
 T = TypeVar("T")
+__getattr__ = lazy_getattr(
+    __name__, {"cluster_config": "paxos_des.paxos.assembly"}
+)  # released here
 
 
 def once_per_scenario(function: Callable[[Scenario], T]) -> Callable[[Scenario], T]:
@@ -62,62 +63,30 @@ class PreparedScenario(NamedTuple):
 
     topology: Topology
     plan: NetworkPlan
-    settings: ClusterConfig
     client_config: ClientConfig
-    first_primary: NodeId | None  # for leaders that are not told to be one themselves
     replacements: tuple[Replacement, ...]  # see `forbidden_calls`
 
 
 @once_per_scenario
 def prepare(scenario: Scenario) -> PreparedScenario:
     """Return what all runs of a scenario share: half of a short run is set-up."""
-    settings, topology = cluster_config(scenario), roles_of(scenario)
+    topology = protocol_named(scenario.protocol).topology(scenario)  # it is registered by now
     return PreparedScenario(
         topology,
         _plan(scenario, topology),
-        settings,
-        client_config(scenario, settings),
-        max(scenario.primary_names, key=index_of, default=None),
+        client_config(scenario),
         replacements_for(scenario.protocol),
     )
 
 
-def roles_of(scenario: Scenario) -> Topology:
-    """Return the roles of a scenario with the links of its protocol, which is registered by now."""
-    return replace(scenario.roles, acceptors_talk=protocol_named(scenario.protocol).acceptors_talk)
-
-
-def cluster_config(scenario: Scenario) -> ClusterConfig:
-    """Return what the roles are told of their scenario: mostly, its keys."""
-    keys: dict[str, Any] = {
-        field.name: getattr(scenario, field.name, None) for field in fields(ClusterConfig)
-    }
-    for name in ("max_slots", "snapshot_interval", "reconfiguration_lag"):
-        keys[name] = keys[name] if isinstance(keys[name], int) else None
-    in_flight = scenario.max_in_flight
-    return ClusterConfig(
-        **keys
-        | {
-            "leaders": scenario.leader_names,
-            "acceptors": scenario.member_names,
-            "standby_acceptors": scenario.acceptor_names[scenario.acceptors :],
-            "quorums": scenario.quorum_system,
-            "session_window": None if in_flight == "all" else in_flight,
-            "may_crash": scenario.has_disks,
-        }
-    )
-
-
 def assumptions_of(scenario: Scenario, model: NemesisConfig) -> FaultTolerance:
-    """Return what the nemesis's bound has to know: clocks matter where there are leases."""
-    least = MAJORITY_FROM if scenario.is_own else 1
-    sets = [members for members in scenario.voters if len(members) >= least]
-    drift_ppm = round(scenario.max_clock_drift * TRUE_RATE_PPM)
+    """Return what the nemesis's bound has to know."""
+    drift = scenario.definition.tolerated_drift(scenario)
     return FaultTolerance(
-        roles_of(scenario),
-        tuple((members, scenario.quorums.system(len(members))) for members in sets),
+        prepare(scenario).topology,
+        scenario.definition.voter_sets(scenario),
         model.until_us,
-        drift_ppm if scenario.reads == "lease" else None,
+        None if drift is None else round(drift * TRUE_RATE_PPM),
         scenario.failed_names,
     )
 
@@ -125,8 +94,7 @@ def assumptions_of(scenario: Scenario, model: NemesisConfig) -> FaultTolerance:
 def _plan(scenario: Scenario, roles: Topology) -> NetworkPlan:
     """Prepare the links of a scenario for all its runs."""
     links = [(*pair, scenario.link_model(*pair)) for pair in roles.pairs()]
-    if scenario.is_own:  # what a node sends to itself is never lost
-        links += [(name, name, TO_ITSELF) for name in scenario.leader_names]
+    links += [(name, name, TO_ITSELF) for name in roles.loops]
     return NetworkPlan(links)
 
 
@@ -154,13 +122,15 @@ class Cluster:
         self.env = DeterministicEnvironment() if env is None else env
         self.network = Network(self.env, trace, choices, prepared.plan)
         self.stop_condition = StopCondition(
-            scenario, self.env, trace, has_answers=protocol.client is None
+            scenario, self.env, trace, has_answers=protocol.client_habits.gets_answers
         )
         self.choices = choices
         self.own_protocol = None
-        if protocol.kinds is not None:
+        if protocol.kinds:
             trace.uses_own_types = True
-            self.own_protocol = OwnProtocol(protocol.kinds, scenario.groups, scenario.horizon_us)
+            self.own_protocol = OwnProtocol(
+                dict(protocol.kinds), scenario.groups, scenario.horizon_us
+            )
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:
             self._add(name, partial(self._create, name))
@@ -239,18 +209,10 @@ class Cluster:
             machine.timers.use_clock(NodeClock(self.env, *scenario.clock_of(name)))
 
     def _create(self, name: NodeId) -> Node:
-        scenario, choices, protocol = self.scenario, self.choices, self._protocol
-        _, _, settings, config, first_primary, _ = self._prepared
+        scenario = self.scenario
         if name in scenario.client_names:
-            if protocol.client is None:
-                return client_of(scenario, settings, name, choices, config)
-            return protocol.client(name, settings, workload_of(scenario, name, choices))
-        if self.own_protocol is not None:
-            return self.own_protocol.create(name)
-        if name in scenario.acceptor_names:
-            return protocol.acceptor(name, settings)
-        primary = name if name in scenario.primary_names else first_primary
-        return protocol.leader(name, settings, primary)
+            return client_of(scenario, None, name, self.choices, self._prepared.client_config)
+        return self._protocol.make_node(self, name)
 
     def _add_faults(self, scenario: Scenario) -> None:
         """Schedule the faults of the scenario and of the schedule, and what draws random ones."""
@@ -264,7 +226,9 @@ class Cluster:
             FailureRepairProcess(scenario.random_failures, roles, injector, choices)
         if scenario.nemesis is not None:
             assumptions = assumptions_of(scenario, scenario.nemesis)
-            self.nemesis = Nemesis(scenario.nemesis, assumptions, injector, choices)
+            self.nemesis = Nemesis(
+                scenario.nemesis, self._protocol.fault_mix, assumptions, injector, choices
+            )
             self.stop_condition.await_nemesis(scenario.nemesis.until_us)
 
     def _on_change(self, name: NodeId) -> None:

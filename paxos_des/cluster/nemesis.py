@@ -5,14 +5,10 @@ JSON, or `nothing`. Its random numbers depend only on the number of the step, so
 less changes no other. A fault of `primary` affects the node that is primary at its time.
 
 A *bounded* nemesis does nothing that may end the liveness of the protocol for ever. At every
-moment, the voters that are not crashed, paused or failed have a phase-1 and a phase-2 quorum. A
+moment, the voters that are not crashed, paused or failed are enough for the protocol. A
 voter with a corrupt disk may never restart, so there are only so many that any other one may
 fail too. Clocks run within the drift that leases assume. Faults of links need no bound, because
 they are undone in the end. So is a pause of all nodes together.
-
-Nodes of one's own protocol often crash when a message has just left, and restart at once: bugs show
-if a node forgets what it has told others, and is asked again. After a pause of all nodes, several
-timers fire at the same time, and then older messages arrive.
 """
 
 from collections import Counter
@@ -22,13 +18,15 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
+from paxos_des.checks.check import VoterSet
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, FaultInjector
 from paxos_des.names import NodeId, group_of
-from paxos_des.paxos.quorum import Quorums
-from paxos_des.scenario.faults import PRIMARY, RULES, TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.protocol.definition import FaultMix, ProtocolDefinition
+from paxos_des.protocol.partitions import SHAPES
+from paxos_des.protocol.topology import PRIMARY, Topology
+from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig, is_left_out, label_of
-from paxos_des.scenario.partitions import SHAPES
-from paxos_des.scenario.topology import Topology, has_link
+from paxos_des.scenario.topology import has_link
 from paxos_des.sim.choices import ChoiceKey, ChoiceSource, canonical_json, stream_id
 
 EVERYONE = "*"
@@ -46,10 +44,15 @@ WIDE = 100
 
 
 def random_fault(
-    kind: FaultKind, at_us: int, roles: Topology, model: NemesisConfig, below: Below
+    kind: FaultKind,
+    at_us: int,
+    roles: Topology,
+    model: NemesisConfig,
+    below: Below,
+    mix: FaultMix = ProtocolDefinition.fault_mix,
 ) -> Fault:
     """Return a random fault of this kind that begins at this time."""
-    nodes = _aim(kind, roles, below)
+    nodes = _aim(kind, roles, mix, below)
     duration_us = _duration_us(model.lasts_us, below)
     said: dict[str, Any] = {}
     if kind in ("crash-loop", "flap"):
@@ -59,11 +62,16 @@ def random_fault(
         said["duration_us"] = duration_us
     if kind in ("cut", "flap", "latency", "hold", "bandwidth"):
         said["ways"] = ("one", "both")[below("ways", 2)]
-    return Fault(at_us, kind, nodes, **(said | _particulars(kind, nodes, roles, model, below)))
+    return Fault(at_us, kind, nodes, **(said | _particulars(kind, nodes, roles, mix, model, below)))
 
 
 def _particulars(
-    kind: FaultKind, nodes: tuple[NodeId, ...], roles: Topology, model: NemesisConfig, below: Below
+    kind: FaultKind,
+    nodes: tuple[NodeId, ...],
+    roles: Topology,
+    mix: FaultMix,
+    model: NemesisConfig,
+    below: Below,
 ) -> dict[str, Any]:
     """Return the parameters that only faults of this kind have."""
     amount_us = _between(below, "amount", *model.by_us)
@@ -71,7 +79,7 @@ def _particulars(
     match kind:
         case "crash":
             said["when"] = ("now", "now", "before-durable", "after-durable")[below("when", 4)]
-            if roles.is_own and below("after-send or not", 2):
+            if mix.crashes_after_send and below("after-send or not", 2):
                 # This is how long the crash may wait for a write: the node restarts at once.
                 said["when"] = "after-send"
                 said["duration_us"] = _between(below, "duration", *model.lasts_us)
@@ -95,13 +103,13 @@ def _particulars(
     return said
 
 
-def _aim(kind: FaultKind, roles: Topology, below: Below) -> tuple[NodeId, ...]:
+def _aim(kind: FaultKind, roles: Topology, mix: FaultMix, below: Below) -> tuple[NodeId, ...]:
     """Return the nodes of a fault."""
     if kind == "partition":
         return ()
     if RULES[kind].aim == "link":
         return _link(roles, below)
-    if kind == "pause" and roles.is_own and below("everyone or not", 2):
+    if kind == "pause" and mix.pauses_everyone and below("everyone or not", 2):
         return (EVERYONE,)
     # Clients have no disk, and their clocks decide nothing; they can be crashed, and paused.
     is_for_all = kind in ("crash", "crash-loop", "pause", "slow")
@@ -157,9 +165,7 @@ class FaultTolerance(NamedTuple):
     """What a bounded nemesis has to know of a scenario."""
 
     roles: Topology
-    sets: tuple[tuple[tuple[NodeId, ...], Quorums], ...]
-    """The sets of voters that reconfigurations bring, and their quorums. It is not known when each
-    takes effect, so each must have quorums all the time."""
+    sets: tuple[VoterSet, ...]
     healed_us: int  # when all faults are undone but those of disks
     drift_ppm: int | None  # maximum difference of a clock's rate from the true one; None: any
     failed: tuple[NodeId, ...] = ()  # from the start
@@ -215,12 +221,12 @@ class FaultBudget:
         return fault.at_us, fault.at_us + fault.duration_us
 
     def _is_enough(self, harmed: tuple[NodeId, ...]) -> bool:
-        """Return whether the other voters of each set have quorums of both phases."""
-        for members, quorums in self._assumptions.sets:
-            unharmed = frozenset(members).difference(harmed)
-            if not (quorums.is_phase1(unharmed) and quorums.is_phase2(unharmed)):
-                return False
-        return True
+        """Return whether the other voters of each set can make progress."""
+        return all(
+            voters.can_progress(frozenset(voters.members).difference(harmed))
+            for voters in self._assumptions.sets
+            if voters.is_spared
+        )
 
 
 ATTEMPTS = 6
@@ -233,11 +239,13 @@ class Nemesis:
     def __init__(
         self,
         model: NemesisConfig,
+        mix: FaultMix,
         assumptions: FaultTolerance,
         injector: FaultInjector,
         chooser: ChoiceSource,
     ) -> None:
         self._model = model
+        self._mix = mix
         self._roles: Topology = assumptions.roles
         self._injector = injector
         self._chooser = chooser
@@ -297,15 +305,14 @@ class Nemesis:
     def _draw(self, step: int) -> Fault | None:
         """Draw the fault of a step; None if none of the attempts is within the bound."""
         model, kinds = self._model, self.kinds
-        if self._roles.is_own:
-            # Swarm testing (Groce et al., ISSTA 2012): each run has only some kinds.
+        if self._mix.swarms:
             some = tuple(kind for at, kind in enumerate(kinds) if self._below(at, "is on", 2))
             kinds = some or kinds
         for count in range(step * ATTEMPTS, (step + 1) * ATTEMPTS):
             below = partial(self._below, count)
             kind = kinds[below("kind", len(kinds))]
             at_us = self._env.now + below("at", model.every_us)
-            fault = random_fault(kind, at_us, self._roles, model, below)
+            fault = random_fault(kind, at_us, self._roles, model, below, self._mix)
             if kind == "filter" and not fault.types:
                 continue
             may_cut_none = fault.shape or len(self._roles.voters) == 1 == len(fault.nodes) - 1

@@ -13,7 +13,7 @@ from types import CoroutineType, GeneratorType
 from typing import Any, NoReturn, cast
 
 from paxos_des.errors import describe_exception, mismatch, short_repr
-from paxos_des.names import NodeId, did_you_mean
+from paxos_des.names import NodeId, did_you_mean, invariant_name
 from paxos_des.node import Node, Receive, Sleep, Write
 from paxos_des.node import Request as OwnRequest
 from paxos_des.paxos.records import Timer
@@ -78,11 +78,6 @@ class OwnProtocol:
                 _, text, calls = describe_exception(error)
                 fields = (invariant_name(function), function.__name__, text, calls)
                 machine.trace(ErrorEvent, fields, waits=False)
-
-
-def invariant_name(function: Callable[..., object]) -> str:
-    """Return the name of the check that an invariant is: `one_leader` is `one-leader`."""
-    return function.__name__.strip("_").replace("_", "-")
 
 
 class OwnNode:

@@ -2,30 +2,29 @@
 
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from functools import partial
-from itertools import accumulate, pairwise
+from itertools import accumulate
 
 from paxos_des.names import NodeId, index_of
-from paxos_des.paxos.client import Client, ClientConfig
-from paxos_des.paxos.config import ClusterConfig, Workload
+from paxos_des.node import Node
+from paxos_des.runtime.client import Client, ClientConfig, Workload
 from paxos_des.runtime.commands import Operation
-from paxos_des.scenario.own_protocol import operations_of
-from paxos_des.scenario.rules import OperationMix, asked_for
+from paxos_des.scenario.rules import OperationMix
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource, canonical_json, stream_id
 
 
 def client_of(
     scenario: Scenario,
-    settings: ClusterConfig,
+    settings: object,  # noqa: ARG001 - released callers pass those of the roles
     name: NodeId,
     chooser: ChoiceSource,
     habits: ClientConfig,
-) -> Client:
-    if index_of(name) >= scenario.clients:
-        return _operator(scenario, settings, name, habits)
-    return Client(name, scenario.names_asked, workload_of(scenario, name, chooser), habits)
+) -> Node:
+    """Return the client of this name: the protocol's own, or else the usual one."""
+    return scenario.definition.make_client(scenario, name, chooser) or Client(
+        name, scenario.names_asked, workload_of(scenario, name, chooser), habits
+    )
 
 
 def workload_of(scenario: Scenario, name: NodeId, chooser: ChoiceSource) -> Workload:
@@ -36,33 +35,7 @@ def workload_of(scenario: Scenario, name: NodeId, chooser: ChoiceSource) -> Work
     )
 
 
-def _operator(
-    scenario: Scenario, settings: ClusterConfig, name: NodeId, others: ClientConfig
-) -> Client:
-    """Return a client that requests reconfigurations; simultaneous ones have a client each."""
-    number = index_of(name) - scenario.clients
-    own = [
-        (change.at_us, change.of(before))
-        for rank, change, before in asked_for(scenario.reconfigurations, scenario.member_names)
-        if rank == number
-    ]
-    sets = tuple(names for _, names in own)
-    at_us = (0, *(when_us for when_us, _ in own))
-    habits = replace(
-        others,
-        max_in_flight=1,
-        arrivals="open",
-        waits_us=tuple(later - one for one, later in pairwise(at_us)),
-    )
-    workload = Workload(
-        len(sets),
-        lambda sequence: ("reconfigure", sets[sequence]),
-        lambda _: settings.leaders[-1 - number % len(settings.leaders)],
-    )
-    return Client(name, settings.leaders, workload, habits)
-
-
-def client_config(scenario: Scenario, settings: ClusterConfig) -> ClientConfig:
+def client_config(scenario: Scenario, settings: object = None) -> ClientConfig:  # noqa: ARG001 - as above
     """Return how the clients of a scenario send their requests.
 
     They keep to a window of sequence numbers only if replicas rely on it, because that changes when
@@ -70,7 +43,7 @@ def client_config(scenario: Scenario, settings: ClusterConfig) -> ClientConfig:
     """
     return ClientConfig(
         max_in_flight=None if scenario.max_in_flight == "all" else scenario.max_in_flight,
-        request_timeout_us=settings.request_timeout_us,
+        request_timeout_us=scenario.request_timeout_us,
         request_timeout_max_us=scenario.request_timeout_max_us,
         retry_jitter=scenario.retry_jitter,
         arrivals=scenario.arrivals,
@@ -78,9 +51,9 @@ def client_config(scenario: Scenario, settings: ClusterConfig) -> ClientConfig:
         think_max_us=scenario.think_max_us,
         interarrival_min_us=scenario.interarrival_min_us,
         interarrival_max_us=scenario.interarrival_max_us,
-        is_windowed=settings.state_machine != "none" or settings.snapshot_interval is not None,
-        is_durable=settings.may_crash,
-        asks_any=scenario.is_own,
+        is_windowed=scenario.state_machine != "none",
+        is_durable=scenario.has_disks,
+        asks_any=scenario.definition.client_habits.asks_any,
     )
 
 
@@ -95,7 +68,7 @@ def operation_of(
     """Return a function that returns a client's operation by its sequence number."""
     if scenario.operations != OperationMix():
         return OperationGenerator(scenario, client, chooser).operation_of
-    if scenario.is_own and (operations := operations_of(scenario.protocol)):
+    if operations := [one for kind in scenario.definition.classes for one in kind.operations]:
         return partial(_own_operation, operations, client, chooser)
     index, clients = index_of(client), scenario.clients
     write = {"register": ("write",), "list": ("append",)}.get(scenario.state_machine, ("put", "x"))
@@ -175,7 +148,10 @@ class OperationGenerator:
 def first_leader_of(scenario: Scenario, client: NodeId) -> Callable[[int], NodeId]:
     """Return a function that returns, by sequence number, whom a client asks first."""
     leaders = scenario.names_asked
-    if scenario.is_own and scenario.first_contact in ("highest", "spread"):
+    if scenario.definition.client_habits.asks_any and scenario.first_contact in (
+        "highest",
+        "spread",
+    ):
         index = index_of(client)
         return lambda sequence: leaders[(index + sequence) % len(leaders)]
     match scenario.first_contact:

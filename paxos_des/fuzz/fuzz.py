@@ -20,6 +20,7 @@ import msgspec
 import numpy as np
 
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import checks_of, make_check_suite
 from paxos_des.errors import InputError, mismatch
 from paxos_des.failure import Failure, check_size
 from paxos_des.fuzz.journal import Journal
@@ -35,7 +36,6 @@ from paxos_des.fuzz.worker import (
     Worker,
     shrink_within_budget,
 )
-from paxos_des.run import checks_of, make_check_suite
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import hash_of, hashes_of

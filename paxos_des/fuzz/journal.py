@@ -20,6 +20,7 @@ import msgspec
 from paxos_des._files import fsync_directory, lock, reject_os_errors, short_path
 from paxos_des.errors import InputError, short_repr
 from paxos_des.fuzz.worker import Chunk, FuzzConfig, ShrinkReport
+from paxos_des.scenario.keys import FIELDS, format_keys
 from paxos_des.scenario.user_code import hash_of
 from paxos_des.workers.shipment import hashes_in_memory
 
@@ -151,8 +152,10 @@ class Journal:
         if header.get("format") != self._header["format"]:
             message = "expected the first line of a journal"
             raise msgspec.ValidationError(message)
+        # A key that an older version did not have had its default value.
+        defaults = format_keys({name: field.default for name, field in FIELDS.items()})
         for name in {**header, **self._header}:
-            written, wanted = header.get(name), self._header.get(name)
+            written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
             if name == "code":
                 self.has_other_code = written != wanted or wanted is None
             elif written != wanted:

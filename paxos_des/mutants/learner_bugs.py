@@ -17,10 +17,10 @@ from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.learner import Learned, Learner
 from paxos_des.paxos.messages import Accept, Accepted, CatchUp, LeaderMessage
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.replica import Executor
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Command, Slot, Value
 from paxos_des.runtime.events import ApplyEvent
-from paxos_des.scenario.protocols import MULTI_PAXOS
 
 learner_bug = partial(register_mutant, group="learner and replica")
 

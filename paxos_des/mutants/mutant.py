@@ -10,17 +10,14 @@ from typing import Any, Literal, TypeVar, get_args
 from paxos_des.errors import InputError, ScenarioError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.assembly import make_acceptor
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS, Paxos
 from paxos_des.paxos.proposer import BallotGenerator
 from paxos_des.paxos.quorum import Majority
 from paxos_des.paxos.replica import Executor, Replica
-from paxos_des.scenario.protocols import (
-    MULTI_PAXOS,
-    ProtocolDefinition,
-    make_acceptor,
-    register,
-)
+from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
 
 _Replacement = TypeVar("_Replacement", bound=Callable[..., Any])
@@ -91,7 +88,7 @@ class Mutant:
     group: Group
     replacement: Callable[..., Any]
     """The class or function that contains the bug."""
-    protocol: ProtocolDefinition
+    protocol: Paxos
     """The correct protocol with this bug."""
     check: str
     """The check that has to find the bug. Others may find it earlier."""
@@ -115,7 +112,7 @@ class Mutant:
 def register_mutant(
     name: str,
     *,
-    protocol: ProtocolDefinition | None = None,
+    protocol: Paxos | None = None,
     **details: Any,  # noqa: ANN401 - of a `Mutant`
 ) -> Callable[[_Replacement], _Replacement]:
     """Return a decorator for the class or function that contains the bug.
@@ -145,7 +142,7 @@ def register_mutant(
     return decorate
 
 
-def _protocol_with(replacement: Callable[..., Any]) -> ProtocolDefinition:
+def _protocol_with(replacement: Callable[..., Any]) -> Paxos:
     """Return the correct protocol with a class in place of the one that it extends, or with a
     function that makes the leaders.
     """

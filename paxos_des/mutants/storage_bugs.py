@@ -9,10 +9,10 @@ from paxos_des.names import NodeId
 from paxos_des.node import Write
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.messages import AcceptorMessage, Message, Prepare, Session
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS, Paxos
 from paxos_des.paxos.records import Promised, Timer, Voted
 from paxos_des.paxos.replica import Applied, Replica
 from paxos_des.paxos.types import Operation, Slot, Value
-from paxos_des.scenario.protocols import MULTI_PAXOS, ProtocolDefinition
 
 storage_bug = partial(register_mutant, group="storage")
 
@@ -182,7 +182,7 @@ class DeletesOldVotes(Acceptor):
             dict.pop(self.votes, slot)
 
 
-def ignoring_failed_fsyncs(protocol: ProtocolDefinition) -> ProtocolDefinition:
+def ignoring_failed_fsyncs(protocol: Paxos) -> Paxos:
     """A node continues after a failed fsync.
 
     An fsync fails, and the next one succeeds, because the kernel has marked the lost pages as
@@ -260,7 +260,7 @@ class SnapshotBeforeLastCommand(Replica):
         return self.parts_before
 
 
-def truncating_at_corruption(protocol: ProtocolDefinition) -> ProtocolDefinition:
+def truncating_at_corruption(protocol: Paxos) -> Paxos:
     """Recovery truncates the log at a corrupt record.
 
     Recovery treats each record with a wrong checksum as the torn end of the log. If the corrupt

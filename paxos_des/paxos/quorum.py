@@ -10,9 +10,6 @@ from dataclasses import dataclass
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.names import NodeId, index_of
 
-MAJORITY_FROM = 3
-"""With fewer nodes, any of them may be down for a time. Otherwise a majority has to be up."""
-
 
 @dataclass(frozen=True, slots=True)
 class Majority:

@@ -15,9 +15,9 @@ from msgspec import Meta
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
+from paxos_des.protocol.partitions import SHAPES
 from paxos_des.scenario import parse
 from paxos_des.scenario.parse import ClockRate, Duration, DurationOrZero, SignedDuration, Text
-from paxos_des.scenario.partitions import SHAPES
 from paxos_des.scenario.rules import Table, key_of, unparse
 from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
@@ -37,8 +37,6 @@ NEEDS_CLOCK: frozenset["FaultKind"] = frozenset(("clock-rate", "clock-jump"))
 """Kinds of fault for which nodes need a disk, or a clock of their own."""
 Ways = Literal["one", "both"]
 
-PRIMARY = "primary"
-"""In place of a node's name: the leader that believes itself primary when the fault happens."""
 TRUE_RATE_PPM = NOMINAL_RATE_PPM
 
 

@@ -28,8 +28,6 @@ Kinds = dict[str, type[Node]]
 ONLY_GROUP = "node"
 """The group of a protocol with one kind of node."""
 
-SENT_KINDS: dict[str, Kinds] = {}
-"""The protocols that a worker has got from its client."""
 
 _KINDS: dict[str, type[Node]] = {}
 
@@ -102,15 +100,8 @@ else:
     AnyProtocol = written_as("text", protocol_name, str)
 
 
-def is_own(protocol: str) -> bool:
-    """Whether the name of a protocol says where its classes are."""
-    return ":" in protocol
-
-
 def kinds_of(protocol: str) -> Kinds:
     """Return the class of each group of nodes. What is not known yet is imported."""
-    if protocol in SENT_KINDS:
-        return SENT_KINDS[protocol]
     return {group: _class_named(name) for group, name in class_names(protocol).items()}
 
 
@@ -135,23 +126,13 @@ def _place_of(name: str) -> str:
     return name.rpartition(":")[0]
 
 
-def groups_asked(protocol: str) -> tuple[str, ...]:
-    """Return the groups that clients ask: those that handle requests, or else all processes."""
-    kinds = kinds_of(protocol).items()
-    found = tuple(group for group, kind in kinds if kind.on_request is not Node.on_request)
-    return found or tuple(group for group, kind in kinds if hasattr(kind, "run"))
-
-
-def operations_of(protocol: str) -> tuple[Any, ...]:
-    """Return what clients ask for, if the protocol says it."""
-    return tuple(one for kind in kinds_of(protocol).values() for one in kind.operations)
-
-
 def short_name(protocol: str) -> str:
     """Return the name of a protocol for a heading: with several groups, only its classes."""
     if class_names(protocol).keys() <= {ONLY_GROUP}:
         return protocol
-    return " and ".join(kind.__name__ for kind in kinds_of(protocol).values())
+    return " and ".join(
+        re.split("[:.]", name)[-1].partition("#")[0] for name in class_names(protocol).values()
+    )
 
 
 def search_in(folder: Path) -> None:

@@ -1,73 +1,32 @@
-"""Protocols by name. `multi-paxos` is built in; its variants are registered, such as mutants.
+"""Protocols by name: those of this package, registered ones, and classes (`file.py:Class`).
 
-A variant replaces a role:
-
-    register(MULTI_PAXOS.replace("mine", acceptor=lambda name, settings: Mine(settings.leaders)))
-
-Any other protocol is a class of nodes: see `own_protocol`.
+The framework imports no protocol. It finds those of this package by the names of their modules.
 """
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
 from functools import lru_cache
 from importlib import import_module
-from typing import Any, Literal
+from typing import Any
 
+from paxos_des._lazy import lazy_getattr
 from paxos_des.errors import ScenarioError, short_repr
-from paxos_des.names import NodeId, did_you_mean
+from paxos_des.names import did_you_mean
 from paxos_des.node import Node
-from paxos_des.paxos.acceptor import Acceptor
-from paxos_des.paxos.config import ClusterConfig, Workload
-from paxos_des.paxos.leader import Leader
-from paxos_des.scenario.own_protocol import SENT_KINDS, Kinds, is_own, kinds_of, not_imported
+from paxos_des.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.own_protocol import (
+    class_names,
+    kinds_of,
+    not_imported,
+)
 
-MakeAcceptor = Callable[[NodeId, ClusterConfig], Node]
-MakeLeader = Callable[[NodeId, ClusterConfig, NodeId | None], Node]
-"""The last argument is the name of the first primary."""
-AcceptorsTalk = Literal["to-leaders", "to-each-other"]
-MakeClient = Callable[[NodeId, ClusterConfig, Workload], Node]
-MakeCheck = Any
-"""A subclass of `checks.check.Check`: it makes a check from the cluster's settings."""
+DEFAULT_PROTOCOL = "multi-paxos"
+_SHIPPED = ("paxos_des.paxos.multi_paxos", "paxos_des.mutants")
+"""Modules that register protocols. They are imported, in this order, until a name is known."""
+__getattr__ = lazy_getattr(__name__, dict.fromkeys(("MULTI_PAXOS", "make_acceptor"), _SHIPPED[0]))
 
-
-@dataclass(frozen=True, slots=True)
-class ProtocolDefinition:
-    """Paxos, or a variant: its name, its roles, and its further checks."""
-
-    name: str
-    acceptor: MakeAcceptor
-    leader: MakeLeader
-    client: MakeClient | None = None
-    """Makes a client that gets no answers, and for which no run waits. None: a client that sends
-    `Request` and waits for `Reply`."""
-    checks: tuple[MakeCheck, ...] = ()
-    failed_fsync: Literal["crash", "ignore"] = "crash"
-    """What a node does after a failed fsync."""
-    corrupt_disk: Literal["refuse", "truncate"] = "refuse"
-    """Whether a node refuses to restart if a record is damaged that was acknowledged, or truncates
-    its log there."""
-    acceptors_talk: AcceptorsTalk = "to-leaders"
-    """To whom acceptors have links. Partitions with a name do not cut those between acceptors."""
-    kinds: Kinds | None = None
-    """The class of each group of nodes, of a protocol of one's own."""
-
-    def replace(self, name: str, **changes: Any) -> "ProtocolDefinition":  # noqa: ANN401 - of any type
-        """Return this protocol with another name, and with other values for some attributes."""
-        return replace(self, name=name, **changes)
-
-
-def make_acceptor(
-    _: NodeId, settings: ClusterConfig, kind: Callable[..., Acceptor] = Acceptor
-) -> Acceptor:
-    duration_us = settings.lease_duration_us if settings.reads == "lease" else None
-    return kind(settings.leaders, lease_duration_us=duration_us)
-
-
-MULTI_PAXOS = ProtocolDefinition("multi-paxos", acceptor=make_acceptor, leader=Leader)
-
-_PROTOCOLS = {MULTI_PAXOS.name: MULTI_PAXOS}
+_PROTOCOLS: dict[str, ProtocolDefinition] = {}
 _HOMES: dict[str, str] = {}
 """The module that registers each protocol when it is imported."""
 _NAMES_SHOWN = 12
@@ -100,11 +59,11 @@ def module_to_import(name: str) -> str | None:
 @contextmanager
 def registered(protocol: ProtocolDefinition) -> Iterator[ProtocolDefinition]:
     """Make a protocol known in a `with` block."""
-    register(protocol, home=protocol.acceptor.__module__)
+    register(protocol, home=protocol.home)
     try:
         yield protocol
     finally:
-        if protocol is not MULTI_PAXOS:
+        if protocol.name != DEFAULT_PROTOCOL:
             _PROTOCOLS.pop(protocol.name, None)
             _HOMES.pop(protocol.name, None)
 
@@ -112,14 +71,12 @@ def registered(protocol: ProtocolDefinition) -> Iterator[ProtocolDefinition]:
 @contextmanager
 def standing_in(protocol: ProtocolDefinition, home: str) -> Iterator[None]:
     """Let a protocol that another process has sent stand for its name, in a `with` block."""
-    before = dict(_PROTOCOLS), dict(_HOMES), dict(SENT_KINDS)
+    before = dict(_PROTOCOLS), dict(_HOMES)
     _PROTOCOLS[protocol.name], _HOMES[protocol.name] = protocol, home
-    if protocol.kinds is not None:
-        SENT_KINDS[protocol.name] = protocol.kinds
     try:
         yield
     finally:
-        tables: tuple[Any, ...] = _PROTOCOLS, _HOMES, SENT_KINDS
+        tables: tuple[Any, ...] = _PROTOCOLS, _HOMES
         for table, old in zip(tables, before, strict=True):
             table.pop(protocol.name, None)
             table.update(old)
@@ -127,22 +84,45 @@ def standing_in(protocol: ProtocolDefinition, home: str) -> Iterator[None]:
 
 def protocol_named(name: str) -> ProtocolDefinition:
     """Return a protocol by name. Mutants are registered when the first one is asked for."""
-    if is_own(name):
-        return _own_definition(name, tuple(kinds_of(name).items()))
-    if name not in _PROTOCOLS:
-        import_module("paxos_des.mutants")
-    if name not in _PROTOCOLS:
+    found = _find(name)
+    if found is None:
         hint = did_you_mean(name[:100], _PROTOCOLS)
         known = sorted(_PROTOCOLS)
         some = ", ".join(known[:_NAMES_SHOWN]) + (", …" if len(known) > _NAMES_SHOWN else "")
         message = f"unknown protocol {short_repr(name)}{hint}; known are {some}"
         raise ScenarioError(message)
-    return _PROTOCOLS[name]
+    return found
+
+
+def definition_of(name: str) -> ProtocolDefinition:
+    """Return the protocol that gives a scenario its keys and nodes. An unknown name may be
+    registered later, as a variant of the default protocol.
+    """
+    return _find(name) or protocol_named(DEFAULT_PROTOCOL)
+
+
+def definition_without_code(name: str, keys: Collection[str]) -> ProtocolDefinition:
+    """Return the same for the keys of a saved scenario, without importing the classes it names."""
+    if not class_names(name):
+        return definition_of(name)
+    return ProtocolDefinition(name) if "nodes" in keys else protocol_named(DEFAULT_PROTOCOL)
+
+
+def _find(name: str) -> ProtocolDefinition | None:
+    if name in _PROTOCOLS:
+        return _PROTOCOLS[name]
+    if kinds := kinds_of(name):
+        return _of_classes(name, tuple(kinds.items()))
+    for module in _SHIPPED:
+        if name not in _PROTOCOLS:
+            import_module(module)
+    return _PROTOCOLS.get(name)
 
 
 @lru_cache(maxsize=256)
-def _own_definition(name: str, kinds: tuple[tuple[str, type[Node]], ...]) -> ProtocolDefinition:
-    return MULTI_PAXOS.replace(name, kinds=dict(kinds))
+def _of_classes(name: str, kinds: tuple[tuple[str, type[Node]], ...]) -> ProtocolDefinition:
+    variant = protocol_named(DEFAULT_PROTOCOL).with_roles(name, dict(kinds))
+    return variant or ProtocolDefinition(name, kinds=dict(kinds))
 
 
 def import_plugins(module: str, where: str) -> None:

@@ -1,22 +1,17 @@
-"""Parts of a scenario that are tables: quorums, links, clocks, disks, operations and so on."""
+"""Parts of a scenario that are tables: links, clocks, disks, operations and so on."""
 
-import re
-from collections.abc import Iterable, Iterator, Mapping
-from itertools import groupby
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
 
-from paxos_des.names import NodeId
-from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums
 from paxos_des.scenario import parse
 from paxos_des.scenario.delay_syntax import AnyDelay, format_delay
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import (
     ClockRate,
     Duration,
-    DurationOrZero,
     Probability,
     SignedDuration,
     Text,
@@ -58,45 +53,8 @@ def unparse(name: str, value: Any) -> Any:  # noqa: ANN401 - whatever an attribu
     return format_delay(value) if isinstance(value, Delay) else value.to_dict()
 
 
-class QuorumConfig(msgspec.Struct, frozen=True):
-    """Which sets of acceptors are quorums."""
-
-    kind: Literal["majority", "flexible", "grid"] = "majority"
-    sizes: tuple[int, ...] = ()  # of quorums of phases 1 and 2; or the numbers of rows and columns
-
-    def system(self, acceptors: int) -> Quorums:
-        """Return the quorum system for a number of acceptors, if quorums always overlap there."""
-        if self.kind == "majority":
-            return Majority(acceptors)
-        first, second = self.sizes
-        if self.kind == "flexible":
-            return Flexible(acceptors=acceptors, phase1=first, phase2=second)
-        return Grid(acceptors=acceptors, rows=first, columns=second)
-
-    def to_dict(self) -> str:
-        return str(self)
-
-    def __str__(self) -> str:
-        return " ".join((self.kind, *map(str, self.sizes)))
-
-
-_SIZES = {"majority": (), "flexible": ("phase1", "phase2"), "grid": ("rows", "columns")}
-_Size = Annotated[int, Meta(ge=1, le=1000)]
+Size = Annotated[int, Meta(ge=1, le=1000)]
 _GroupName = Annotated[str, Meta(pattern="^[a-z][a-z0-9_]{0,30}$")]
-
-
-def quorums(found: object, where: str) -> QuorumConfig:
-    """Return the quorums that a line says, such as `grid 2 3`, or a table with a `kind`."""
-    words: list[Any] = found.split() if isinstance(found, str) else []
-    if isinstance(found, Mapping):
-        keys = _SIZES.get(str(found.get("kind")), ())
-        words = [found[key] for key in ("kind", *keys)] if set(found) == {"kind", *keys} else []
-    kind, *sizes = words or [""]
-    if str(kind) not in _SIZES or len(sizes) != len(_SIZES[kind]):
-        allowed = "'majority', 'flexible PHASE1 PHASE2' or 'grid ROWS COLUMNS', or a table"
-        parse.reject(where, found, allowed)
-    numbers = [int(one) if re.fullmatch("[0-9]{1,9}", str(one)) else one for one in sizes]
-    return QuorumConfig(kind, convert(numbers, tuple[_Size, ...], where))
 
 
 class LinkRule(Table, frozen=True):
@@ -112,58 +70,6 @@ class LinkRule(Table, frozen=True):
         if self.delay is None and self.drop is None and self.duplicate is None:
             allowed = "a table with at least one of delay, drop, duplicate"
             parse.reject("", self.to_dict(), allowed)
-
-
-class Change(Table, frozen=True):
-    """A reconfiguration: one acceptor joins (`add`), leaves (`remove`), or replaces another."""
-
-    at_us: DurationOrZero
-    add: Text | None = None
-    remove: Text | None = None
-    replace: tuple[Text, Text] | None = None
-
-    def __post_init__(self) -> None:
-        if [self.add, self.remove, self.replace].count(None) != len(("two", "others")):
-            parse.reject("", self.to_dict(), "a table with at, and one of add, remove or replace")
-
-    @property
-    def leaves(self) -> NodeId | None:
-        return self.replace[0] if self.replace else self.remove
-
-    @property
-    def joins(self) -> NodeId | None:
-        return self.replace[1] if self.replace else self.add
-
-    def of(self, acceptors: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
-        """Return the set that follows another one, in the order in which acceptors joined.
-
-        The new acceptor may be in the set already: two changes at one time may add the same one.
-        """
-        found = [self.joins if name == self.leaves else name for name in acceptors]
-        if self.add:
-            found.append(self.add)
-        return tuple(dict.fromkeys(name for name in found if name is not None))
-
-
-def asked_for(
-    found: Iterable[Change], members: tuple[NodeId, ...]
-) -> Iterator[tuple[int, Change, tuple[NodeId, ...]]]:
-    """Yield each change, its rank among the changes at the same time, and the set it changes.
-
-    Changes at the same time come from clients that do not know of each other. A later time
-    assumes that all earlier changes happened, in order.
-    """
-    now = members
-    for _, together in groupby(found, key=lambda change: change.at_us):
-        before = now
-        for rank, change in enumerate(together):
-            yield rank, change, before
-            now = change.of(now)
-
-
-def sets_of(found: Iterable[Change], members: tuple[NodeId, ...]) -> list[tuple[NodeId, ...]]:
-    """Return the sets of acceptors that are in force one after another, the first one first."""
-    return [members, *(change.of(before) for _, change, before in asked_for(found, members))]
 
 
 class FailureRepairRule(Table, frozen=True):
@@ -238,7 +144,7 @@ def operation_mix(found: object, where: str) -> OperationMix:
 
 
 class NodeCounts(msgspec.Struct, frozen=True):
-    """The number of nodes in each group of a protocol of one's own. Empty: the default."""
+    """A number of nodes for each group. Empty: the default."""
 
     groups: tuple[tuple[str, int], ...] = ()
 
@@ -252,7 +158,22 @@ def node_counts(found: object, where: str) -> NodeCounts:
     table = found if isinstance(found, Mapping) else {ONLY_GROUP: found}
     groups = {convert(group, _GroupName, where): count for group, count in table.items()}
     return NodeCounts(
-        tuple((group, convert(count, _Size, where)) for group, count in groups.items())
+        tuple((group, convert(count, Size, where)) for group, count in groups.items())
+    )
+
+
+def failed_counts(found: object, where: str) -> int | NodeCounts:
+    """Return the failed nodes that a number says, or a table such as `{ worker = 1 }`."""
+    count = Annotated[int, Meta(ge=0, le=1000)]
+    if not isinstance(found, Mapping):
+        return int(convert(found, count, where))
+    table = {
+        convert(key, _GroupName, where): convert(one, count, where) for key, one in found.items()
+    }
+    return (
+        table[ONLY_GROUP]
+        if table.keys() == {ONLY_GROUP}
+        else NodeCounts(tuple(sorted(table.items())))
     )
 
 
@@ -266,10 +187,10 @@ class DiskFaults(Table, frozen=True):
 
 
 if TYPE_CHECKING:
-    AnyQuorums = QuorumConfig
     AnyOperations = OperationMix
     AnyNodes = NodeCounts
+    AnyFailedNodes = int | NodeCounts
 else:
-    AnyQuorums = parse.written_as("text or table", quorums, QuorumConfig)
     AnyOperations = parse.written_as("text or table", operation_mix, OperationMix)
     AnyNodes = parse.written_as("number or table", node_counts, NodeCounts)
+    AnyFailedNodes = parse.written_as("number or table", failed_counts, int, NodeCounts)

@@ -9,8 +9,7 @@ from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
 
-from paxos_des.scenario.own_protocol import is_own, kinds_of
-from paxos_des.scenario.protocols import defining_module
+from paxos_des.scenario.protocols import defining_module, protocol_named
 
 _PACKAGE = Path(__file__).parents[1]
 _INSTALLED = (
@@ -84,8 +83,6 @@ def package_hash() -> str | None:
 
 def homes_of(protocol: str) -> frozenset[str]:
     """Return the names of the user's modules that define a protocol."""
-    names = {defining_module(protocol)}
-    if is_own(protocol):
-        classes = (one for kind in kinds_of(protocol).values() for one in kind.__mro__)
-        names = {one.__module__ for one in classes}
+    classes = (one for kind in protocol_named(protocol).classes for one in kind.__mro__)
+    names = {defining_module(protocol), *(one.__module__ for one in classes)}
     return frozenset(one for one in names if one.split(".")[0] not in ("paxos_des", "builtins"))

@@ -4,51 +4,37 @@ A scenario with `liveness_deadline` must let the cluster make progress in the en
 that are never undone are computed here.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
+from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.paxos.lease import holder_duration_us
-from paxos_des.paxos.quorum import MAJORITY_FROM
 from paxos_des.scenario.faults import RULES, Fault
 from paxos_des.scenario.latency_matrix import region_of_nodes
 from paxos_des.scenario.parse import located, reject, reject_missing, unparse_duration
-from paxos_des.scenario.rules import asked_for, unparse
-from paxos_des.scenario.topology import check_fault_target, require_known
-from paxos_des.sim.delays import Constant, median_us
+from paxos_des.scenario.rules import unparse
+from paxos_des.scenario.topology import check_fault_target, check_message_types, require_known
+from paxos_des.sim.delays import Constant
 
 if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
 
 
-def validate(it: "Scenario", where: str) -> None:
-    """Refuse a scenario whose values contradict each other."""
-    for key, check in (
-        ("quorums", lambda: it.quorum_system),
-        ("intra_region_delay", lambda: Constant(it.intra_region_delay_us)),
-    ):
-        try:
-            check()
-        except ScenarioError as error:
-            said = str(error).removeprefix(f"{key}: ").removeprefix("delay: ")
-            raise ScenarioError(located(f"{where}{key}", said)) from None
-    _check_contradictions(it, where)
-    _check_operations(it, where)
-    _check_changes(it, f"{where}reconfigurations")
-    _check_names(it, where)
-    _check_faults(it, where)
+def validate(it: "Scenario") -> None:
+    """Refuse a scenario whose values contradict each other. The error begins with a key."""
+    check_value("intra_region_delay", lambda: Constant(it.intra_region_delay_us))
+    it.definition.validate(it)
+    check_value("failed_nodes", lambda: it.failed_names)
+    _check_contradictions(it)
+    _check_operations(it)
+    _check_names(it)
+    _check_faults(it)
 
 
-def _check_contradictions(it: "Scenario", where: str) -> None:
-    has_replicas, can_change = it.state_machine != "none", it.reconfiguration_lag != "never"
+def _check_contradictions(it: "Scenario") -> None:
     rules = [
-        (it.failed_acceptors > it.acceptors, "failed_acceptors", f"0 to {it.acceptors}"),
-        (it.failed_leaders > it.leaders, "failed_leaders", f"0 to {it.leaders}"),
-        # Else timers would fire again and again at the same time.
-        (not median_us(it.heartbeat_timeout),
-         "heartbeat_timeout", "a delay with a median above 0us"),
         (it.pump_skip == 1, "pump_skip", "a number below 1, or no message is delivered"),
         (it.pump == "adversarial" and it.liveness_deadline_us is not None,
          "pump", "plain, where liveness_deadline is set: the other one has no longest delay"),
@@ -61,35 +47,44 @@ def _check_contradictions(it: "Scenario", where: str) -> None:
          "think_max_us", "0us with all requests in flight at once: nobody waits for an answer"),
         (0 < it.request_timeout_max_us < it.request_timeout_us, "request_timeout_max_us",
          f"0us, or from request_timeout, which is {unparse_duration(it.request_timeout_us)}"),
-        (it.reconfigurations and not can_change,
-         "reconfiguration_lag", "a number of slots, where acceptors change"),
-        (can_change and it.quorums.kind != "majority",
-         "quorums", "majority, where acceptors change"),
-        (it.reads == "lease" and (it.phase1 != "stable" or not has_replicas),
-         "reads", "log, without phase1 = 'stable' and a state_machine"),
-        (it.reads == "lease" and not holder_duration_us(it.lease_duration_us, it.max_clock_drift),
-         "max_clock_drift", "a smaller number, or a longer lease: its holder could never use it"),
-        (it.snapshot_interval != "never" and not has_replicas,
-         "snapshot_interval", "never, without a state_machine"),
     ]  # fmt: skip
-    for key in ("backoff", "think", "interarrival"):
+    check_rules(it, rules, ranges=("think", "interarrival"))
+
+
+def check_value(key: str, make: Callable[[], object]) -> None:
+    """Make something from the value of a key. If that is refused, the error names the key."""
+    try:
+        make()
+    except ScenarioError as error:
+        said = str(error).removeprefix(f"{key}: ").removeprefix("delay: ")
+        raise ScenarioError(located(key, said)) from None
+
+
+def check_rules(
+    it: object, found: Iterable[tuple[object, str, str]], ranges: tuple[str, ...]
+) -> None:
+    """Refuse the first key that is wrong. Each rule says whether it is, the key, and what is
+    allowed. `ranges` are keys with a `_min` and a `_max`.
+    """
+    rules = list(found)
+    for key in ranges:
         most_us = getattr(it, f"{key}_max_us")
         allowed = f"at most {key}_max, which is {unparse_duration(most_us)}"
         rules.append((getattr(it, f"{key}_min_us") > most_us, f"{key}_min_us", allowed))
     for is_wrong, key, allowed in rules:
         if is_wrong:
-            reject(f"{where}{key.removesuffix('_us')}", unparse(key, getattr(it, key)), allowed)
+            reject(key.removesuffix("_us"), unparse(key, getattr(it, key)), allowed)
 
 
-def _check_operations(it: "Scenario", where: str) -> None:
+def _check_operations(it: "Scenario") -> None:
     known = _OPERATIONS.get(it.state_machine, ())
     weights = it.operations.weights
     if weights and not known:
-        reject(f"{where}operations", dict(weights), "'puts' where there is no state_machine")
+        reject("operations", dict(weights), "'puts' where there is no state_machine")
     for name, _ in weights:
         if name not in known:
             allowed = f"one of {', '.join(known)} with the state machine {it.state_machine!r}"
-            reject(f"{where}operations", name, allowed)
+            reject("operations", name, allowed)
 
 
 _OPERATIONS = {
@@ -99,33 +94,9 @@ _OPERATIONS = {
 }
 
 
-def _check_changes(it: "Scenario", where: str) -> None:
-    """Refuse changes that are out of order, or of acceptors that do not exist at that time."""
-    last_us = 0
-    changes = asked_for(it.reconfigurations, it.member_names)
-    for place, (_, change, members) in enumerate(changes):
-        here = f"{where}, item {place}"
-        if change.at_us < last_us:
-            allowed = f"{unparse_duration(last_us)} or later, as the one before"
-            reject(f"{here}, at", unparse_duration(change.at_us), allowed)
-        last_us = change.at_us
-        here += ", add" if change.add else ", remove" if change.remove else ", replace"
-        if change.leaves:
-            require_known(here, change.leaves, members)
-        if change.joins:
-            free = tuple(name for name in it.acceptor_names if name not in members)
-            if not free:
-                reject(here, change.joins, "no acceptor, as standby_acceptors is 0")
-            require_known(here, change.joins, free)
-        if not change.of(members):
-            reject(here, change.leaves, "one that leaves some acceptor")
-
-
-def _check_names(it: "Scenario", where: str) -> None:
+def _check_names(it: "Scenario") -> None:
     contacts = ("highest", "spread", "own", *it.leader_names)
-    require_known(f"{where}first_contact", it.first_contact, contacts)
-    for name in it.primary_names:
-        require_known(f"{where}initial_primaries", name, it.leader_names)
+    require_known("first_contact", it.first_contact, contacts)
     patterns = {
         "links": [name for rule in it.links for name in (rule.source, rule.target)],
         "clocks": [rule.node for rule in it.clocks],
@@ -134,22 +105,23 @@ def _check_names(it: "Scenario", where: str) -> None:
     for key, names in patterns.items():
         for name in names:
             if not any(fnmatchcase(node, name) for node in it.node_names):
-                reject(f"{where}{key}", name, "a pattern that matches some node")
-    region_of_nodes(it.regions, it.node_names, it.latency_matrix, f"{where}regions")
+                reject(key, name, "a pattern that matches some node")
+    region_of_nodes(it.regions, it.node_names, it.latency_matrix, "regions")
 
 
-def _check_faults(it: "Scenario", where: str) -> None:
+def _check_faults(it: "Scenario") -> None:
     for fault in it.faults:
-        check_fault_target(fault, it.roles, f"{where}faults")
+        check_fault_target(fault, it.roles, "faults")
+        check_message_types(fault, it.definition, "faults")
     for rule in it.random_failures:
-        check_fault_target(Fault(0, rule.fault, (rule.node,)), it.roles, f"{where}random_failures")
+        check_fault_target(Fault(0, rule.fault, (rule.node,)), it.roles, "random_failures")
     if it.nemesis is not None and it.nemesis.until_us >= it.horizon_us:
         allowed = f"a time before the horizon, {unparse_duration(it.horizon_us)}, or it never heals"
-        reject(f"{where}nemesis, until", unparse_duration(it.nemesis.until_us), allowed)
+        reject("nemesis, until", unparse_duration(it.nemesis.until_us), allowed)
     is_judged = it.nemesis is None or it.nemesis.bounded != "no"
     if it.liveness_deadline_us is not None and is_judged:
-        _check_quorum_remains(it, where)
-        _check_horizon(it, where, it.liveness_deadline_us)
+        _check_quorum_remains(it)
+        _check_horizon(it, it.liveness_deadline_us)
 
 
 _LASTS = ("fail", "crash", "pause", "fsync-fails", "cut", "partition", "hold")
@@ -162,7 +134,7 @@ _UNDOES = {
 }
 
 
-def _check_quorum_remains(it: "Scenario", where: str) -> None:
+def _check_quorum_remains(it: "Scenario") -> None:
     """Refuse a deadline for liveness if faults that nothing ends leave no node with a quorum.
 
     Nobody knows who will be primary, so the highest leader stands for it.
@@ -189,23 +161,21 @@ def _check_quorum_remains(it: "Scenario", where: str) -> None:
                     lasting[kind, place] = fault
     down = {place for _, place in lasting}
 
-    def has_quorum(leader: NodeId, members: tuple[NodeId, ...]) -> bool:
+    def has_quorum(leader: NodeId, voters: VoterSet) -> bool:
         reached = [
             name
-            for name in members
+            for name in voters.members
             if down.isdisjoint(((leader,), (name,), (leader, name), (name, leader)))
         ]
-        quorums = it.quorums.system(len(members))
-        is_quorum = quorums.is_phase1(reached) and quorums.is_phase2(reached)
-        return is_quorum or (it.is_own and bool(reached) and len(members) < MAJORITY_FROM)
+        return voters.can_progress(reached)
 
-    for members in it.voters:
-        if not any(has_quorum(leader, members) for leader in it.leader_names):
+    for voters in it.definition.voter_sets(it):
+        if not any(has_quorum(leader, voters) for leader in it.leader_names):
             allowed = "a duration, or healing: liveness_deadline is set, and no quorum is left"
-            reject(f"{where}faults", str([*lasting.values()][-1]), allowed)
+            reject("faults", str([*lasting.values()][-1]), allowed)
 
 
-def _check_horizon(it: "Scenario", where: str, deadline_us: int) -> None:
+def _check_horizon(it: "Scenario", deadline_us: int) -> None:
     """Refuse a horizon that comes before the deadline for liveness."""
     ends_us = [0 if it.nemesis is None else it.nemesis.until_us]
     ends_us += [
@@ -215,11 +185,11 @@ def _check_horizon(it: "Scenario", where: str, deadline_us: int) -> None:
     for rule in it.random_failures:
         if rule.end_us is None:
             allowed = "a time: liveness_deadline is set, and random_failures would go on"
-            reject_missing(f"{where}random_failures, until", allowed)
+            reject_missing("random_failures, until", allowed)
         ends_us.append(rule.end_us)
     least_us = max(ends_us) + deadline_us
     if it.horizon_us < least_us:
         allowed = (
             f"{unparse_duration(least_us)} or later: liveness_deadline after the last fault is over"
         )
-        reject(f"{where}horizon", unparse_duration(it.horizon_us), allowed)
+        reject("horizon", unparse_duration(it.horizon_us), allowed)

@@ -29,9 +29,9 @@ from msgspec.structs import replace
 from paxos_des.cluster.fault_injector import NOTHING
 from paxos_des.failure import fault_of
 from paxos_des.names import NodeId
-from paxos_des.scenario.faults import PRIMARY, RULES, TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.protocol.topology import PRIMARY, Topology
+from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.topology import Topology
 from paxos_des.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.sim.choices import Choice, ChoiceKey, Kind
 from paxos_des.sim.delays import median_us

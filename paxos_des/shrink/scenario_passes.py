@@ -33,8 +33,9 @@ from paxos_des.errors import InputError
 from paxos_des.failure import fault_of
 from paxos_des.names import NodeId, group_of, index_of
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
+from paxos_des.scenario.keys import FIELDS
 from paxos_des.scenario.protocols import protocol_named
-from paxos_des.scenario.scenario import COUNTS, FIELDS, Scenario
+from paxos_des.scenario.scenario import COUNTS, Scenario
 from paxos_des.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.shrink.choice_passes import (
     fault_complexity,
@@ -158,8 +159,8 @@ SIMPLE: tuple[dict[str, Any], ...] = (
     {"liveness_deadline_us": None},
     {"reads": "log"},
     {"snapshot_interval": "never"},
-    {key: FIELDS[key].default for key in ("state_machine", "operations", "key_count", "reads",
-                                        "snapshot_interval")},
+    {key: FIELDS[key].default for key in ("state_machine", "operations", "key_count")}
+    | {"reads": "log", "snapshot_interval": "never"},
     {"clocks": ()},
     {key: FIELDS[key].default for key in ("fsync", "disk_faults", "disks")},
     {"pump": "plain"},
@@ -380,13 +381,15 @@ _OTHER_PASSES = frozenset(
 
 def numeric_keys(scenario: Scenario) -> tuple[str, ...]:
     """Return the keys that hold a number, except for those that have passes of their own."""
-    keys = (key for key in FIELDS if key not in _OTHER_PASSES)
+    keys = (key for key in scenario.fields if key not in _OTHER_PASSES)
     return tuple(key for key in keys if type(getattr(scenario, key)) in (int, float))
 
 
 def changed_numbers(scenario: Scenario) -> int:
     """Return how many numbers of a scenario are not the default."""
-    return sum(getattr(scenario, key) != FIELDS[key].default for key in numeric_keys(scenario))
+    return sum(
+        getattr(scenario, key) != scenario.fields[key].default for key in numeric_keys(scenario)
+    )
 
 
 def other_numbers(scenario: Scenario, key: str) -> Iterator[Scenario]:
@@ -400,7 +403,7 @@ def other_numbers(scenario: Scenario, key: str) -> Iterator[Scenario]:
     if scenario.liveness_deadline_us is not None:
         return
     number: Any = getattr(scenario, key)
-    default: Any = FIELDS[key].default
+    default: Any = scenario.fields[key].default
     numbers: list[Any] = [default]
     if type(number) is float:
         numbers += [0.0, round_below(round(number * NOMINAL_RATE_PPM) - 1) / NOMINAL_RATE_PPM]

@@ -38,7 +38,9 @@ class Meter:
         self._window = window
         self._nodes = Nodes(cluster)
         scenario = cluster.scenario
-        hears_answers = protocol_named(scenario.protocol).client is None and scenario.total_requests
+        hears_answers = (
+            protocol_named(scenario.protocol).client_habits.gets_answers and scenario.total_requests
+        )
         self._service = ServiceMeter(cluster, window) if hears_answers else None
         self._paxos = (
             None if scenario.is_own else PaxosMeter(cluster, self._nodes, window.warm_up_us)

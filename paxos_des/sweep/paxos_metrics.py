@@ -6,12 +6,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from paxos_des.cluster.check_selection import checks_of
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
 from paxos_des.paxos.types import NOOP, Ballot, Slot
-from paxos_des.run import Run, checks_of
+from paxos_des.run import Run
 from paxos_des.sim.events import (
     CompleteEvent,
     CrashEvent,

@@ -21,9 +21,10 @@ from msgspec import Meta
 from paxos_des._files import short_path
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario import parse
+from paxos_des.scenario.keys import parse_setting, resolve_paths
 from paxos_des.scenario.parse import Duration, DurationOrZero
 from paxos_des.scenario.rules import Table
-from paxos_des.scenario.scenario import Scenario, parse_keys, parse_setting, resolve_paths
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sweep.metrics import COLUMNS
 
 POINTS_MAX = 1_000_000
@@ -217,7 +218,7 @@ def _levels(column: str, values: Iterable[Any], scenario: Scenario) -> list[Leve
     for level in found:
         if not isinstance(level.changes, Mapping):
             parse.reject(f"{where}, {level.cell}", level.changes, "a table of scenario keys")
-        parse_keys(scenario.with_whole_tables(level.changes), f"{where}: ")
+        scenario.parse(level.changes, f"{where}: ")
     kinds = {type(level.cell) for level in found}
     if kinds == {int, float}:
         found = [Level(float(cell), changes) for cell, changes in found]

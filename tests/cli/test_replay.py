@@ -173,7 +173,8 @@ def test_refuses_a_module_that_cannot_be_imported(
 
 
 PROTOCOL = """
-from paxos_des.scenario.protocols import MULTI_PAXOS, register
+from paxos_des.scenario.protocols import register
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.types import NULL_BALLOT
 

@@ -1,7 +1,6 @@
 """Acceptors have links to each other where the protocol says so, and nowhere else."""
 
 from paxos_des import Scenario, simulate
-from paxos_des.cluster.cluster import roles_of
 from paxos_des.mutants import MUTANTS
 from paxos_des.report.timeline import with_deliveries
 
@@ -20,12 +19,12 @@ def events_of(scenario: Scenario, sent: str) -> set[str]:
 
 
 def test_the_right_ones_have_none_to_each_other() -> None:
-    right = roles_of(SCENARIO.replace(protocol="multi-paxos"))
+    right = SCENARIO.replace(protocol="multi-paxos").roles
 
     assert not right.has_link("acceptor-0", "acceptor-1")
-    assert roles_of(SCENARIO).has_link("acceptor-0", "acceptor-1")
-    assert not roles_of(SCENARIO).has_link("acceptor-0", "acceptor-0")
-    assert not roles_of(SCENARIO).has_link("acceptor-0", "client-0")
+    assert SCENARIO.roles.has_link("acceptor-0", "acceptor-1")
+    assert not SCENARIO.roles.has_link("acceptor-0", "acceptor-0")
+    assert not SCENARIO.roles.has_link("acceptor-0", "client-0")
 
 
 def test_what_they_say_to_each_other_arrives_unless_all_of_a_node_is_cut_off() -> None:

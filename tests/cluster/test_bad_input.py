@@ -11,7 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.scenario import FIELDS, Scenario
+from paxos_des.scenario.scenario import Scenario
+from tests.scenario_keys import FIELDS
 
 HUGE = 10**400
 CHANGING: dict[str, object] = {"standby_acceptors": 1, "reconfiguration_lag": 9}

@@ -5,7 +5,7 @@ import pytest
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.rules import Change, asked_for
+from paxos_des.paxos.settings import Change, asked_for
 
 TWO = ("acceptor-0", "acceptor-1")
 AT_ONCE = (Change(5_000, add="acceptor-2"), Change(5_000, remove="acceptor-0"))

@@ -5,10 +5,10 @@ from typing import Any
 import pytest
 
 from paxos_des.errors import ScenarioError
+from paxos_des.paxos.topology import RoleTopology
 from paxos_des.scenario.faults import RULES, Fault, fault
-from paxos_des.scenario.topology import Topology
 
-ROLES = Topology(
+ROLES = RoleTopology(
     ("leader-0", "leader-1"), tuple(f"acceptor-{place}" for place in range(5)), ("client-0",)
 )
 SAID: list[tuple[dict[str, Any], str]] = [

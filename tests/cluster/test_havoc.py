@@ -8,8 +8,8 @@ from fault_tables import fault_table
 from world import Nobody, faulty_links
 
 from paxos_des.cluster.fault_injector import FaultInjector
+from paxos_des.paxos.topology import RoleTopology
 from paxos_des.scenario.faults import fault
-from paxos_des.scenario.topology import Topology
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.delays import Constant
 from paxos_des.sim.environment import DeterministicEnvironment
@@ -17,7 +17,7 @@ from paxos_des.sim.events import PrimaryEvent
 from paxos_des.sim.network import LinkConfig, Network, NetworkPlan
 from paxos_des.sim.trace import Trace
 
-ROLES = Topology(
+ROLES = RoleTopology(
     ("leader-0", "leader-1"), ("acceptor-0", "acceptor-1", "acceptor-2"), ("client-0",)
 )
 A_LINK = ("leader-0", "acceptor-0")

@@ -4,8 +4,9 @@ from typing import Any
 
 from paxos_des import Scenario, simulate
 from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.types import Ballot
-from paxos_des.scenario.protocols import MULTI_PAXOS, registered
+from paxos_des.scenario.protocols import registered
 
 OTHERS = ("leader-0", "acceptor-0", "acceptor-1", "acceptor-2")
 ALONE: list[dict[str, Any]] = [

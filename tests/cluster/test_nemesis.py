@@ -228,7 +228,7 @@ def test_refuses_an_intervention_that_is_no_fault() -> None:
 
 BOUND = FaultTolerance(
     SCENARIO.roles,
-    ((SCENARIO.acceptor_names, Majority(5)),),
+    SCENARIO.definition.voter_sets(SCENARIO),
     healed_us=10_000_000,
     drift_ppm=10_000,
 )

@@ -2,7 +2,8 @@
 
 from itertools import product
 
-from paxos_des.scenario.partitions import SHAPES, between_groups, cut_in_shape
+from paxos_des.paxos.partitions import cut_in_shape
+from paxos_des.protocol.partitions import SHAPES, between_groups
 
 NodeId = str
 DRAWS = range(15)

@@ -7,7 +7,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from paxos_des.paxos.quorum import Flexible, Grid, Majority
-from paxos_des.scenario.scenario import FIELDS, Scenario
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.delays import (
     Bimodal,
     Constant,
@@ -18,6 +18,7 @@ from paxos_des.sim.delays import (
     Quantiles,
     Uniform,
 )
+from tests.scenario_keys import FIELDS
 
 FULL = Scenario(
     name="everything",

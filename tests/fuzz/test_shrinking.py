@@ -14,7 +14,8 @@ from paxos_des.mutants import MUTANTS
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.learner import Learned, Learner
-from paxos_des.scenario.protocols import MULTI_PAXOS, protocol_named, register
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.scenario.protocols import protocol_named, register
 from paxos_des.shrink.causal_core import causal_core
 from paxos_des.shrink.choice_passes import simpler
 from paxos_des.shrink.scenario_passes import passes

@@ -12,13 +12,14 @@ from shell import in_process
 from experiments.strategies.schedules import KNOWN_MINIMUM, LARGER_CORES
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import known_checks
 from paxos_des.errors import ScenarioError
 from paxos_des.failure import Failure
 from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.learner_bugs import CumulativeLeader, InOrderAcceptor
 from paxos_des.mutants.mutant import SCHEDULES
-from paxos_des.run import known_checks
-from paxos_des.scenario.protocols import MULTI_PAXOS, registered
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.scenario.protocols import registered
 
 ABOVE_LEAST = 2
 """A causal core may have so many events more than the smallest known one without a reason."""

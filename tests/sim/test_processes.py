@@ -9,7 +9,8 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Heartbeat
-from paxos_des.scenario.protocols import MULTI_PAXOS, registered
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.scenario.protocols import registered
 from paxos_des.sim.environment import DeterministicEnvironment
 
 PAXOS = Scenario(

@@ -13,8 +13,8 @@ injected faults, so every other seed has random delays. They find most bugs.
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 
-from paxos_des.coverage import StateCoverage
 from paxos_des.errors import ScenarioError
 from paxos_des.fuzz.strategies.overlapping_rounds import OverlappingRounds
 from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
@@ -149,9 +149,7 @@ class CoverageGuided:
         def on_state(state: int, contention: int) -> None:
             states.setdefault(state, (len(scheduler.recorded), contention))
 
-        coverage = StateCoverage(on_state)
-        run = run_scheduled(
-            self._scenario, scheduler, self._checks, seed=own_seed, extend=coverage.observe
-        )
+        observe = partial(self._scenario.definition.observe_states, on_state=on_state)
+        run = run_scheduled(self._scenario, scheduler, self._checks, seed=own_seed, extend=observe)
         self.corpus.add_run(states, scheduler.recorded)
         return run

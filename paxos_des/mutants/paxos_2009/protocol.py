@@ -13,8 +13,8 @@ from paxos_des.names import NodeId, did_you_mean
 from paxos_des.node import Node
 from paxos_des.paxos.config import ClusterConfig, Workload
 from paxos_des.paxos.messages import Request
+from paxos_des.paxos.multi_paxos import Paxos
 from paxos_des.paxos.types import Command
-from paxos_des.scenario.protocols import ProtocolDefinition
 from paxos_des.sim.events import InvokeEvent
 
 _Role = TypeVar("_Role", bound=Node)
@@ -64,13 +64,13 @@ class Client2009(Node):
         return True
 
 
-def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> ProtocolDefinition:
+def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
     """Return the 2009 program with these of its `BUGS`. Without any, it is safe.
 
     It is not registered yet. An unknown bug is an InputError.
     """
     chosen = _checked(bugs)
-    return ProtocolDefinition(
+    return Paxos(
         name,
         acceptor=_role_with(chosen, Acceptor2009, BuggyAcceptor),
         leader=_role_with(chosen, Leader2009, BuggyLeader),
@@ -79,7 +79,7 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Protoc
     )
 
 
-def with_bugs(*bugs: str) -> ProtocolDefinition:
+def with_bugs(*bugs: str) -> Paxos:
     """Return the program with these bugs, with a name that lists them."""
     chosen = _checked(bugs)
     name = "-and-".join(("paxos-2009-with", *chosen)) if chosen else "paxos-2009-correct"

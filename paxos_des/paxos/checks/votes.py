@@ -13,18 +13,19 @@ from typing import Any, ClassVar
 import msgspec
 
 from paxos_des.checks.check import Check, Observers, drop_below, ignore
+from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.values import describe_value
-from paxos_des.checks.watermark import LowWatermark, WatermarkSet
+from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId, acceptor_name
 from paxos_des.paxos.checks.acceptor_state import as_ballot
+from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
 from paxos_des.paxos.checks.vote_evidence import VoteEvidence
-from paxos_des.paxos.quorum import Majority, Quorums
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Ballot, Command, Slot
 from paxos_des.sim.events import DurableEvent, RecoverEvent
 from paxos_des.values import same_value
 
-Configuration = tuple[AbstractSet[NodeId], Quorums]
+Configuration = tuple[AbstractSet[NodeId], QuorumRule]
 
 
 class QuorumsBySlot:
@@ -37,7 +38,7 @@ class QuorumsBySlot:
     `quorums` are those of slot 0. `lag` is None if the acceptors never change.
     """
 
-    def __init__(self, quorums: Quorums, lag: int | None) -> None:
+    def __init__(self, quorums: QuorumRule, lag: int | None) -> None:
         acceptors = frozenset(map(acceptor_name, range(quorums.acceptors)))
         self._first: Configuration = (acceptors, quorums)
         self._lag = lag
@@ -58,7 +59,7 @@ class QuorumsBySlot:
         self._slot_of[value] = min(slot, self._slot_of.get(value, slot))
         self._changes = sorted(
             (
-                (first + self._lag, (acceptors, Majority(len(acceptors))))
+                (first + self._lag, (acceptors, quorum_rule(len(acceptors))))
                 for command, first in self._slot_of.items()
                 if (acceptors := _new_acceptors(command))
             ),
@@ -93,10 +94,11 @@ class FirstVote:
     """
 
 
-class Votes:
+class Votes(ChosenValues):
     """Counts durable votes, including those that a crash destroyed later."""
 
     def __init__(self, configurations: QuorumsBySlot, watermark: LowWatermark) -> None:
+        super().__init__()
         watermark.on_rise.append(self._drop)
         self._watermark = watermark
         self._configurations = configurations
@@ -105,16 +107,11 @@ class Votes:
         # other values that were chosen later.
         self.chosen: dict[Slot, Voted] = {}
         self._chosen_later: defaultdict[Slot, list[Any]] = defaultdict(list)
-        # All commands that were chosen, without no-ops; and the number of slots with a value.
-        self.commands = WatermarkSet()
-        self.slots = 0
         # Called when a second value is chosen in a slot: with the deciding vote, and with the vote
         # that chose the first value.
         self.on_conflict: Callable[[DurableEvent, Voted], object] = ignore
         # Called with each vote that `FirstVote` selects.
         self.on_first: list[Callable[[DurableEvent], object]] = []
-        # Called with each command that is chosen for the first time, and the time.
-        self.on_chosen: list[Callable[[Command, int], object]] = []
         # Called with the chosen value of each slot that is truncated.
         self.on_drop: list[Callable[[Any], object]] = []
 

@@ -21,6 +21,7 @@ from typing import Any
 import msgspec
 
 from paxos_des._files import write_text
+from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure, limit_trace
@@ -39,7 +40,7 @@ from paxos_des.report.timeline import (
     format_value,
     is_of_paxos,
 )
-from paxos_des.run import Run, is_final_check, simulate
+from paxos_des.run import Run, simulate
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.sim.describe import describe
 

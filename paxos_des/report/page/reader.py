@@ -7,6 +7,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.names import NodeId
 from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.types import NOOP, Command, Slot
@@ -19,7 +20,6 @@ from paxos_des.report.timeline import (
     format_ballot,
     format_value,
 )
-from paxos_des.run import make_check_context
 from paxos_des.scenario.scenario import Scenario
 
 VOTES_SHOWN = 3

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from paxos_des.checks.check import Violation
 from paxos_des.checks.suite import CHECKS, CheckSuite
+from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.paxos.events import Phase1CompleteEvent
@@ -14,7 +15,6 @@ from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Accept, Accepted, Nack, Prepare, Promise
 from paxos_des.paxos.types import Slot
 from paxos_des.report.page.node_state import Line, state_of
-from paxos_des.run import make_check_suite
 from paxos_des.runtime.events import InstallEvent, TruncateEvent
 from paxos_des.sim.choices import ChoiceKey
 from paxos_des.sim.events import (

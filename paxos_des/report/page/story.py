@@ -13,6 +13,7 @@ import msgspec
 
 from paxos_des.checks.check import Violation
 from paxos_des.checks.values import describe_value
+from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.names import NodeId, group_of
 from paxos_des.paxos.types import Slot
 from paxos_des.report.page.reader import OF_NEMESIS, Reader, Step, StepKind, as_value, join_names
@@ -25,7 +26,7 @@ from paxos_des.report.timeline import (
     format_value,
     timeline,
 )
-from paxos_des.run import Run, is_final_check
+from paxos_des.run import Run
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe, format_duration
 

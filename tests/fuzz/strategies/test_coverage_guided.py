@@ -1,7 +1,6 @@
 """Coverage-guided search keeps the choices that lead to a new state, and can replay them."""
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.coverage import StateCoverage
 from paxos_des.fuzz.strategies.coverage_guided import (
     Corpus,
     CoverageGuided,
@@ -9,6 +8,7 @@ from paxos_des.fuzz.strategies.coverage_guided import (
     mutate,
 )
 from paxos_des.fuzz.strategies.overlapping_rounds import OverlappingRounds
+from paxos_des.paxos.coverage import StateCoverage
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import run_scheduled
 from paxos_des.sim.choices import Random

@@ -1,6 +1,6 @@
-"""Partitions by name: functions that return which nodes cannot exchange messages.
+"""The named partitions among leaders and acceptors: which nodes cannot exchange messages.
 
-Their arguments are the leaders, the acceptors, the leader that considers itself the primary, and a
+The arguments are the leaders, the acceptors, the leader that considers itself the primary, and a
 number that selects a variant. Clients always reach all leaders, but a leader that is cut off from
 the acceptors has no new answers for them.
 
@@ -12,14 +12,11 @@ In the pictures, P is the primary, L another leader, and `a` an acceptor. Lines 
 both ways.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 
 from paxos_des.names import NodeId
+from paxos_des.protocol.partitions import Link, Links, Names, all_but, apart, some_of
 
-Link = tuple[NodeId, NodeId]
-Links = tuple[Link, ...]
-"""Directed links, in order."""
-Names = tuple[NodeId, ...]
 Shape = Callable[[Names, Names, NodeId, int], set[Link]]
 
 
@@ -29,14 +26,14 @@ def halves(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> set[
     P  a  a   |   L  a  a  a
     """
     first, second = _sides(leaders, acceptors, primary, draw)
-    return _apart(first, second)
+    return apart(first, second)
 
 
 def isolate(leaders: Names, acceptors: Names, _: NodeId, draw: int) -> set[Link]:
     """Cut one node off from all others. The draw selects it."""
     nodes = (*acceptors, *leaders)
     alone = nodes[draw % len(nodes)]
-    return _apart((alone,), nodes)
+    return apart((alone,), nodes)
 
 
 def bridge(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> set[Link]:
@@ -48,9 +45,9 @@ def bridge(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> set[
     at work that do not hear of each other but by its refusals.
     """
     between = acceptors[draw % len(acceptors)]
-    others = _without(acceptors, (between,))
+    others = all_but(acceptors, (between,))
     first, second = _sides(leaders, others, primary, draw // len(acceptors))
-    return _apart(first, second)
+    return apart(first, second)
 
 
 def ring(leaders: Names, acceptors: Names, _: NodeId, draw: int) -> set[Link]:
@@ -66,15 +63,15 @@ def ring(leaders: Names, acceptors: Names, _: NodeId, draw: int) -> set[Link]:
     step = max(1, len(acceptors) // max(1, len(leaders)))
     cut = set()
     for place, leader in enumerate(leaders):
-        heard = _some(acceptors, size, draw + place * step)
+        heard = some_of(acceptors, size, draw + place * step)
         near = (leaders[place - 1], leaders[(place + 1) % len(leaders)])
-        cut |= _apart((leader,), _without((*acceptors, *leaders), (*heard, *near)))
+        cut |= apart((leader,), all_but((*acceptors, *leaders), (*heard, *near)))
     return cut
 
 
 def primary_alone(leaders: Names, acceptors: Names, primary: NodeId, _: int) -> set[Link]:
     """Cut the primary off from all other nodes. It still believes that it is primary."""
-    return _apart((primary,), (*leaders, *acceptors))
+    return apart((primary,), (*leaders, *acceptors))
 
 
 def quorum_loss(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> set[Link]:
@@ -86,13 +83,13 @@ def quorum_loss(leaders: Names, acceptors: Names, primary: NodeId, draw: int) ->
     hear nobody but the hub, which hears the leader and so does not start an election.) With one
     leader, it has just lost its majority.
     """
-    others = _without(leaders, (primary,))
-    few = _some(acceptors, (len(acceptors) - 1) // 2, draw)
-    cut = _apart((primary,), _without(acceptors, few))
+    others = all_but(leaders, (primary,))
+    few = some_of(acceptors, (len(acceptors) - 1) // 2, draw)
+    cut = apart((primary,), all_but(acceptors, few))
     if others:
         hub = others[draw % len(others)]
-        rest = _without(others, (hub,))
-        cut |= _apart(rest, (primary, *rest, *acceptors))
+        rest = all_but(others, (hub,))
+        cut |= apart(rest, (primary, *rest, *acceptors))
     return cut
 
 
@@ -105,14 +102,14 @@ def constrained_election(leaders: Names, acceptors: Names, primary: NodeId, draw
     the paper, the hub has the shorter log, and protocols that want the longest elect nobody.)
     """
     size = len(acceptors) // 2 + 1
-    others = _without(leaders, (primary,))
+    others = all_but(leaders, (primary,))
     cut = primary_alone(leaders, acceptors, primary, draw)
     if others:
         hub = others[draw % len(others)]
-        near = _some(acceptors, size, draw // len(others))
-        rest = _without(others, (hub,))
-        cut |= _apart((hub,), _without(acceptors, near))
-        cut |= _apart(rest, (*rest, *_without(acceptors, near[: (len(acceptors) - 1) // 2])))
+        near = some_of(acceptors, size, draw // len(others))
+        rest = all_but(others, (hub,))
+        cut |= apart((hub,), all_but(acceptors, near))
+        cut |= apart(rest, (*rest, *all_but(acceptors, near[: (len(acceptors) - 1) // 2])))
     return cut
 
 
@@ -124,15 +121,15 @@ def chained(leaders: Names, _: Names, primary: NodeId, draw: int) -> set[Link]:
     Who does not hear the primary takes over, is overtaken by a leader that it does not hear, and
     so on, as long as all reach the acceptors. Of two leaders, the acceptors are what is between.
     """
-    others = _without(leaders, (primary,))
+    others = all_but(leaders, (primary,))
     start = draw % len(others) if others else 0
     chain = (primary, *others[start:], *others[:start])
     if len(chain) == len(("primary", "other")):
-        return _apart(chain[:1], chain[1:])
-    return {link for place, one in enumerate(chain) for link in _apart((one,), chain[place + 2 :])}
+        return apart(chain[:1], chain[1:])
+    return {link for place, one in enumerate(chain) for link in apart((one,), chain[place + 2 :])}
 
 
-SHAPES: dict[str, Shape] = {
+ROLE_SHAPES: dict[str, Shape] = {
     "halves": halves,
     "isolate": isolate,
     "bridge": bridge,
@@ -146,54 +143,8 @@ SHAPES: dict[str, Shape] = {
 
 def cut_in_shape(shape: str, leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> Links:
     """Return the links that a shape cuts, of those that there are."""
-    cut = SHAPES[shape](leaders, acceptors, primary, draw)
+    cut = ROLE_SHAPES[shape](leaders, acceptors, primary, draw)
     return tuple(sorted(link for link in cut if not set(leaders).isdisjoint(link)))
-
-
-def cut_among_peers(shape: str, nodes: Names, primary: NodeId, draw: int) -> Links:
-    """Return the links that a shape cuts where every node does the same, as in the paper."""
-    others = _without(nodes, (primary,))
-    others = _some(others, len(others), draw)
-    size = len(nodes) // 2 + 1
-    match shape:
-        case "halves":
-            with_primary = len(nodes) // 2 - 1 + draw % 2 * (len(nodes) % 2)
-            cut = _apart((primary, *others[:with_primary]), others[with_primary:])
-        case "isolate" | "primary-alone":
-            cut = SHAPES[shape](nodes, (), primary, draw)
-        case "bridge":  # the first of the others hears all
-            half = len(others) // 2
-            cut = _apart((primary, *others[1:half]), others[half:])
-        case "quorum-loss":  # all hear the first of the others, and nobody else
-            cut = _apart((primary, *others[1:]), (primary, *others[1:]))
-        case "constrained-election":  # the same, but the primary hears nobody
-            cut = _apart((primary,), others) | _apart(others[1:], others[1:])
-        case "ring" | "chained":
-            order = (primary, *others)
-            reach = size // 2 if shape == "ring" else 1
-            cut = {
-                link
-                for place, one in enumerate(order)
-                for far, other in enumerate(order[place + 1 :], 1)
-                if far > reach and (shape == "chained" or len(order) - far > reach)
-                for link in ((one, other), (other, one))
-            }
-        case _:
-            raise AssertionError(shape)
-    return tuple(sorted(cut))
-
-
-def between_groups(groups: Iterable[Iterable[NodeId]], nodes: Names) -> Links:
-    """Return the pairs of nodes that share no group; who is in none is in all."""
-    members = [frozenset(group) for group in groups]
-    found = {
-        name: frozenset(place for place, group in enumerate(members) if name in group)
-        for name in nodes
-    }
-    return tuple(
-        (one, other) for one in nodes for other in nodes
-        if one != other and found[one] and found[other] and found[one].isdisjoint(found[other])
-    )  # fmt: skip
 
 
 def _sides(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> tuple[Names, Names]:
@@ -201,24 +152,9 @@ def _sides(leaders: Names, acceptors: Names, primary: NodeId, draw: int) -> tupl
 
     An even draw gives the primary the smaller half of the acceptors, an odd one the larger.
     """
-    others = _without(leaders, (primary,))
+    others = all_but(leaders, (primary,))
     few = len(acceptors) // 2
-    near = _some(acceptors, few if draw % 2 == 0 else len(acceptors) - few, draw // 2)
+    near = some_of(acceptors, few if draw % 2 == 0 else len(acceptors) - few, draw // 2)
     with_primary = (primary, *others[: (len(leaders) - 1) // 2])
-    others = (*_without(leaders, with_primary), *_without(acceptors, near))
+    others = (*all_but(leaders, with_primary), *all_but(acceptors, near))
     return (*with_primary, *near), others
-
-
-def _some(names: Names, size: int, start: int) -> Names:
-    """Return so many of the names, from one on, as on a ring."""
-    return tuple(names[(start + place) % len(names)] for place in range(size))
-
-
-def _without(names: Names, left_out: Names) -> Names:
-    return tuple(name for name in names if name not in left_out)
-
-
-def _apart(first: Names, second: Names) -> set[Link]:
-    """Return the links, both ways, between each node of `first` and each other one of `second`."""
-    pairs = [(one, other) for one in first for other in second if one != other]
-    return {link for one, other in pairs for link in ((one, other), (other, one))}

@@ -1,0 +1,82 @@
+"""Which checks judge a scenario, and the suites of a run and of a saved trace."""
+
+from collections.abc import Collection
+
+import msgspec
+
+from paxos_des.checks.check import Check, CheckContext, NoErrors
+from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
+from paxos_des.cluster.cluster import once_per_scenario
+from paxos_des.scenario.protocols import protocol_named
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.trace import Trace
+
+
+@once_per_scenario
+def make_check_context(scenario: Scenario) -> CheckContext:
+    return scenario.definition.check_context(scenario)
+
+
+def known_checks(scenario: Scenario) -> tuple[str, ...]:
+    """Return the names of the built-in checks and of those that the protocol brings."""
+    return (*CHECKS, *(check.name for check in _protocol_checks(scenario)))
+
+
+def checks_of(scenario: Scenario) -> tuple[str, ...]:
+    """Return the names of the checks that are run by default."""
+    return _usual(scenario, _protocol_checks(scenario))
+
+
+def make_check_suite(scenario: Scenario, checks: Collection[str], trace: Trace) -> Suite:
+    """Return the checks for a run that is about to start, connected to its trace. `CHECKS` stands
+    for the default checks of the scenario's protocol. An unknown check is an InputError.
+
+    Violations have all their evidence only if the trace is kept, which needs more memory anyway.
+    """
+    further = _protocol_checks(scenario)
+    usual = _usual(scenario, further)
+    if tuple(checks) == CHECKS:  # compare with ==, as `checks` may come from another process
+        checks = usual
+    selection = Selection(checks, further, usual, keeps_evidence=trace.recording == "trace")
+    suite = scenario.definition.make_suite(scenario, make_check_context(scenario), selection)
+    suite.observe(trace.observers)
+    return suite
+
+
+def make_saved_suite(scenario: Scenario, checks: Collection[str]) -> Suite:
+    """Return the checks for a saved trace, of those that judged the run.
+
+    A trace says which invariants did not hold. Checks that a registered protocol brings need its
+    code, and do not run.
+    """
+    protocol = scenario.definition
+    invariants = protocol.invariants_among([name for name in checks if name not in CHECKS])
+    selection = Selection(
+        (*(name for name in CHECKS if name in checks), *invariants),
+        tuple(map(NoErrors, invariants)),
+        protocol.usual_checks(scenario),
+        keeps_evidence=True,
+    )
+    # Unlike a run, a file is not known to lack some events.
+    context = msgspec.structs.replace(
+        make_check_context(scenario), may_recover=True, may_apply=True
+    )
+    return protocol.make_suite(scenario, context, selection)
+
+
+def is_final_check(scenario: Scenario, check: str) -> bool:
+    """Whether the verdict of a check depends on when the run ends. A violation of any other check
+    remains one in every longer run.
+    """
+    own = (one for one in _protocol_checks(scenario) if type(one).finish is not Check.finish)
+    return check in (*FINAL_CHECKS, *(one.name for one in own))
+
+
+def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:
+    """Return new instances of the checks that the scenario's protocol brings."""
+    protocol = protocol_named(scenario.protocol)
+    return (*protocol.further_checks(scenario), *map(NoErrors, protocol.invariant_names))
+
+
+def _usual(scenario: Scenario, further: tuple[Check, ...]) -> tuple[str, ...]:
+    return scenario.definition.usual_checks(scenario) + tuple(check.name for check in further)

@@ -1,0 +1,260 @@
+"""Multi-Paxos as a protocol of the framework.
+
+A variant replaces a role:
+
+    register(MULTI_PAXOS.replace("mine", acceptor=lambda name, config: Mine(config.leaders)))
+"""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from inspect import signature
+from typing import Any, Self
+
+import msgspec
+
+from paxos_des.checks.check import Check, CheckContext, VoterSet
+from paxos_des.checks.suite import CHECKS, Selection
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.workload import workload_of
+from paxos_des.errors import ScenarioError
+from paxos_des.names import NodeId, client_name, index_of
+from paxos_des.node import Node
+from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.assembly import cluster_config, make_acceptor, make_operator
+from paxos_des.paxos.checks.quorum_rule import has_both_quorums
+from paxos_des.paxos.checks.suite import CheckSuite
+from paxos_des.paxos.config import ClusterConfig
+from paxos_des.paxos.coverage import StateCoverage, observe_ballots
+from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.messages import KINDS
+from paxos_des.paxos.progress import UnlearnedCommands, UnlearnedSlots
+from paxos_des.paxos.settings import PaxosSettings, settings_of
+from paxos_des.paxos.summary import consensus_rows
+from paxos_des.paxos.topology import AcceptorsTalk, RoleTopology
+from paxos_des.paxos.trace_types import TRACE_TYPES
+from paxos_des.paxos.validate import validate_settings
+from paxos_des.protocol.definition import ClientHabits, FaultMix, ProtocolDefinition
+from paxos_des.protocol.history import LeaderHistory
+from paxos_des.protocol.progress import LearningProgress
+from paxos_des.protocol.topology import Names
+from paxos_des.result import Stats
+from paxos_des.runtime.client import Workload
+from paxos_des.runtime.commands import NOOP
+from paxos_des.scenario.own_protocol import ONLY_GROUP
+from paxos_des.scenario.parse import reject
+from paxos_des.scenario.protocols import register
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.trace import Trace
+
+
+@dataclass(frozen=True)
+class Paxos(ProtocolDefinition):
+    """Multi-Paxos, or a variant of it. `ProtocolDefinition` explains the methods."""
+
+    acceptor: Callable[[NodeId, ClusterConfig], Node]
+    leader: Callable[[NodeId, ClusterConfig, NodeId | None], Node]
+    """The last argument is the name of the first primary."""
+    client: Callable[[NodeId, ClusterConfig, Workload], Node] | None = None
+    """Makes a client that gets no answers, and for which no run waits. None: the usual client."""
+    checks: tuple[Callable[[ClusterConfig], Check], ...] = ()
+    acceptors_talk: AcceptorsTalk = "to-leaders"
+
+    preset = "2009"
+    settings_type = PaxosSettings
+    fault_mix = FaultMix(swarms=False, crashes_after_send=False, pauses_everyone=False)
+    trace_types = TRACE_TYPES
+    counted_messages = tuple(kind.__name__ for kind in KINDS)
+
+    @property
+    def home(self) -> str:
+        return self.acceptor.__module__
+
+    def with_roles(self, name: str, kinds: Mapping[str, type[Node]]) -> Self | None:
+        if not any(map(_role_of, kinds.values())):
+            return None
+        roles: dict[str, Any] = {}
+        for group, kind in kinds.items():
+            role = _role_of(kind)
+            if role is None or role in roles or group not in (role, ONLY_GROUP):
+                allowed = "a subclass of Acceptor as 'acceptor', and one of Leader as 'leader'"
+                reject("protocol", f"{group}={kind.__name__}", allowed)
+            roles[role] = partial(make_acceptor, kind=kind) if issubclass(kind, Acceptor) else kind
+        return self.replace(name, **roles)
+
+    # Nodes and links.
+
+    @property
+    def classes(self) -> tuple[type[Node], ...]:
+        makers = (self.leader, self.acceptor, self.client)
+        found = (
+            one.keywords.get("kind", one.func) if isinstance(one, partial) else one
+            for one in makers
+        )
+        return tuple(one for one in found if isinstance(one, type) and issubclass(one, Node))
+
+    @property
+    def message_types(self) -> tuple[type, ...]:
+        return (*KINDS, *super().message_types)
+
+    def groups(self, scenario: Scenario) -> dict[str, Names]:
+        settings = settings_of(scenario)
+        return {"acceptor": settings.member_names, "leader": settings.leader_names}
+
+    def topology(self, scenario: Scenario) -> RoleTopology:
+        settings = settings_of(scenario)
+        clients = tuple(map(client_name, range(scenario.clients + settings.operators)))
+        return RoleTopology(
+            settings.leader_names, settings.acceptor_names, clients, self.acceptors_talk
+        )
+
+    def validate(self, scenario: Scenario) -> None:
+        validate_settings(scenario)
+
+    def make_node(self, cluster: Cluster, name: NodeId) -> Node:
+        scenario = cluster.scenario
+        config = cluster_config(scenario)
+        if name not in config.leaders:
+            return self.acceptor(name, config)
+        primaries = settings_of(scenario).primary_names
+        primary = name if name in primaries else max(primaries, key=index_of, default=None)
+        return self.leader(name, config, primary)
+
+    def unused_classes(self, scenario: Scenario) -> tuple[str, ...]:
+        leader = self.leader(scenario.leader_names[0], cluster_config(scenario), None)
+        return tuple(
+            f"{getattr(part, '__name__', part)} of {self.name} is never used: it needs {needs}"
+            for part, needs in getattr(leader, "_unused_parts", ())
+        )
+
+    # Clients.
+
+    @property
+    def groups_asked(self) -> tuple[str, ...]:
+        return ("leader",)
+
+    @property
+    def client_habits(self) -> ClientHabits:
+        return ClientHabits(asks_any=False, gets_answers=self.client is None)
+
+    def make_client(self, scenario: Scenario, name: NodeId, choices: ChoiceSource) -> Node | None:
+        if self.client is not None:
+            return self.client(name, cluster_config(scenario), workload_of(scenario, name, choices))
+        return make_operator(scenario, name) if index_of(name) >= scenario.clients else None
+
+    def further_requests(self, scenario: Scenario) -> int:
+        return len(settings_of(scenario).reconfigurations)
+
+    # Faults.
+
+    def voter_sets(self, scenario: Scenario) -> tuple[VoterSet, ...]:
+        """Return the first set of acceptors, and those that reconfigurations bring. It is not known
+        when each takes effect, so each must have quorums all the time.
+        """
+        settings = settings_of(scenario)
+        return tuple(
+            VoterSet(members, partial(has_both_quorums, settings.quorums.rule(len(members))))
+            for members in settings.member_sets
+        )
+
+    def failed_at_start(self, scenario: Scenario) -> Names:
+        settings = settings_of(scenario)
+        return (
+            *settings.leader_names[: settings.failed_leaders],
+            *settings.acceptor_names[: settings.failed_acceptors],
+        )
+
+    def tolerated_drift(self, scenario: Scenario) -> float | None:
+        settings = settings_of(scenario)
+        return settings.max_clock_drift if settings.reads == "lease" else None
+
+    # Checks and results.
+
+    def invariants_among(self, names: list[str]) -> list[str]:
+        return [name for name in names if name in self.invariant_names]
+
+    def usual_checks(self, scenario: Scenario) -> tuple[str, ...]:  # noqa: ARG002 - always all
+        return CHECKS
+
+    def further_checks(self, scenario: Scenario) -> tuple[Check, ...]:
+        return tuple(make(cluster_config(scenario)) for make in self.checks)
+
+    def check_context(self, scenario: Scenario) -> CheckContext:
+        context = super().check_context(scenario)
+        return msgspec.structs.replace(
+            context,
+            leaders=scenario.leader_names,
+            voters=context.voters[:1],
+            reconfiguration_lag=cluster_config(scenario).reconfiguration_lag,
+            may_apply=scenario.state_machine != "none",
+        )
+
+    def make_suite(
+        self, scenario: Scenario, context: CheckContext, selection: Selection
+    ) -> CheckSuite:
+        settings = settings_of(scenario)
+        quorums = settings.quorums.rule(settings.acceptors)
+        return CheckSuite(quorums, context=context, **selection._asdict())
+
+    def progress(
+        self, scenario: Scenario, trace: Trace, on_change: Callable[[], object]
+    ) -> LearningProgress:
+        may_truncate = scenario.state_machine != "none" or scenario.has_disks
+        if may_truncate or settings_of(scenario).max_slots != "unbounded":
+            return UnlearnedSlots(scenario, trace, on_change)
+        return UnlearnedCommands(scenario, trace, on_change)
+
+    def awaited(self, scenario: Scenario) -> str:
+        slots = settings_of(scenario).max_slots
+        return "slot" if slots != "unbounded" and slots < scenario.total_requests else "request"
+
+    def histories(self, cluster: Cluster) -> dict[NodeId, LeaderHistory]:
+        return {
+            name: LeaderHistory(leader.learner.learned, leader.learner.forgotten)
+            if isinstance(leader, Leader)
+            else LeaderHistory(getattr(leader, "history", {}))
+            for name, leader in cluster.leaders.items()
+        }
+
+    def effective_values(self, learned: list[Any]) -> list[Any]:
+        """Leave out no-ops, and requests that were chosen again because a client repeated them."""
+        return list(dict.fromkeys(value for value in learned if value != NOOP))
+
+    def leased_reads(self, scenario: Scenario, without_slot: int) -> int:
+        return without_slot if settings_of(scenario).reads == "lease" else 0
+
+    def summary_rows(self, scenario: Scenario, stats: Stats) -> dict[str, str]:
+        return consensus_rows(scenario, stats)
+
+    # Searching.
+
+    def steps_per_request(self, scenario: Scenario) -> int:
+        """Return enough for three ballots."""
+        settings = settings_of(scenario)
+        if settings.reads == "lease":
+            message = (
+                "cannot control the scheduling of a scenario with reads = 'lease': leases need "
+                "clocks, but timers may fire at any time (set reads = 'log')"
+            )
+            raise ScenarioError(message)
+        return 3 * settings.acceptors * (3 + settings.leaders)
+
+    def observe_states(self, cluster: Cluster, on_state: Callable[[int, int], object]) -> None:
+        StateCoverage(on_state).observe(cluster)
+
+    def observe_steps(self, cluster: Cluster, note: Callable[[NodeId, Any], object]) -> None:
+        observe_ballots(cluster.trace, note)
+
+
+def _role_of(kind: type[Node]) -> str | None:
+    """Return the role that a class extends. One that takes no arguments configures itself, and is a
+    plain node.
+    """
+    if not issubclass(kind, Acceptor | Leader) or len(signature(kind.__init__).parameters) == 1:
+        return None
+    return "acceptor" if issubclass(kind, Acceptor) else "leader"
+
+
+MULTI_PAXOS = Paxos("multi-paxos", acceptor=make_acceptor, leader=Leader)
+register(MULTI_PAXOS)

@@ -1,0 +1,239 @@
+"""The scenario keys of Paxos."""
+
+# ruff: noqa: RUF009 - default values are frozen
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import groupby
+from typing import TYPE_CHECKING, Annotated, Any, Literal
+
+import msgspec
+from msgspec import Meta
+
+from paxos_des.names import NodeId, acceptor_name, leader_name
+from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
+from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums
+from paxos_des.protocol.definition import ProtocolSettings
+from paxos_des.protocol.topology import Names
+from paxos_des.scenario import parse
+from paxos_des.scenario.delay_syntax import AnyDelay
+from paxos_des.scenario.keys import Count
+from paxos_des.scenario.parse import (
+    Duration,
+    DurationOrZero,
+    Probability,
+    Text,
+    convert,
+)
+from paxos_des.scenario.rules import Size, Table
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.delays import Constant
+
+
+class QuorumConfig(msgspec.Struct, frozen=True):
+    """Which sets of acceptors are quorums."""
+
+    kind: Literal["majority", "flexible", "grid"] = "majority"
+    sizes: tuple[int, ...] = ()  # of quorums of phases 1 and 2; or the numbers of rows and columns
+
+    def system(self, acceptors: int) -> Quorums:
+        """Return the quorum system for a number of acceptors, if quorums always overlap there."""
+        if self.kind == "majority":
+            return Majority(acceptors)
+        first, second = self.sizes
+        if self.kind == "flexible":
+            return Flexible(acceptors=acceptors, phase1=first, phase2=second)
+        return Grid(acceptors=acceptors, rows=first, columns=second)
+
+    def rule(self, acceptors: int) -> QuorumRule:
+        """Return the same for checks, which share no code with the roles."""
+        return quorum_rule(acceptors, self.kind, self.sizes)
+
+    def to_dict(self) -> str:
+        return str(self)
+
+    def __str__(self) -> str:
+        return " ".join((self.kind, *map(str, self.sizes)))
+
+
+_SIZES = {"majority": (), "flexible": ("phase1", "phase2"), "grid": ("rows", "columns")}
+
+
+def quorums(found: object, where: str) -> QuorumConfig:
+    """Return the quorums that a line says, such as `grid 2 3`, or a table with a `kind`."""
+    words: list[Any] = found.split() if isinstance(found, str) else []
+    if isinstance(found, Mapping):
+        keys = _SIZES.get(str(found.get("kind")), ())
+        words = [found[key] for key in ("kind", *keys)] if set(found) == {"kind", *keys} else []
+    kind, *sizes = words or [""]
+    if str(kind) not in _SIZES or len(sizes) != len(_SIZES[kind]):
+        allowed = "'majority', 'flexible PHASE1 PHASE2' or 'grid ROWS COLUMNS', or a table"
+        parse.reject(where, found, allowed)
+    numbers = [int(one) if re.fullmatch("[0-9]{1,9}", str(one)) else one for one in sizes]
+    return QuorumConfig(kind, convert(numbers, tuple[Size, ...], where))
+
+
+class Change(Table, frozen=True):
+    """A reconfiguration: one acceptor joins (`add`), leaves (`remove`), or replaces another."""
+
+    at_us: DurationOrZero
+    add: Text | None = None
+    remove: Text | None = None
+    replace: tuple[Text, Text] | None = None
+
+    def __post_init__(self) -> None:
+        if [self.add, self.remove, self.replace].count(None) != len(("two", "others")):
+            parse.reject("", self.to_dict(), "a table with at, and one of add, remove or replace")
+
+    @property
+    def leaves(self) -> NodeId | None:
+        return self.replace[0] if self.replace else self.remove
+
+    @property
+    def joins(self) -> NodeId | None:
+        return self.replace[1] if self.replace else self.add
+
+    def of(self, acceptors: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
+        """Return the set that follows another one, in the order in which acceptors joined.
+
+        The new acceptor may be in the set already: two changes at one time may add the same one.
+        """
+        found = [self.joins if name == self.leaves else name for name in acceptors]
+        if self.add:
+            found.append(self.add)
+        return tuple(dict.fromkeys(name for name in found if name is not None))
+
+
+def asked_for(
+    found: Iterable[Change], members: tuple[NodeId, ...]
+) -> Iterator[tuple[int, Change, tuple[NodeId, ...]]]:
+    """Yield each change, its rank among the changes at the same time, and the set it changes.
+
+    Changes at the same time come from clients that do not know of each other. A later time
+    assumes that all earlier changes happened, in order.
+    """
+    now = members
+    for _, together in groupby(found, key=lambda change: change.at_us):
+        before = now
+        for rank, change in enumerate(together):
+            yield rank, change, before
+            now = change.of(now)
+
+
+def sets_of(found: Iterable[Change], members: tuple[NodeId, ...]) -> list[tuple[NodeId, ...]]:
+    """Return the sets of acceptors that are in force one after another, the first one first."""
+    return [members, *(change.of(before) for _, change, before in asked_for(found, members))]
+
+
+if TYPE_CHECKING:
+    AnyQuorums = QuorumConfig
+else:
+    AnyQuorums = parse.written_as("text or table", quorums, QuorumConfig)
+
+
+@dataclass(frozen=True)
+class PaxosSettings(ProtocolSettings):
+    """The keys that a scenario has if its protocol is Multi-Paxos or a variant."""
+
+    acceptors: Annotated[int, Meta(ge=1, le=1000)] = 5
+    """Number of acceptors."""
+    leaders: Annotated[int, Meta(ge=1, le=100)] = 2
+    """Number of leaders."""
+    standby_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
+    """Number of further acceptors, which take part once a reconfiguration adds them."""
+    failed_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
+    """Number of acceptors that are failed from the start, counted from `acceptor-0`."""
+    failed_leaders: Annotated[int, Meta(ge=0, le=100)] = 0
+    """Number of leaders that are failed from the start, counted from `leader-0`."""
+    initial_primaries: Literal["highest", "all", "none"] | tuple[Text, ...] = "highest"
+    """Leaders that start as primary: `highest` (the last one), `all`, `none`, or a list."""
+    phase1: Literal["per-slot", "stable"] = "stable"
+    """Whether phase 1 of Paxos runs for each slot, or once for all slots."""
+    reconfigurations: tuple[Change, ...] = ()
+    """Changes to the set of acceptors. Each has a time `at`, and `add`, `remove` or `replace`."""
+    reconfiguration_lag: Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"] = "never"
+    """Number of slots after which a chosen reconfiguration takes effect."""
+    window: Count = 100
+    """Number of slots that a leader with `phase1 = "stable"` works on at the same time."""
+    quorums: AnyQuorums = QuorumConfig()
+    """`majority`, `flexible PHASE1 PHASE2` (quorum sizes), or `grid ROWS COLUMNS`."""
+    max_slots: Count | Literal["unbounded"] = "unbounded"
+    """Leaders propose only in slots below this number."""
+    heartbeats: Literal["on", "off"] = "on"
+    """Whether the primary sends heartbeats."""
+    heartbeat_interval_us: Duration = 1_000_000
+    """Time between two heartbeats of the primary."""
+    heartbeat_timeout: AnyDelay = Constant(2_000_000)
+    """Time without a heartbeat after which another leader takes over, written like `delay`. It is
+    drawn anew after each heartbeat.
+    """
+    elections: Literal["highest-index", "highest-ballot"] = "highest-index"
+    """Which one of several primaries the other leaders follow. With `highest-ballot`, this is the
+    last one that became primary.
+    """
+    retransmit_timeout_us: Duration = 500_000
+    """Time after which a leader resends a message that was not answered."""
+    backoff_min_us: Duration = 10_000
+    """Shortest time before a rejected leader tries a higher ballot. It doubles each time."""
+    backoff_max_us: Duration = 50_000
+    """Longest time before a rejected leader tries a higher ballot. It doubles each time."""
+    gap_timeout_us: Duration = 1_000_000
+    """Time after which the primary fills a gap in its log with a no-op."""
+    catch_up_interval_us: Duration = 500_000
+    """Time between two attempts of a leader to get values that it missed."""
+    catch_up_batch: Annotated[int, Meta(ge=1, le=10**6)] = 500
+    """Largest number of values in one answer to such a leader."""
+    snapshot_interval: Count | Literal["never"] = "never"
+    """Number of slots between two snapshots. Needs a `state_machine`."""
+    peer_timeout_us: Duration = 10_000_000
+    """Time without a message after which a leader no longer prevents the deletion of slots."""
+    reads: Literal["log", "lease"] = "log"
+    """Whether reads take a slot in the log, or the primary answers them while it holds a lease."""
+    lease_duration_us: Duration = 500_000
+    """Time for which an acceptor grants a lease."""
+    max_clock_drift: Probability = 0.01
+    """Leases are safe as long as every clock runs at a rate of 1 ± this number."""
+
+    @cached_property
+    def leader_names(self) -> Names:
+        return tuple(map(leader_name, range(self.leaders)))
+
+    @cached_property
+    def acceptor_names(self) -> Names:
+        """All acceptors, those on standby last."""
+        return tuple(map(acceptor_name, range(self.acceptors + self.standby_acceptors)))
+
+    @cached_property
+    def member_names(self) -> tuple[NodeId, ...]:
+        """The acceptors before the first reconfiguration."""
+        return self.acceptor_names[: self.acceptors]
+
+    @cached_property
+    def primary_names(self) -> tuple[NodeId, ...]:
+        """The leaders that start as primary."""
+        if not isinstance(self.initial_primaries, str):
+            return self.initial_primaries
+        highest = self.leader_names[-1:]
+        return {"highest": highest, "all": self.leader_names, "none": ()}[self.initial_primaries]
+
+    @cached_property
+    def quorum_system(self) -> Quorums:
+        return self.quorums.system(self.acceptors)
+
+    @property
+    def member_sets(self) -> list[Names]:
+        return sets_of(self.reconfigurations, self.member_names)
+
+    @property
+    def operators(self) -> int:
+        """The number of further clients that ask for reconfigurations, each for one at a time."""
+        return max(Counter(change.at_us for change in self.reconfigurations).values(), default=0)
+
+
+def settings_of(scenario: Scenario) -> PaxosSettings:
+    settings = scenario.settings
+    assert isinstance(settings, PaxosSettings), scenario.protocol
+    return settings

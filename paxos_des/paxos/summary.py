@@ -1,0 +1,25 @@
+"""What `paxos-des run` says about a run of Paxos."""
+
+from paxos_des.result import Stats, format_counts
+from paxos_des.scenario.scenario import Scenario, pluralize
+
+CONSENSUS_MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
+"""The messages of the protocol itself, without those of clients and heartbeats."""
+
+
+def consensus_rows(scenario: Scenario, stats: Stats) -> dict[str, str]:
+    chosen = f"{stats.chosen:,} of {scenario.total_requests:,} requests"
+    rows = {"chosen": f"{chosen}, in {pluralize(stats.chosen_slots, 'slot')}"}
+    if stats.leased_reads:
+        rows["reads"] = f"{stats.leased_reads:,} answered under a lease, without a slot"
+    return rows | {"messages": _messages(stats)}
+
+
+def _messages(stats: Stats) -> str:
+    counts, chosen = stats.messages, stats.chosen
+    consensus = {kind: counts[kind] for kind in CONSENSUS_MESSAGES}
+    total = sum(consensus.values())
+    per_value = f", {total / chosen:.4g} per chosen value" if chosen else ""
+    others = {kind: count for kind, count in counts.items() if kind not in consensus}
+    also = f"; also {format_counts(others)}" if any(others.values()) else ""
+    return f"{total:,} for consensus{per_value}: {format_counts(consensus)}{also}"

@@ -1,0 +1,58 @@
+"""Checks of the keys of Paxos against each other, and against the common keys."""
+
+from paxos_des.paxos.lease import holder_duration_us
+from paxos_des.paxos.settings import PaxosSettings, asked_for, settings_of
+from paxos_des.scenario.parse import reject, unparse_duration
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.topology import require_known
+from paxos_des.scenario.validate import check_rules, check_value
+from paxos_des.sim.delays import median_us
+
+
+def validate_settings(scenario: Scenario) -> None:
+    it = settings_of(scenario)
+    check_value("quorums", lambda: it.quorum_system)
+    has_replicas, can_change = scenario.state_machine != "none", it.reconfiguration_lag != "never"
+    rules = [
+        (it.failed_acceptors > it.acceptors, "failed_acceptors", f"0 to {it.acceptors}"),
+        (it.failed_leaders > it.leaders, "failed_leaders", f"0 to {it.leaders}"),
+        # Else timers would fire again and again at the same time.
+        (not median_us(it.heartbeat_timeout),
+         "heartbeat_timeout", "a delay with a median above 0us"),
+        (it.reconfigurations and not can_change,
+         "reconfiguration_lag", "a number of slots, where acceptors change"),
+        (can_change and it.quorums.kind != "majority",
+         "quorums", "majority, where acceptors change"),
+        (it.reads == "lease" and (it.phase1 != "stable" or not has_replicas),
+         "reads", "log, without phase1 = 'stable' and a state_machine"),
+        (it.reads == "lease" and not holder_duration_us(it.lease_duration_us, it.max_clock_drift),
+         "max_clock_drift", "a smaller number, or a longer lease: its holder could never use it"),
+        (it.snapshot_interval != "never" and not has_replicas,
+         "snapshot_interval", "never, without a state_machine"),
+    ]  # fmt: skip
+    check_rules(it, rules, ranges=("backoff",))
+    _check_changes(it, "reconfigurations")
+    for name in it.primary_names:
+        require_known("initial_primaries", name, it.leader_names)
+
+
+def _check_changes(it: PaxosSettings, where: str) -> None:
+    """Refuse changes that are out of order, or of acceptors that do not exist at that time."""
+    last_us = 0
+    changes = asked_for(it.reconfigurations, it.member_names)
+    for place, (_, change, members) in enumerate(changes):
+        here = f"{where}, item {place}"
+        if change.at_us < last_us:
+            allowed = f"{unparse_duration(last_us)} or later, as the one before"
+            reject(f"{here}, at", unparse_duration(change.at_us), allowed)
+        last_us = change.at_us
+        here += ", add" if change.add else ", remove" if change.remove else ", replace"
+        if change.leaves:
+            require_known(here, change.leaves, members)
+        if change.joins:
+            free = tuple(name for name in it.acceptor_names if name not in members)
+            if not free:
+                reject(here, change.joins, "no acceptor, as standby_acceptors is 0")
+            require_known(here, change.joins, free)
+        if not change.of(members):
+            reject(here, change.leaves, "one that leaves some acceptor")

@@ -1,0 +1,269 @@
+"""A protocol as one object: everything that the framework asks of the protocol that it runs.
+
+The defaults serve plain `Node` classes. A protocol that knows more overrides them, as Multi-Paxos
+does in `paxos/multi_paxos.py`. `scenario.definition` is the object of a scenario's protocol.
+"""
+
+# ruff: noqa: ARG002 - a default does not need all that an override may need
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Self
+
+from paxos_des.checks.check import Check, CheckContext, VoterSet
+from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
+from paxos_des.errors import ScenarioError
+from paxos_des.names import NodeId, client_name, invariant_name
+from paxos_des.node import Node
+from paxos_des.protocol.history import LeaderHistory
+from paxos_des.protocol.message_types import message_types_beside
+from paxos_des.protocol.progress import LearningProgress, UnlearnedIndexes
+from paxos_des.protocol.topology import Names, Topology
+from paxos_des.protocol.trace_types import TraceTypes
+from paxos_des.sim.trace import Trace
+
+if TYPE_CHECKING:
+    from paxos_des.cluster.cluster import Cluster
+    from paxos_des.result import Stats
+    from paxos_des.scenario.scenario import Scenario
+    from paxos_des.sim.choices import ChoiceSource
+
+MAJORITY_FROM = 3
+"""With fewer nodes, any of them may be down for a time. Otherwise a majority has to be up."""
+
+
+@dataclass(frozen=True)
+class ProtocolSettings:
+    """The scenario keys that a protocol adds. A subclass declares them as `CommonKeys` does."""
+
+
+class FaultMix(NamedTuple):
+    """Which faults the nemesis favours."""
+
+    swarms: bool = True
+    """Each run has only some kinds of fault (Groce et al., *Swarm Testing*, ISSTA 2012)."""
+    crashes_after_send: bool = True
+    """Half of all crashes come when a message has just left, and the node restarts at once. Bugs
+    show if a node loses what it has told others, and is asked again."""
+    pauses_everyone: bool = True
+    """Half of all pauses stop all nodes. Several timers then fire before older messages arrive."""
+
+
+class ClientHabits(NamedTuple):
+    """What clients can rely on, besides what the scenario says."""
+
+    asks_any: bool = True
+    """A client spreads its requests over the nodes, as it knows of no leader at first."""
+    gets_answers: bool = True
+
+
+@dataclass(frozen=True)
+class ProtocolDefinition:
+    """A protocol: its nodes, settings, clients, tolerated faults, checks and views."""
+
+    name: str
+    kinds: Mapping[str, type[Node]] = field(default_factory=dict, kw_only=True, hash=False)
+    """The class of each group of nodes whose number the key `nodes` gives."""
+    failed_fsync: Literal["crash", "ignore"] = field(default="crash", kw_only=True)
+    """What a node does after a failed fsync."""
+    corrupt_disk: Literal["refuse", "truncate"] = field(default="refuse", kw_only=True)
+    """Whether a node refuses to restart if a record is damaged that was acknowledged, or truncates
+    its log there."""
+
+    preset: ClassVar[str] = "own"
+    """The scenario of a command that names none."""
+    settings_type: ClassVar[type[ProtocolSettings]] = ProtocolSettings
+    fault_mix: ClassVar[FaultMix] = FaultMix()
+    trace_types: ClassVar[TraceTypes] = TraceTypes()
+    counted_messages: ClassVar[tuple[str, ...]] = ()
+    """Types of message that the statistics list even if none was sent."""
+
+    def replace(self, name: str, **changes: Any) -> Self:  # noqa: ANN401 - of any type
+        """Return this protocol with another name, and with other values for some attributes."""
+        return replace(self, name=name, **changes)
+
+    @property
+    def home(self) -> str:
+        """The module that defines it, if no module registers it for good."""
+        return type(self).__module__
+
+    def with_roles(self, name: str, kinds: Mapping[str, type[Node]]) -> Self | None:
+        """Return a variant in which these classes replace roles; None if they are no roles."""
+        return None
+
+    # Nodes and links.
+
+    @property
+    def classes(self) -> tuple[type[Node], ...]:
+        """The classes of its nodes, which may declare invariants, operations and a model."""
+        return tuple(self.kinds.values())
+
+    @property
+    def message_types(self) -> tuple[type, ...]:
+        """The types of its messages, as far as they are known before a run."""
+        return message_types_beside(self.classes)
+
+    def groups(self, scenario: "Scenario") -> dict[str, Names]:
+        """Return the nodes with which a run starts, by group, without the clients."""
+        return {
+            group: tuple(f"{group}-{index}" for index in range(count))
+            for group, count in scenario.nodes.groups
+        }
+
+    def topology(self, scenario: "Scenario") -> Topology:
+        """Return all nodes and their links."""
+        peers = tuple(name for names in scenario.groups.values() for name in names)
+        return Topology(peers, peers, tuple(map(client_name, range(scenario.clients))))
+
+    def validate(self, scenario: "Scenario") -> None:
+        """Raise a ScenarioError that begins with a key if the protocol cannot run a scenario."""
+
+    def make_node(self, cluster: "Cluster", name: NodeId) -> Node:
+        """Return a node that is no client. It is called again for each restart."""
+        assert cluster.own_protocol is not None
+        return cluster.own_protocol.create(name)
+
+    def unused_classes(self, scenario: "Scenario") -> tuple[str, ...]:
+        """Return a sentence for each of its classes that no node of a scenario uses."""
+        return ()
+
+    # Clients.
+
+    @property
+    def groups_asked(self) -> tuple[str, ...]:
+        """The groups that clients ask: those that handle requests, or else all processes."""
+        kinds = self.kinds.items()
+        found = tuple(group for group, kind in kinds if kind.on_request is not Node.on_request)
+        return found or tuple(group for group, kind in kinds if hasattr(kind, "run"))
+
+    @property
+    def client_habits(self) -> ClientHabits:
+        return ClientHabits()
+
+    def make_client(
+        self, scenario: "Scenario", name: NodeId, choices: "ChoiceSource"
+    ) -> Node | None:
+        """Return a client of another kind than the usual one, or None."""
+        return None
+
+    def further_requests(self, scenario: "Scenario") -> int:
+        """Return how many requests such clients send in addition to `requests`."""
+        return 0
+
+    # Faults.
+
+    def voter_sets(self, scenario: "Scenario") -> tuple[VoterSet, ...]:
+        """Return which nodes may be down together: by default, a minority of each group."""
+        return tuple(
+            VoterSet(names, partial(_is_majority, len(names)))
+            if len(names) >= MAJORITY_FROM
+            else VoterSet(names, bool, is_spared=False)
+            for names in scenario.groups.values()
+        )
+
+    def failed_at_start(self, scenario: "Scenario") -> Names:
+        """Return the nodes that its settings fail, in addition to `failed_nodes`."""
+        return ()
+
+    def tolerated_drift(self, scenario: "Scenario") -> float | None:
+        """Return by how much the rate of a clock may differ from 1; None if by any amount."""
+        return None
+
+    # Checks and results.
+
+    @property
+    def invariants(self) -> tuple[Callable[..., object], ...]:
+        return tuple(dict.fromkeys(one for kind in self.classes for one in kind.invariants))
+
+    @property
+    def invariant_names(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(map(invariant_name, self.invariants)))
+
+    def invariants_among(self, names: list[str]) -> list[str]:
+        """Return which checks of a saved trace are invariants, and no `further_checks`."""
+        return names
+
+    def usual_checks(self, scenario: "Scenario") -> tuple[str, ...]:
+        """Return the names of the checks of its suite that run by default."""
+        missing = set() if scenario.requests else {"something-chosen"}
+        missing |= {"liveness"} if scenario.liveness_deadline_us is None else set()
+        return tuple(name for name in COMMON_CHECKS if name not in missing)
+
+    def further_checks(self, scenario: "Scenario") -> tuple[Check, ...]:
+        """Return new instances of checks that judge runs, but no saved traces."""
+        return ()
+
+    def check_context(self, scenario: "Scenario") -> CheckContext:
+        """Return what the checks of a run need to know about its scenario."""
+        models = (kind.model for kind in self.classes if kind.model is not None)
+        return CheckContext(
+            voters=self.voter_sets(scenario),
+            liveness_deadline_us=scenario.liveness_deadline_us,
+            replica=next(models, scenario.state_machine),
+            may_recover=scenario.has_disks,
+            may_apply=False,
+        )
+
+    def make_suite(
+        self, scenario: "Scenario", context: CheckContext, selection: Selection
+    ) -> Suite:
+        return Suite(context, selection)
+
+    def progress(
+        self, scenario: "Scenario", trace: Trace, on_change: Callable[[], object]
+    ) -> LearningProgress:
+        """Return what tells `stop_when = "learned"` which nodes lack a value."""
+        return UnlearnedIndexes(scenario.leader_names, trace, on_change)
+
+    def awaited(self, scenario: "Scenario") -> str:
+        """Return the noun in "the run ended when every … was learned"."""
+        return "request"
+
+    def histories(self, cluster: "Cluster") -> dict[NodeId, LeaderHistory]:
+        """Return what each node has learned: by default, in any of its lives."""
+        assert cluster.own_protocol is not None
+        return {name: LeaderHistory(one) for name, one in cluster.own_protocol.learned.items()}
+
+    def effective_values(self, learned: list[Any]) -> list[Any]:
+        """Return those of a node's learned values that take effect."""
+        return learned
+
+    def leased_reads(self, scenario: "Scenario", without_slot: int) -> int:
+        """Return how many of the answers that name no slot were reads under a lease."""
+        return 0
+
+    def summary_rows(self, scenario: "Scenario", stats: "Stats") -> dict[str, str]:
+        """Return rows that `paxos-des run` prints, by heading. They may replace `messages`."""
+        return {}
+
+    # Searching.
+
+    def steps_per_request(self, scenario: "Scenario") -> int:
+        """Return how many events a request may need if a scheduler picks their order. If the
+        protocol needs its timers to fire on time, this is a ScenarioError.
+        """
+        name = (
+            " and ".join(kind.__name__ for kind in self.classes) if "=" in self.name else self.name
+        )
+        message = (
+            f"cannot control the scheduling of {name}: timers would fire in any order, and most "
+            "elections would never end"
+        )
+        raise ScenarioError(message)
+
+    def observe_states(self, cluster: "Cluster", on_state: Callable[[int, int], object]) -> None:
+        """Report the hash of each abstract state that a run reaches, and how promising it is.
+        Coverage-guided fuzzing continues from new states.
+        """
+
+    def observe_steps(self, cluster: "Cluster", note: Callable[[NodeId, Any], object]) -> None:
+        """Report the steps of nodes that tell one behaviour from another: by default, the name of
+        each item that a node stores.
+        """
+        assert cluster.own_protocol is not None
+        cluster.own_protocol.on_write = note
+
+
+def _is_majority(size: int, up: Collection[NodeId]) -> bool:
+    return 2 * len(up) > size

@@ -1,0 +1,54 @@
+"""The keys that count nodes by group: `nodes` and `failed_nodes`."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from paxos_des.names import did_you_mean, group_of
+from paxos_des.protocol.definition import ProtocolDefinition
+from paxos_des.protocol.topology import Names
+from paxos_des.scenario.parse import reject
+from paxos_des.scenario.rules import NodeCounts
+
+DEFAULT_NODES = 3
+
+
+def fit_groups(
+    values: dict[str, Any], given: Mapping[str, object], protocol: ProtocolDefinition, where: str
+) -> None:
+    """Adapt inherited values to the groups that `nodes` counts. A `given` one has to fit."""
+    groups, counts = tuple(protocol.kinds), dict(values["nodes"].groups)
+    if not groups:
+        return
+    if counts.keys() != set(groups):
+        if counts and "nodes" in given:
+            allowed = f"a number for each of {', '.join(groups)}"
+            reject(f"{where}nodes", values["nodes"].to_dict(), allowed)
+        counts = dict.fromkeys(groups, DEFAULT_NODES)
+    values["nodes"] = NodeCounts(tuple((group, counts[group]) for group in groups))
+    names = (f"{group}-{index}" for group in groups for index in range(counts[group]))
+    if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):
+        values["first_contact"] = "highest"
+    if not protocol.groups_asked:
+        if given.get("requests"):
+            reject(
+                f"{where}requests", given["requests"], f"0, as {protocol.name} has no on_request"
+            )
+        unasked = {"requests": 0, "clients": 0, "stop_when": "horizon"}
+        values |= {key: value for key, value in unasked.items() if key not in given}
+
+
+def failed_in(groups: Mapping[str, Names], voters: Names, failed: int | NodeCounts) -> Names:
+    """Return the nodes that `failed_nodes` means. A number counts the only group of voters."""
+    if isinstance(failed, int):
+        first, *others = dict.fromkeys(map(group_of, voters))
+        if failed and others:
+            reject("failed_nodes", failed, f"a table by group, such as {{ {others[-1]} = 1 }}")
+        failed = NodeCounts(((first, failed),))
+    for group, count in failed.groups:
+        if group not in groups:
+            allowed = f"one of the groups {', '.join(groups)}"
+            reject("failed_nodes", group, allowed, did_you_mean(group, groups))
+        if count > len(groups[group]):
+            reject("failed_nodes", count, f"0 to {len(groups[group])} in the group {group!r}")
+    counts = dict(failed.groups)
+    return tuple(name for group, names in groups.items() for name in names[: counts.get(group, 0)])

@@ -1,0 +1,208 @@
+"""The keys of every scenario, and how keys are read and written."""
+
+# ruff: noqa: RUF009 - default values are frozen
+
+import re
+import tomllib
+from collections.abc import Mapping
+from dataclasses import Field, dataclass, fields
+from numbers import Integral
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+from msgspec import Meta
+
+from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.names import did_you_mean
+from paxos_des.scenario import latency_matrix, parse, rules
+from paxos_des.scenario.delay_syntax import AnyDelay
+from paxos_des.scenario.faults import AnyFault
+from paxos_des.scenario.latency_matrix import AnyMatrix, Regions
+from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.scenario.own_protocol import AnyProtocol, protocol_in
+from paxos_des.scenario.parse import Duration, DurationOrZero, Probability, Text
+from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
+from paxos_des.sim.delays import Constant, Uniform
+
+Count = Annotated[int, Meta(ge=1, le=10**7)]
+_NAMES_SHOWN = 12
+
+
+@dataclass(frozen=True)
+class CommonKeys:
+    """The keys that a scenario has with any protocol.
+
+    Each attribute declares a key: its type, its range, its description and its default value. The
+    reference page is made from them. Durations are in microseconds here. With a unit, their key has
+    no suffix: `horizon="60s"` is the same as `horizon_us=60_000_000`.
+    """
+
+    name: Text = "custom"
+    """Name of the run, shown in its output. By default, the name of the scenario's file."""
+    protocol: AnyProtocol = DEFAULT_PROTOCOL
+    """Protocol that the nodes run: `multi-paxos`, a mutant, or your own: `file.py:Class`."""
+    nodes: rules.AnyNodes = rules.NodeCounts()
+    """Number of nodes of your own protocol, or a table with the number in each of its groups."""
+    clients: Annotated[int, Meta(ge=0, le=1000)] = 1
+    """Number of clients."""
+    failed_nodes: rules.AnyFailedNodes = 0
+    """Number of nodes that are failed from the start, counted from index 0; or a table with the
+    number in each group. In Paxos, a number counts acceptors.
+    """
+    faults: tuple[AnyFault, ...] = ()
+    """Faults and their times."""
+    nemesis: NemesisConfig | None = None
+    """Settings of the nemesis, which injects random faults."""
+    random_failures: tuple[rules.FailureRepairRule, ...] = ()
+    """Nodes that fail and recover again and again, after random times."""
+    requests: Annotated[int, Meta(ge=0, le=10**7)] = 100
+    """Number of requests that all clients send in total."""
+    state_machine: Literal["none", "kv", "register", "list"] = "none"
+    """What commands are applied to: a key-value store, a register or an append-only list."""
+    operations: rules.AnyOperations = rules.OperationMix()
+    """`puts` for plain writes, or weights by operation, such as `{ put = 2, get = 1 }`."""
+    key_count: Annotated[int, Meta(ge=1, le=1000)] = 1
+    """Number of keys that the operations on a key-value store use."""
+    max_in_flight: Count | Literal["all"] = "all"
+    """Number of unanswered requests that a client may have."""
+    arrivals: Literal["closed", "open"] = "closed"
+    """Whether a client waits for an answer before its next request (`closed`) or not (`open`)."""
+    think_min_us: DurationOrZero = 0
+    """Shortest time between an answer and the next request, with closed arrivals."""
+    think_max_us: DurationOrZero = 0
+    """Longest time between an answer and the next request, with closed arrivals."""
+    interarrival_min_us: Duration = 10_000
+    """Shortest time between two requests of a client, with open arrivals."""
+    interarrival_max_us: Duration = 10_000
+    """Longest time between two requests of a client, with open arrivals."""
+    first_contact: Text = "highest"
+    """Leader that a client asks first: `highest`, `spread` (each in turn), `own`, or a name."""
+    request_timeout_us: Duration = 2_000_000
+    """Time after which a client sends an unanswered request to the next leader."""
+    request_timeout_max_us: DurationOrZero = 0
+    """Limit of the request timeout, which doubles with each attempt. 0us: it stays the same."""
+    retry_jitter: Probability = 0.0
+    """Largest random addition to the request timeout, as a share of it."""
+    pump: Literal["plain", "adversarial"] = "plain"
+    """Whether a node handles messages in order of arrival (`plain`), or late and in any order."""
+    pump_wait_us: Duration = 100_000
+    """Time that the adversarial pump waits for a message before it delivers an earlier one."""
+    pump_skip: Probability = 0.05
+    """Probability that the adversarial pump skips a delivery."""
+    delay: AnyDelay = Uniform(low_us=200, high_us=1_000)
+    """Time that a message takes, such as `2ms` or `uniform 1ms 10ms`."""
+    latency_matrix: AnyMatrix | None = None
+    """Round trips between regions, used instead of `delay`: a name, a CSV file, or a table."""
+    regions: Regions = ()
+    """Region of each node: a table from names or patterns to regions."""
+    intra_region_delay_us: DurationOrZero = 1_000
+    """Time that a message takes between two nodes in one region."""
+    drop: Probability = 0.0
+    """Probability that a message is lost."""
+    duplicate: Probability = 0.0
+    """Probability that a message arrives twice."""
+    links: tuple[rules.LinkRule, ...] = ()
+    """Links with a `delay`, `drop` or `duplicate` of their own, chosen by `from` and `to`."""
+    clocks: tuple[rules.ClockRule, ...] = ()
+    """Clocks that are wrong: `node`, with an `offset`, a `rate`, or both."""
+    disks: Literal["as-needed", "on"] = "as-needed"
+    """Whether nodes always have disks (`on`), or only if a fault needs them."""
+    fsync: AnyDelay = Constant(0)
+    """Time that a disk takes to make a write durable, written like `delay`."""
+    disk_faults: rules.DiskFaults = rules.DiskFaults()
+    """`torn`: the probability that a crash keeps some of the bytes that were being written."""
+    horizon_us: Duration = 60_000_000
+    """Simulated time at which the run ends at the latest."""
+    grace_period_us: DurationOrZero = 0
+    """Time for which the run continues after the condition of `stop_when` holds."""
+    liveness_deadline_us: Duration | None = None
+    """Time after the last fault within which all requests must be answered."""
+    stop_when: Literal["answered", "learned", "horizon"] = "answered"
+    """What ends the run: all requests `answered`, all values `learned`, or only the `horizon`."""
+
+
+Fields = dict[str, Field[Any]]
+
+
+def declared_keys(*declared: type) -> Fields:
+    """Return the keys of some classes by attribute. A key with a duration has no suffix `_us`."""
+    return {field.name: field for one in declared for field in fields(one)}
+
+
+FIELDS = declared_keys(CommonKeys)
+
+
+def attribute_of(name: str, known: Fields) -> str:
+    """Return the attribute of a key: that of `horizon` is `horizon_us`."""
+    return f"{name}_us" if f"{name}_us" in known else name
+
+
+def parse_keys(keys: Mapping[str, object], where: str, settings_type: type) -> dict[str, Any]:
+    """Return the value of each attribute that is given, of `CommonKeys` or of the settings."""
+    declared = declared_keys(CommonKeys, settings_type)
+    given: dict[str, object] = {}
+    for name, found in keys.items():
+        attribute = attribute_of(name, declared)
+        if attribute not in declared:
+            known = [key.removesuffix("_us") for key in declared]
+            hint = did_you_mean(str(name), known)
+            some = "" if hint else f"; known are {', '.join(known[:_NAMES_SHOWN])}, …"
+            place = where.strip(": ") or "scenario"
+            message = f"{place}: unknown key {short_repr(name)}{hint}{some}"
+            raise ScenarioError(message)
+        if attribute in given:
+            message = f"{where}{name} is given twice, with _us and without"
+            raise ScenarioError(message)
+        if name.endswith("_us") and isinstance(found, Integral) and not isinstance(found, bool):
+            found = f"{min(int(found), parse.DURATION_US_MAX + 1)}us"  # noqa: PLW2901 - as a file says it
+        elif isinstance(found, str) and found == "none" and declared[attribute].default is None:
+            found = None  # noqa: PLW2901 - as Python says it
+        given[attribute] = found
+    try:
+        values = vars(parse.convert(given, CommonKeys, ""))
+        values |= vars(parse.convert(given, settings_type, ""))
+    except ScenarioError as error:
+        message = where + re.sub(r"^(\w+?)_us\b", r"\1", str(error))
+        raise ScenarioError(message) from None
+    return {attribute: values[attribute] for attribute in given}
+
+
+def format_keys(values: Mapping[str, object]) -> dict[str, Any]:
+    """Return the keys of some attributes, as a file has them."""
+    found = {name.removesuffix("_us"): rules.unparse(name, value) for name, value in values.items()}
+    return found | {"regions": dict(found["regions"])} if "regions" in found else found
+
+
+def resolve_paths(keys: Mapping[str, object], folder: Path) -> dict[str, object]:
+    """Return the keys of a file in this folder, with its relative paths starting there."""
+    found = {name: _with_paths(value, folder) for name, value in keys.items()}
+    matrix = found.get("latency_matrix")
+    if isinstance(matrix, str) and matrix not in ("none", *latency_matrix.names()):
+        found["latency_matrix"] = str(folder / matrix)
+    if "protocol" in found:
+        found["protocol"] = protocol_in(folder, found["protocol"])
+    return found
+
+
+def _with_paths(found: object, folder: Path) -> object:
+    if isinstance(found, list):
+        return [_with_paths(item, folder) for item in found]
+    if not isinstance(found, Mapping):
+        return found
+    table = {key: _with_paths(value, folder) for key, value in found.items()}
+    file = table.get("file")
+    is_path = table.get("kind") == "samples" and isinstance(file, str)
+    return table | {"file": str(folder / str(file))} if is_path else table
+
+
+def parse_setting(setting: object) -> tuple[str, object]:
+    """Return the key and the value of `KEY=VALUE`. The value is TOML, or text without quotes."""
+    key, equals, value = setting.partition("=") if isinstance(setting, str) else ("", "", "")
+    if not equals:
+        parse.reject("--set", setting, "KEY=VALUE")
+    key, value = key.strip(), value.strip()
+    try:
+        found = tomllib.loads(f"value = {value}")
+    except (RecursionError, ValueError):  # also for a number with too many digits
+        return key, value
+    return key, found["value"] if len(found) == 1 else value  # there may be more lines in it
