@@ -12,13 +12,14 @@ from paxos_des.cluster.failure_repair import FailureRepairProcess
 from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.cluster.forbidden_calls import Replacement, forbidden_calls, replacements_for
 from paxos_des.cluster.nemesis import FaultTolerance, Nemesis
-from paxos_des.cluster.own_node import OwnProtocol
 from paxos_des.cluster.stop_condition import StopCondition
 from paxos_des.cluster.workload import client_config, client_of
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.protocol.topology import Topology
 from paxos_des.runtime.client import ClientConfig
+from paxos_des.runtime.roster import Roster
+from paxos_des.runtime.runtime import NodeFactory
 from paxos_des.scenario.faults import TRUE_RATE_PPM
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.protocols import protocol_named
@@ -125,12 +126,8 @@ class Cluster:
             scenario, self.env, trace, has_answers=protocol.client_habits.gets_answers
         )
         self.choices = choices
-        self.own_protocol = None
-        if protocol.kinds:
-            trace.uses_own_types = True
-            self.own_protocol = OwnProtocol(
-                dict(protocol.kinds), scenario.groups, scenario.horizon_us
-            )
+        trace.uses_own_types = bool(protocol.kinds)
+        self.roster = Roster(prepared.topology.servers, scenario.horizon_us)
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:
             self._add(name, partial(self._create, name))
@@ -194,11 +191,11 @@ class Cluster:
         self.network.break_cycles()
         self.env.clear()
 
-    def _add(self, name: NodeId, create: Callable[[], Node]) -> None:
+    def _add(self, name: NodeId, create: NodeFactory) -> None:
         scenario, pump = self.scenario, None
         if scenario.pump != "plain" and name not in scenario.client_names:
             pump = partial(AdversarialPump, wait_us=scenario.pump_wait_us, skip=scenario.pump_skip)
-        machine = Machine(name, create, self.network, self._on_change, pump)
+        machine = Machine(name, create, self.network, self._on_change, pump, self.roster)
         self.machines[name] = machine
         if scenario.has_disks:
             model = DiskFaultModel(fsync=scenario.fsync, torn=scenario.disk_faults.torn)
@@ -208,7 +205,7 @@ class Cluster:
         if scenario.has_clocks:
             machine.timers.use_clock(NodeClock(self.env, *scenario.clock_of(name)))
 
-    def _create(self, name: NodeId) -> Node:
+    def _create(self, name: NodeId) -> Node | type[Node]:
         scenario = self.scenario
         if name in scenario.client_names:
             return client_of(scenario, None, name, self.choices, self._prepared.client_config)

@@ -4,12 +4,13 @@ A role handles messages and timers, and acts only through the calls of `Node`: i
 no clock and draws nothing. So the same code runs in the simulator and in a unit test.
 """
 
-from collections.abc import Callable, Generator, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from functools import cached_property
 from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
 
 from paxos_des.node.host import AnsweringHost, DrawingHost, Host, ProcessHost
+from paxos_des.node.params import has_params, params_of_new_node
 from paxos_des.node.storage import Change, Storage, StoredLog, StoredMap, Write
 
 __all__ = [
@@ -75,7 +76,11 @@ def wake_loop(node: "Node", timer: object) -> None:
     wake = getattr(node.host, "wake", None)
     if wake is not None:
         wake(timer)
-        return
+    else:
+        run_loop_once(node, timer)
+
+
+def run_loop_once(node: "Node", timer: object) -> None:
     for loop in node.timer_loops:
         steps = loop.steps(node)
         if next(steps) == timer:
@@ -100,6 +105,8 @@ class Node:
         and the result. The first state is None.
     operations
         What clients ask for, each as likely. By default, they write different values.
+    params
+        Settings with their defaults, as a dict. The key `params` of a scenario changes them.
     host
         Carries out the node's calls.
     storage
@@ -111,6 +118,7 @@ class Node:
     peers: tuple[str, ...]
     host: Host
     storage: Storage
+    params: Mapping[str, Any]
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
     model: ClassVar[Callable[[Any, Any], tuple[Any, Any]] | None] = None
     operations: ClassVar[Sequence[Any]] = ()
@@ -121,6 +129,8 @@ class Node:
     def __new__(cls, *_: Any, **__: Any) -> Self:  # noqa: ANN401 - those of the subclass
         node = super().__new__(cls)
         node.storage = Storage(node)
+        if has_params(cls):
+            node.params = params_of_new_node(cls)
         return node
 
     def on_start(self) -> None:
@@ -235,8 +245,8 @@ class Node:
 
     @property
     def now(self) -> float:
-        """The time in seconds, on a clock of this node that never goes back. Another node, or this
-        one after a restart, has another clock.
+        """The time in seconds, on a clock of this node that never goes back. It goes on during a
+        crash. Another node has another clock.
         """
         return self.host.now_us() / 1_000_000
 

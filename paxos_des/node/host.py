@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 class Host(Protocol):
-    """Carries out the calls of one node: `sim.machine.Machine`, or a test that records them."""
+    """Carries out the calls of one node: its `Runtime`, or a test that records them."""
 
     def send(self, to: str | tuple[str, ...], message: Any) -> None: ...  # noqa: ANN401
 
@@ -27,7 +27,7 @@ class Host(Protocol):
 
     def now_us(self) -> int: ...
 
-    def random_seed(self) -> int: ...
+    def random_seed(self) -> int | str: ...
 
     def trace(self, kind: type, fields: tuple[Any, ...], *, waits: bool) -> None: ...
 

@@ -119,10 +119,9 @@ class ProtocolDefinition:
     def validate(self, scenario: "Scenario") -> None:
         """Raise a ScenarioError that begins with a key if the protocol cannot run a scenario."""
 
-    def make_node(self, cluster: "Cluster", name: NodeId) -> Node:
-        """Return a node that is no client. It is called again for each restart."""
-        assert cluster.own_protocol is not None
-        return cluster.own_protocol.create(name)
+    def make_node(self, cluster: "Cluster", name: NodeId) -> Node | type[Node]:
+        """Return a node that is no client, or its class. It is called again for each restart."""
+        return self.kinds[name.rpartition("-")[0]]
 
     def unused_classes(self, scenario: "Scenario") -> tuple[str, ...]:
         """Return a sentence for each of its classes that no node of a scenario uses."""
@@ -222,8 +221,7 @@ class ProtocolDefinition:
 
     def histories(self, cluster: "Cluster") -> dict[NodeId, LeaderHistory]:
         """Return what each node has learned: by default, in any of its lives."""
-        assert cluster.own_protocol is not None
-        return {name: LeaderHistory(one) for name, one in cluster.own_protocol.learned.items()}
+        return {name: LeaderHistory(cluster.roster.learned[name]) for name in cluster.roster.names}
 
     def effective_values(self, learned: list[Any]) -> list[Any]:
         """Return those of a node's learned values that take effect."""
@@ -261,8 +259,7 @@ class ProtocolDefinition:
         """Report the steps of nodes that tell one behaviour from another: by default, the name of
         each item that a node stores.
         """
-        assert cluster.own_protocol is not None
-        cluster.own_protocol.on_write = note
+        cluster.roster.on_write = note
 
 
 def _is_majority(size: int, up: Collection[NodeId]) -> bool:

@@ -12,12 +12,16 @@ from typing import Any, Literal
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.node import Node, Write
+from paxos_des.node import Write
+from paxos_des.runtime.outbox import Outbox
+from paxos_des.runtime.roster import Roster
+from paxos_des.runtime.runtime import NodeFactory, Runtime
 from paxos_des.sim import events
 from paxos_des.sim.backlog import Backlog
 from paxos_des.sim.clock import NodeClock, Timers
 from paxos_des.sim.delays import Delay, median_us, quantile_function
 from paxos_des.sim.disk import CorruptDisk, Disk, DiskFaultModel
+from paxos_des.sim.environment import MAX_TIME_US
 from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.sim.events import DeliverEvent, SendEvent
 from paxos_des.sim.network import Network
@@ -29,7 +33,7 @@ State = Literal["up", "failed", "paused", "down", "refused"]
 
 
 class Machine:
-    """Runs a node, and carries out its calls.
+    """The simulated `Platform` of a node.
 
     `create` returns a new node for each life. `on_change` is called when the machine goes down or
     comes up, fails or heals. Without a `pump`, each message is handled when it arrives.
@@ -38,7 +42,7 @@ class Machine:
     # Slots for what each message needs: CPython finds it faster there. All else is in `__dict__`.
     __slots__ = (
         "__dict__", "_handled_us", "_is_plain", "_trace", "env", "handle", "name", "node",
-        "sent_us", "stable_storage", "transmit",
+        "outbox", "stable_storage", "transmit",
     )  # fmt: skip
 
     is_failed = False
@@ -54,20 +58,22 @@ class Machine:
     def __init__(
         self,
         name: NodeId,
-        create: Callable[[], Node],
+        create: NodeFactory,
         network: Network,
         on_change: Callable[[NodeId], object],
         pump: Callable[["Machine"], AdversarialPump] | None = None,
+        roster: Roster | None = None,
     ) -> None:
         self.name = name
+        self.roster = roster or Roster((name,), MAX_TIME_US)
         self.env, self.choices = network.env, network.choices
         self.network = network
         self.on_change = on_change
         self.timers = Timers(self.env, name, self._on_timer)
-        self.transmit = network.send
+        self.transmit: Callable[[NodeId, tuple[NodeId, ...], Any], None] = network.send
         self.stable_storage: StableStorage | None = None  # without it, writes are durable at once
         self.create = create
-        self.sent_us = -1  # when it last sent a message that did not wait for a write
+        self.outbox: Outbox | None = None
         self._trace = network.trace
         self._is_plain = True  # each message is handled as soon as it arrives
         self._handled_us = -1  # when it did anything last
@@ -78,8 +84,8 @@ class Machine:
         self._boot()
 
     def _boot(self) -> None:
-        self.node = self.create()
-        self.node.name, self.node.host = self.name, self
+        self.runtime = Runtime(self.create, self, self.roster)
+        self.node = self.runtime.node
         self.processes = Processes(self)
         self.handle: Callable[[Any], None] = self.processes.main.resume
         if self._make_pump is not None:
@@ -91,21 +97,11 @@ class Machine:
         if self.is_idle or self._has_started:
             return
         self._has_started = True
-        self.handle(partial(self.node.on_restart if self._lives else self.node.on_start))
+        self.handle(partial(self.runtime.start, is_restart=self._lives > 0))
 
-    # The path of a message: `Node.send`, `Machine.send` and `Network.send` at the sender; then
-    # `Machine.receive`, `Processes._serve` and `Node.on_message` at the receiver.
-
-    def send(self, to: str | tuple[str, ...], message: Any) -> None:  # noqa: ANN401 - any protocol's
-        """Send a message, as soon as all that the node has written before is durable."""
-        targets = (to,) if isinstance(to, str) else to
-        storage = self.stable_storage
-        if storage is not None and storage.is_pending:
-            storage.call_when_durable(self.transmit, self.name, targets, message)
-        else:
-            self.sent_us = self.env._now
-            transmit = self.transmit  # CPython 3.11 calls a variable faster than an attribute
-            transmit(self.name, targets, message)
+    # The path of a message: `Node.send`, `Runtime.send` and `Network.send` at the sender; then
+    # `Machine.receive`, `Processes._serve`, `Runtime.on_message` and `Node.on_message` at
+    # the receiver.
 
     def _delivery(self, envelope: SendEvent) -> Subject:
         return self.name, envelope.node, envelope.message
@@ -121,7 +117,7 @@ class Machine:
             self._trace.add(DeliverEvent, now_us, self.name, envelope.index)
         else:
             self._handled_us = now_us
-        handle = self.handle  # as in `send`
+        handle = self.handle  # CPython 3.11 calls a variable faster than an attribute
         handle(envelope)
 
     @event_of_kind("deliver", _delivery)
@@ -135,7 +131,7 @@ class Machine:
         self._trace.add(DeliverEvent, self.env._now, self.name, envelope.index)
         self.handle(envelope)
 
-    # The other calls of the node.
+    # What the runtime calls.
 
     def write(self, write: Write) -> None:
         if self.stable_storage is not None:
@@ -162,39 +158,18 @@ class Machine:
         self.processes.wake(timer)
 
     def start_process(self, steps: object, name: str | None) -> str:
-        return self.processes.start(self.node, steps, name, after_step=lambda: None)
+        return self.processes.start(self.node, steps, name, after_step=self.runtime.after_event)
 
     def interrupt_process(self, name: str, cause: object) -> None:
         self.processes.interrupt(name, cause)
 
-    def emit(self, event: Any) -> None:  # noqa: ANN401
-        self._call_when_durable(self._add_emitted, event)
-
-    def trace(self, kind: type, fields: tuple[Any, ...], *, waits: bool) -> None:
-        if self.stable_storage is None:
-            self._trace.add(kind, self.env._now, self.name, *fields)
-        elif waits:
-            self._call_when_durable(self._trace_event, kind, *fields)
-        else:
-            self._trace_event(kind, *fields)
-
-    def _call_when_durable(self, function: Callable[..., object], *arguments: Any) -> None:  # noqa: ANN401
-        storage = self.stable_storage
-        if storage is not None and storage.is_pending:
-            storage.call_when_durable(function, *arguments)
-        else:
-            function(*arguments)
-
-    def learned(self, index: int, value: Any) -> None:  # noqa: ANN401
-        self.trace(events.LearnEvent, (index, value), waits=True)
-
-    def believes(self, leader: NodeId) -> None:
-        self.trace(events.PrimaryEvent, (leader,), waits=False)
-
     def now_us(self) -> int:
         return self.env.now if self.clock is None else self.clock.steady.local_us()
 
-    def random_seed(self) -> int:
+    def true_time_us(self) -> int:
+        return self.env._now
+
+    def random_seed(self) -> int | str:
         return self.choices.random_seed(self.name, self._lives)
 
     def report_durable(self, write: Write) -> None:
@@ -202,10 +177,10 @@ class Machine:
         self._handled_us = self.env._now
         self._trace.add_write(self.env._now, self.name, write)
 
-    def _add_emitted(self, event: Any) -> None:  # noqa: ANN401
+    def record_emitted(self, event: Any) -> None:  # noqa: ANN401
         self._trace.add_emitted(self.env._now, self.name, event)
 
-    def _trace_event(self, kind: type, *fields: Any) -> None:  # noqa: ANN401
+    def record(self, kind: type, fields: tuple[Any, ...]) -> None:
         if self.stable_storage is not None and kind in (events.InvokeEvent, events.CompleteEvent):
             # A client that restarts repeats both for what it cannot be sure of.
             request = kind, fields[0].sequence
@@ -242,6 +217,7 @@ class Machine:
     def use_disk(self, model: DiskFaultModel) -> Disk:
         """Have a disk from now on: what is written takes time, and survives a crash."""
         self.stable_storage = StableStorage(self, model)
+        self.outbox = self.stable_storage.outbox
         return self.stable_storage.disk
 
     def fail(self) -> None:
@@ -320,14 +296,14 @@ class Machine:
         writes = storage.recover()
         if isinstance(writes, CorruptDisk):
             self.refused = writes.reason
-            self._trace_event(events.RecoverEvent, (), (), self.refused)
+            self.record(events.RecoverEvent, ((), (), self.refused))
             return
         self.is_up, self.refused = True, None
         self._lives += 1
         self._has_started = False
-        vars(self.node).clear()  # break the reference cycles of the former life
+        self.runtime.break_cycles()
         self._boot()
-        self.node.storage.restore(writes)
+        self.runtime.restore(writes)
         self._update()
         self.start()
         self.on_change(self.name)
@@ -337,7 +313,7 @@ class Machine:
         if self.is_idle:
             return
         self.start()
-        self.handle(partial(self.node.on_resume))
+        self.handle(partial(self.runtime.call, self.node.on_resume))
         while self._deferred_timers:
             timer = next(iter(self._deferred_timers))
             del self._deferred_timers[timer]
@@ -346,7 +322,7 @@ class Machine:
     def _report(self, event: type) -> None:
         """Add a change of state to the trace."""
         self._handled_us = self.env._now
-        self._trace_event(event)
+        self.record(event, ())
         self._update()
 
     def _update(self) -> None:
@@ -363,9 +339,10 @@ class Machine:
     def break_cycles(self) -> None:
         """Break reference cycles, so that the run is freed without a garbage collection."""
         self.processes.close()
+        self.runtime.break_cycles()
         refused = self.refused
-        for part in (self.stable_storage, self.timers, self.node, self):
+        for part in (self.stable_storage, self.timers, self):
             if part is not None:
                 vars(part).clear()
-        del self.node, self.handle
+        del self.node, self.handle, self.outbox
         self.refused = refused

@@ -41,13 +41,13 @@ class Processes:
         self._sleeping: dict[Timer, NodeProcess] = {}  # likewise, of `start`
         self._started = 0
         self.main = NodeProcess(machine.env, self._serve(), machine.name)
-        for name, loop in machine.node.timer_loops:
+        for name, loop in machine.runtime.timer_loops:
             self._add(name, self._run_loop(name, loop(machine.node)))
 
     def _serve(self) -> Steps:
         """Handle one message or timer after another: the main process."""
         machine = self._machine
-        env, trace, node = machine.env, machine.network.trace, machine.node
+        env, trace, runtime = machine.env, machine.network.trace, machine.runtime
         inbox = Event(env)
         while True:
             waiting = inbox.callbacks
@@ -63,17 +63,17 @@ class Processes:
                 inbox = Event(env)
             try:
                 if type(item) is SendEvent or type(item) is DuplicateEvent:
-                    node.on_message(item.node, item.message)
+                    runtime.on_message(item.node, item.message)
                 elif type(item) is partial:
                     item()
                 elif item is None:
-                    node.on_nothing()
+                    runtime.call(runtime.node.on_nothing)
                 else:
                     trace.add(TimerEvent, env._now, machine.name, item)
                     if self._sleeping and item in self._sleeping:
                         self._sleeping[item].resume()
                     else:
-                        node.on_timer(item)
+                        runtime.on_timer(item)
             except BaseException as error:  # noqa: BLE001 - a bug of the protocol, also `exit()`
                 self._on_error(error)
 
@@ -81,7 +81,7 @@ class Processes:
         """Add to the trace that the node has raised an exception, which violates a check."""
         if isinstance(error, InputError | KeyboardInterrupt):
             raise error  # it is for the caller: a run is too long, for example
-        self._machine.trace(ErrorEvent, ("no-exceptions", *describe_exception(error)), waits=False)
+        self._machine.record(ErrorEvent, ("no-exceptions", *describe_exception(error)))
 
     def _add(self, name: str, steps: Steps) -> None:
         self.others[name] = NodeProcess(self._machine.env, steps, f"{self._machine.name}/{name}")

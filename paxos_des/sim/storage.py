@@ -1,15 +1,11 @@
-"""Stable storage: nothing leaves a node before what it has written until then is durable.
+"""Stable storage: the log of a node's writes on its simulated disk, and crashes at a write."""
 
-That holds by construction, not by discipline of the roles: whatever a node sends waits for every
-write that was written before it, whichever message caused it.
-"""
-
-from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from sys import maxsize
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Literal
 
 from paxos_des.node import Write
+from paxos_des.runtime.outbox import Outbox
 from paxos_des.sim.disk import CorruptDisk, Disk, DiskFaultModel, WriteBatch
 
 if TYPE_CHECKING:
@@ -33,16 +29,10 @@ class StableStorage:
         self._machine = machine
         self.disk = Disk(machine.env, machine.choices, machine.name, model, self._on_durable)
         self.disk.on_failed = machine.crash
-        self.is_pending = False  # a new call has to wait: for a write, or as the node crashes soon
-        # How many operations were begun in this life, and how many of them are durable.
-        self._begun = 0
-        self._durable = 0
-        # What waits, in order: for how many operations, the function, and its arguments.
-        self._waiting: deque[tuple[int, Callable[..., object], tuple[Any, ...]]] = deque()
+        self.outbox = Outbox()
         # What became durable while the node was paused, and is not reported yet.
         self._finished: list[WriteBatch] = []
         self.crashes_when: When = "now"  # at which moment of the next write; `now`: at none
-        self._is_crashing = False
         self._compact_above = COMPACT_FROM_BYTES
 
     def append(self, write: Write) -> None:
@@ -55,16 +45,10 @@ class StableStorage:
                 self._compact_above = maxsize
                 self.disk.replace_log([self._machine.node.storage.content()])
 
-    def call_when_durable(self, function: Callable[..., object], *arguments: Any) -> None:  # noqa: ANN401
-        """Call a function as soon as all that was written up to now is durable."""
-        self._waiting.append((self._begun, function, arguments))
-
     def crash(self) -> None:
         """Lose what waits, and what the disk does not keep."""
-        self._is_crashing, self.crashes_when = False, "now"
-        self._waiting.clear()
-        self._begun = self._durable = 0
-        self.is_pending = False
+        self.crashes_when = "now"
+        self.outbox.clear()
         self.disk.crash()
 
     def recover(self) -> Sequence[Write] | CorruptDisk:
@@ -93,12 +77,11 @@ class StableStorage:
 
     def _begin(self) -> bool:
         """Count one more operation; return whether it is to be done at all."""
-        if self._is_crashing:
+        if self.outbox.is_closed:
             return False
-        self._begun += 1
-        self.is_pending = True
+        self.outbox.begin_write()
         when, machine = self.crashes_when, self._machine
-        has_sent = machine.sent_us == machine.env.now  # in this handler
+        has_sent = self.outbox.sent_us == machine.env._now  # in this handler
         if when == "before-durable" or (when == "after-send" and has_sent):
             self._crash_soon()
         return True
@@ -114,32 +97,28 @@ class StableStorage:
         if batch.is_rewrite:
             self._compact_above = max(COMPACT_FROM_BYTES, 2 * self.disk.size)
         for write in batch.records:
-            self._durable += 1
             if not batch.is_rewrite:
                 self._machine.report_durable(write)
             if self.crashes_when == "after-durable":
                 self._crash_soon()
-            self._make_calls()
+            self.outbox.end_write(
+                self._crash_if_sent if self.crashes_when == "after-send" else None
+            )
 
-    def _make_calls(self) -> None:
-        waiting = self._waiting
-        while waiting and waiting[0][0] <= self._durable and not self._is_crashing:
-            _, function, arguments = waiting.popleft()
-            function(*arguments)
-            if self.crashes_when == "after-send" and function is self._machine.transmit:
-                self._crash_soon()
-        self.is_pending = self._is_crashing or self._begun > self._durable
+    def _crash_if_sent(self, function: object) -> None:
+        if function is self._machine.transmit:
+            self._crash_soon()
 
     def _crash_soon(self) -> None:
         """Let nothing leave any more, and crash the node when its current handler has returned."""
-        if not self._is_crashing:
+        if not self.outbox.is_closed:
             env = self._machine.env
             if self.crashes_when == "after-send":
                 env.call_at(env.now + RESTART_US, lambda _: self._machine.restart(), None)
-            self._is_crashing = self.is_pending = True
+            self.outbox.close()
             self.crashes_when = "now"
             env.call_at(env.now, self._crash_now, None)
 
     def _crash_now(self, _: None) -> None:
-        if self._is_crashing:
+        if self.outbox.is_closed:
             self._machine.crash()

@@ -10,6 +10,8 @@ from functools import lru_cache
 from typing import Any, cast
 from uuid import UUID
 
+import msgspec
+
 SIMPLE = frozenset((type(None), bool, int, float, str, bytes))
 SCALARS = SIMPLE | {Decimal, UUID, date, datetime, time, timedelta}
 """Classes whose objects have no parts, and cannot change."""
@@ -27,9 +29,8 @@ def fields_of(kind: Any) -> tuple[tuple[str, ...] | None, bool]:
         return names, bool(cast("Any", kind).__dataclass_params__.frozen)
     if issubclass(kind, tuple) and hasattr(kind, "_fields"):
         return tuple(kind._fields), True
-    config = getattr(kind, "__struct_config__", None)
-    if config is not None:
-        return tuple(kind.__struct_fields__), bool(config.frozen)
+    if issubclass(kind, msgspec.Struct):
+        return tuple(kind.__struct_fields__), kind.__struct_config__.frozen
     return None, False
 
 

@@ -19,6 +19,10 @@ _ALLOWED = (
     "dataclass or a named tuple"
 )
 
+CONSTANT_STRUCTS: set[type] = set()
+"""The frozen structs of this package that `IS_CONSTANT` has met. The package puts nothing into
+them that can change."""
+
 _CONSTANTS: dict[int, object] = {}
 """By `id`, parts of values that cannot change: an entry of a log is sent many times, and examined
 once. They are kept alive here, so that no other object gets the same `id`."""
@@ -38,15 +42,10 @@ def _are_constant(parts: Iterable[object]) -> bool:
     return True
 
 
-def is_always_constant(kind: Any) -> bool:
-    """Whether no object of a class can change. This package puts only such data in its structs."""
-    if issubclass(kind, msgspec.Struct):
-        return is_of_package(kind) and kind.__struct_config__.frozen
-    return kind in SCALARS or issubclass(kind, Enum)
-
-
 def _write_test(kind: Any) -> str:
-    if is_always_constant(kind):
+    if issubclass(kind, msgspec.Struct) and is_of_package(kind) and kind.__struct_config__.frozen:
+        CONSTANT_STRUCTS.add(kind)
+    if kind in CONSTANT_STRUCTS or kind in SCALARS or issubclass(kind, Enum):
         return "True"
     if kind in (tuple, frozenset):
         return "are_constant(it)"

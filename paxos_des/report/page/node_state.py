@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator
 from functools import singledispatch
 from typing import Any
 
-from paxos_des.cluster.own_node import OwnNode
 from paxos_des.mutants.paxos_2009.acceptor import Acceptor2009
 from paxos_des.mutants.paxos_2009.leader import Leader2009
 from paxos_des.node import Node
@@ -29,7 +28,8 @@ REQUESTS_SHOWN = 2
 
 def state_of(node: Node, slot: Slot | None) -> tuple[Line, ...]:
     """Return what a node knows about a slot; with None, what does not belong to a slot."""
-    return tuple(_lines_of(node, slot))
+    lines_of = _own if getattr(node.host, "is_strict", False) else _lines_of
+    return tuple(lines_of(node, slot))
 
 
 @singledispatch
@@ -133,15 +133,14 @@ def _leader_2009(node: Leader2009, slot: Slot | None) -> Iterator[Line]:
         yield "learned", node.decided[slot]
 
 
-@_lines_of.register
-def _own(host: OwnNode, slot: Slot | None) -> Iterator[Line]:
+def _own(node: Node, slot: Slot | None) -> Iterator[Line]:
     """Yield the attributes of a node of one's own, and what it has stored beside them, as far as
     they are not None or empty.
     """
     if slot is not None:
         return
-    known = vars(host.node)
-    stored = {f"stored {key}": one for key, one in host.node.storage.items() if key not in known}
+    known = vars(node)
+    stored = {f"stored {key}": one for key, one in node.storage.items() if key not in known}
     for name, value in (known | stored).items():
         if name.startswith("_") or name in _OF_ANY_NODE or value is None:
             continue
@@ -149,4 +148,4 @@ def _own(host: OwnNode, slot: Slot | None) -> Iterator[Line]:
             yield f"{name} = {describe_data(value)}", None
 
 
-_OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage"))
+_OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params"))

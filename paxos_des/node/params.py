@@ -1,0 +1,31 @@
+"""The settings that a class of nodes declares in `params`, and that a scenario may change."""
+
+from collections.abc import Mapping
+from contextvars import ContextVar
+from functools import lru_cache
+from typing import Any
+
+from paxos_des.values import copy_of
+
+GIVEN_PARAMS: ContextVar[Mapping[str, Any]] = ContextVar("GIVEN_PARAMS")
+"""Those of the scenario, while a node is made. So even `__init__` sees them, whoever calls it."""
+
+
+@lru_cache(maxsize=1024)
+def has_params(kind: Any) -> bool:  # noqa: ANN401 - any class
+    """Whether a class declares params. One that uses the name for anything but a dict does not."""
+    return isinstance(getattr(kind, "params", None), dict)
+
+
+def default_params(kind: type) -> dict[str, Any]:
+    """Return the params of a class and of its base classes."""
+    tables = [vars(one).get("params") for one in reversed(kind.__mro__)] if has_params(kind) else []
+    return {name: one[name] for one in tables if isinstance(one, dict) for name in one}
+
+
+def params_of_new_node(kind: type) -> dict[str, Any]:
+    given = GIVEN_PARAMS.get({})
+    return {
+        name: copy_of(given.get(name, default), f"params.{name}")
+        for name, default in default_params(kind).items()
+    }

@@ -1,0 +1,87 @@
+"""What the runtimes of one cluster share: who the nodes are, and the invariants over them."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
+from inspect import signature
+from typing import TYPE_CHECKING, Any
+
+from paxos_des.errors import describe_exception, mismatch
+from paxos_des.names import NodeId, did_you_mean, invariant_name
+from paxos_des.runtime.events import ErrorEvent
+from paxos_des.runtime.mistakes import refuse_result
+from paxos_des.runtime.platform import Platform
+
+if TYPE_CHECKING:
+    from paxos_des.runtime.runtime import Runtime
+
+
+class Roster:
+    """The nodes of one run. `names` are those of the protocol, without clients."""
+
+    def __init__(
+        self, names: tuple[NodeId, ...], horizon_us: int, params: Mapping[str, Any] | None = None
+    ) -> None:
+        self.names = names
+        self.horizon_us = horizon_us
+        self.params = params
+        self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
+        # What each node has reported with `learned`, in any of its lives.
+        self.learned: defaultdict[NodeId, dict[int, Any]] = defaultdict(dict)
+        # Types of which a message was sent that can change, so that each receiver needs a copy.
+        self.copied_types: set[type] = set()
+        # Called with a node, and with the name of what it stores.
+        self.on_write: Callable[[NodeId, str], object] | None = None
+        # Each with its dict, if it wants one.
+        self.invariants: dict[Callable[..., object], tuple[Any, ...]] = {}
+        self._targets: dict[object, tuple[NodeId, ...]] = {}
+
+    def targets(self, to: str | Iterable[str]) -> tuple[NodeId, ...]:
+        """Return to whom a message goes: each node once, and in a fixed order, even for a set."""
+        is_key = type(to) is str or type(to) is tuple
+        if is_key and (targets := self._targets.get(to)):
+            return targets
+        names = {to} if isinstance(to, str) else set(to)
+        for name in sorted(names, key=str):
+            self.require_known("send", name)
+        targets = tuple(name for name in self.names if name in names)
+        if is_key:
+            self._targets[to] = targets
+        return targets
+
+    def require_known(self, where: str, name: object) -> None:
+        if name not in self.names:
+            hint = did_you_mean(str(name), self.names)
+            raise ValueError(mismatch(where, f"one of {', '.join(self.names)}", repr(name), hint))
+
+    def add_invariants(self, functions: Iterable[Callable[..., object]]) -> None:
+        for function in functions:
+            self.invariants.setdefault(function, ({},) if _wants_dict(function) else ())
+
+    def check_invariants(self, platform: Platform) -> None:
+        """Record which invariants do not hold, once all nodes have started that can."""
+        nodes = []
+        for name in self.names:
+            runtime = self.runtimes[name]
+            if not runtime.has_started:
+                if not runtime.platform.is_idle:
+                    return
+            elif runtime.platform.is_up:
+                nodes.append(runtime.node)
+        for function, seen in self.invariants.items():
+            try:
+                found = function(nodes, *seen)
+                if found is not None:
+                    refuse_result(function, found)
+            except KeyboardInterrupt:
+                raise
+            except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
+                _, text, calls = describe_exception(error)
+                platform.record(
+                    ErrorEvent, (invariant_name(function), function.__name__, text, calls)
+                )
+
+
+@lru_cache(maxsize=256)
+def _wants_dict(function: Callable[..., object]) -> bool:
+    return len(signature(function).parameters) > 1

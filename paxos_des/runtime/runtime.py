@@ -1,0 +1,285 @@
+"""The rules that every node runs under, whatever its protocol and its platform.
+
+The runtime calls the node's handlers, and carries out the node's calls. It copies what is sent and
+stored, holds output until earlier writes are durable, and checks invariants. What is wrong is
+raised as an exception, like any other exception in a node.
+"""
+
+# ruff: noqa: ANN401 - messages, timers and values of any protocol
+
+from collections.abc import Callable, Iterable, Sequence
+from contextvars import copy_context
+from typing import Any
+
+from paxos_des.names import NodeId
+from paxos_des.node import Node, Request, TimerLoop, Write
+from paxos_des.node.params import GIVEN_PARAMS
+from paxos_des.runtime import messages
+from paxos_des.runtime.events import LearnEvent, PrimaryEvent
+from paxos_des.runtime.inbox import TIMEOUT, Inbox
+from paxos_des.runtime.mistakes import (
+    refuse_argument,
+    refuse_no_request,
+    refuse_result,
+    refuse_shared_state,
+    refuse_wrong_time,
+)
+from paxos_des.runtime.platform import Platform
+from paxos_des.runtime.roster import Roster
+from paxos_des.runtime.stored_values import WatchedValues
+from paxos_des.runtime.timers import Timer, TimerNames
+from paxos_des.values import copy_of, fields_of, recorded
+from paxos_des.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
+
+INDEX_END = 1_000_000
+AT_ONCE_MAX = 1_000
+
+NodeFactory = Callable[[], Node | type[Node]]
+
+
+class Runtime:
+    """Runs one life of a node, and is its `host`.
+
+    `create` returns the node, or only its class. Of a class, the runtime makes the node, gives it
+    `nodes` and `peers`, and passes requests to `on_request` or `run`. It is then *strict*: it also
+    refuses what is legal but most likely wrong, see `mistakes`.
+    """
+
+    __slots__ = (
+        "_at_once", "has_started", "inbox", "is_strict", "leader", "name", "node", "platform",
+        "roster", "timer_names", "watched",
+    )  # fmt: skip
+
+    def __init__(self, create: NodeFactory, platform: Platform, roster: Roster) -> None:
+        self.name, self.platform, self.roster = platform.name, platform, roster
+        self.has_started = self.is_strict = False
+        self.inbox: Inbox | None = None  # if the node has `run` in place of handlers
+        self.leader: NodeId | None = None
+        self.timer_names = TimerNames()
+        self.watched = WatchedValues()
+        self._at_once = (0, 0)  # at which time how many timers of 0 s were set
+        self.node = (
+            copy_context().run(self._create, create) if roster.params else self._create(create)
+        )
+        roster.runtimes[self.name] = self
+
+    def _create(self, create: NodeFactory) -> Node:
+        roster = self.roster
+        if roster.params:
+            GIVEN_PARAMS.set(roster.params)
+        node = create()
+        if not isinstance(node, Node):
+            self.is_strict = True
+            node = node.__new__(node)
+            node.nodes = roster.names
+            node.peers = tuple(one for one in roster.names if one != self.name)
+        node.name, node.host = self.name, self
+        if node.invariants:
+            roster.add_invariants(node.invariants)
+        return node
+
+    @property
+    def timer_loops(self) -> Sequence[TimerLoop]:
+        """Those that the node has set in `__init__`, if that has run."""
+        return () if self.is_strict else self.node.timer_loops
+
+    # What the platform calls.
+
+    def restore(self, writes: Iterable[Write]) -> None:
+        """Give the node what its disk has kept, before it restarts."""
+        storage = self.node.storage
+        storage.restore(writes)
+        for item in storage:
+            self.watched.watch_item(item, storage)
+
+    def start(self, *, is_restart: bool = False) -> None:
+        node, run = self.node, None
+        if self.is_strict:
+            if not is_restart:
+                refuse_shared_state(type(node))
+            node.__init__()  # type: ignore[misc] # with a name, a host and what was stored
+            run = getattr(node, "run", None)
+        self.has_started = True
+        if run is None:
+            self.call(node.on_restart if is_restart else node.on_start)
+        else:
+            self.inbox = Inbox(node, run())
+            self.call(self.inbox.resume, None)
+
+    def on_message(self, sender: NodeId, message: Any) -> None:
+        roster = self.roster
+        if roster.copied_types and type(message) in roster.copied_types:
+            message = copy_of(message)
+        if self.is_strict and type(message) is messages.Request:
+            command = message.command
+            message = Request(command.client, command.sequence, command.operation)
+            if self.inbox is None:
+                self.call(self.node.on_request, message)
+                return
+        if self.inbox is not None:
+            self.inbox.put(sender, message)
+        elif (result := self.node.on_message(sender, message)) is not None and self.is_strict:  # type: ignore[func-returns-value]
+            refuse_result(self.node.on_message, result)
+        if self.watched or roster.invariants:
+            self.after_event()
+
+    def on_timer(self, timer: Timer) -> None:
+        if self.inbox is not None and timer == TIMEOUT:
+            self.call(self.inbox.resume, (None, None))
+            return
+        name = self.timer_names.name_of(timer) if self.timer_names else timer
+        if (result := self.node.on_timer(name)) is not None and self.is_strict:  # type: ignore[func-returns-value]
+            refuse_result(self.node.on_timer, result)
+        if self.watched or self.roster.invariants:
+            self.after_event()
+
+    def call(self, handler: Callable[..., object], *arguments: Any) -> None:
+        """Call any other handler of the node."""
+        if (result := handler(*arguments)) is not None and self.is_strict:
+            refuse_result(handler, result)
+        if self.watched or self.roster.invariants:
+            self.after_event()
+
+    def after_event(self) -> None:
+        """Look at what the node has done: at its storage, and at the invariants."""
+        if self.watched:
+            self.watched.require_unchanged(self.node.storage)
+        if self.roster.invariants and self.name in self.roster.names:
+            self.roster.check_invariants(self.platform)
+
+    def break_cycles(self) -> None:
+        """Break reference cycles, so that this life is freed without a garbage collection."""
+        if not (self.is_strict or self.roster.invariants):  # else a test may have kept the node
+            vars(self.node).clear()
+        self.roster.runtimes.pop(self.name, None)
+
+    # What the node calls.
+
+    def send(self, to: Any, message: Any) -> None:
+        """Send a message, as soon as all that the node has written before is durable."""
+        if type(message) not in CONSTANT_STRUCTS:
+            message = self._copy_to_send(message)
+        if type(to) is str and not self.is_strict:
+            to = (to,)
+        elif self.is_strict or type(to) is not tuple:
+            to = self.roster.targets(to)
+            if not to:
+                return
+        platform = self.platform
+        if platform.outbox is None:
+            transmit = platform.transmit  # CPython 3.11 calls a variable faster than an attribute
+            transmit(self.name, to, message)
+        else:
+            self._post(to, message)
+
+    def _copy_to_send(self, message: Any) -> Any:
+        kind: Any = type(message)
+        if fields_of(kind)[0] is None:
+            refuse_argument("send", "a dataclass or a named tuple", message)
+        if IS_CONSTANT[kind](message):
+            return message
+        self.roster.copied_types.add(kind)
+        return copy_of(message, kind.__name__)
+
+    def _post(self, targets: tuple[NodeId, ...], message: Any) -> None:
+        platform = self.platform
+        outbox, transmit = platform.outbox, platform.transmit
+        if outbox is not None:
+            if outbox.is_pending:
+                outbox.hold(transmit, self.name, targets, message)
+                return
+            outbox.sent_us = platform.true_time_us()
+        transmit(self.name, targets, message)
+
+    def reply(self, request: Request, result: Any) -> None:
+        refuse_no_request("reply", request)
+        result = recorded(copy_of(result, "reply"))
+        self._post((request.client,), messages.Reply(request.number, result=result))
+
+    def redirect(self, request: Request, node: str) -> None:
+        refuse_no_request("redirect", request)
+        self.roster.require_known("redirect", node)
+        self._post((request.client,), messages.Redirect(request.number, node))
+
+    def write(self, write: Write) -> None:
+        _, key, value, _ = write[0]
+        is_constant = type(value) in CONSTANT_STRUCTS and type(key) is int and len(write) == 1
+        if self.watched or not is_constant:
+            write = self.watched.copy_write(write, self.node.storage)
+        if self.roster.on_write is not None and self.name in self.roster.names:
+            for change in write:
+                self.roster.on_write(self.name, change[0])
+        self.platform.write(write)
+
+    def set_timer(self, timer: Any, low_us: int, high_us: int, *, is_steady: bool) -> None:
+        if self.is_strict or type(timer) is not Timer:
+            refuse_wrong_time(timer, low_us, high_us, self.roster.horizon_us)
+            if high_us == 0:
+                self._count_timer_at_once()
+            timer = self.timer_names.timer_of(timer)
+        self.platform.set_timer(timer, low_us, high_us, is_steady=is_steady)
+
+    def _count_timer_at_once(self) -> None:
+        """Refuse timers of 0 s that set each other again: they would stop time."""
+        now_us = self.platform.true_time_us()
+        self._at_once = (now_us, self._at_once[1] + 1 if self._at_once[0] == now_us else 1)
+        if self._at_once[1] > AT_ONCE_MAX:
+            message = f"set_timer: expected a time above 0 s after {AT_ONCE_MAX:,} timers of 0 s"
+            raise ValueError(message)
+
+    def set_random_timer(self, timer: Any, delay: Any) -> None:
+        self.platform.set_random_timer(self.timer_names.timer_of(timer), delay)
+
+    def cancel_timer(self, timer: Any) -> None:
+        self.platform.cancel_timer(
+            timer if type(timer) is Timer else self.timer_names.timer_of(timer)
+        )
+
+    def trace(self, kind: type, fields: tuple[Any, ...], *, waits: bool) -> None:
+        platform = self.platform
+        if waits and platform.outbox is not None and platform.outbox.is_pending:
+            platform.outbox.hold(platform.record, kind, fields)
+        else:
+            platform.record(kind, fields)
+
+    def emit(self, event: Any) -> None:
+        platform, event = self.platform, copy_of(event, "emit")
+        if platform.outbox is not None and platform.outbox.is_pending:
+            platform.outbox.hold(platform.record_emitted, event)
+        else:
+            platform.record_emitted(event)
+
+    def learned(self, index: int, value: Any) -> None:
+        if type(index) is not int or not 0 <= index < INDEX_END or value is None:
+            expected = f"an index from 0 to {INDEX_END - 1:,} and a value"
+            refuse_argument("learned", expected, (index, value))
+        platform, value = self.platform, recorded(copy_of(value, "learned"))
+        if platform.outbox is not None and platform.outbox.is_pending:
+            platform.outbox.hold(self._record_learned, index, value)
+        else:
+            self._record_learned(index, value)
+
+    def _record_learned(self, index: int, value: Any) -> None:
+        self.roster.learned[self.name].setdefault(index, value)
+        self.platform.record(LearnEvent, (index, value))
+
+    def believes(self, leader: str) -> None:
+        self.roster.require_known("believes", leader)
+        if leader != self.leader:
+            self.leader = leader
+            self.platform.record(PrimaryEvent, (leader,))
+
+    def now_us(self) -> int:
+        return self.platform.now_us()
+
+    def random_seed(self) -> int | str:
+        return self.platform.random_seed()
+
+    def wake(self, timer: Timer) -> None:
+        self.platform.wake(timer)
+
+    def start_process(self, steps: object, name: str | None) -> str:
+        return self.platform.start_process(steps, name)
+
+    def interrupt_process(self, name: str, cause: object) -> None:
+        self.platform.interrupt_process(name, cause)
