@@ -25,6 +25,10 @@ class TraceError(InputError):
     """A file that is not a trace, is damaged, or has another version."""
 
 
+class NotReproducibleError(InputError):
+    """A run that is another one when it is simulated again."""
+
+
 class FailureError(InputError):
     """A failure file that cannot be read, written or replayed."""
 

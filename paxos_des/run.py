@@ -3,19 +3,22 @@
 from collections.abc import Callable, Collection, Iterable
 from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple
+from zlib import crc32
 
 import msgspec
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import CHECKS, Suite, worst
-from paxos_des.cluster.check_selection import (
-    make_check_suite,
+from paxos_des.cluster.check_selection import make_check_suite
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.overrides import check_choice, read_schedule
+from paxos_des.errors import (
+    InputError,
+    NotReproducibleError,
+    mismatch,
 )
-from paxos_des.cluster.cluster import Cluster, prepare
-from paxos_des.cluster.fault_injector import NEMESIS, NOTHING
-from paxos_des.errors import InputError, ScenarioError, ScheduleError, mismatch, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.result import (
@@ -28,13 +31,20 @@ from paxos_des.result import (
     header_of,
     nemesis_record,
 )
-from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.topology import check_fault_target
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
 from paxos_des.sim.describe import describe
+from paxos_des.sim.events import (
+    CrashEvent,
+    FailEvent,
+    HealEvent,
+    PauseEvent,
+    RestartEvent,
+    ResumeEvent,
+)
 from paxos_des.sim.trace import Recording, Trace
+from paxos_des.simulation import Simulation
 from paxos_des.untested import warn_of_unused_classes
 
 __all__ = ["RECORDINGS", "Run", "check_choice", "make_check_suite", "read_schedule", "simulate"]
@@ -100,62 +110,7 @@ def simulate(
     return Run(scenario, seed, overrides, record, tuple(checks), extend, observe, stop_at)
 
 
-def read_schedule(schedule: Iterable[Choice | dict[str, Any]]) -> tuple[Choice, ...]:
-    """Return the overrides of a schedule. An invalid one is a ScheduleError."""
-    if isinstance(schedule, str | bytes | dict):
-        raise ScheduleError(mismatch("schedule", "a list of overrides", type(schedule).__name__))
-    return tuple(
-        one if isinstance(one, Choice) else Choice.from_dict(one, f"schedule, item {index}")
-        for index, one in enumerate(schedule)
-    )
-
-
-def check_choice(choice: Choice, scenario: Scenario, where: str = "schedule") -> None:
-    """Reject an override for something that the scenario does not have: a node, a link, or what a
-    fault needs. The ScheduleError begins with `where`.
-    """
-    place = choice.key.place
-    if choice.key.kind in ("nemesis", "fault"):
-        if place != (NEMESIS,):
-            _reject(where, f"expected node {NEMESIS!r}, got {short_repr(place[0])}")
-        _check_fault(choice, scenario, where)
-        return
-    links = prepare(scenario).plan.links
-    for name in place:
-        if name not in links:
-            _reject(where, f"unknown node {short_repr(name)}{did_you_mean(name[:100], links)}")
-    if len(place) > 1 and place[1] not in links[place[0]]:
-        _reject(where, f"the scenario has no link from {place[0]} to {place[1]}")
-
-
-def _check_fault(choice: Choice, scenario: Scenario, where: str) -> None:
-    answer, what = str(choice.answer), choice.key.what
-    for start, words in (('{"kind"', ("on", "off")), ('{"bounded"', ("bounded", "unbounded"))):
-        if choice.key.kind == "nemesis" and what.startswith(start):
-            if answer not in words:
-                _reject(where, f"expected {' or '.join(words)}, got {short_repr(answer)}")
-            return
-    if answer == NOTHING:
-        return
-    try:
-        fault = Fault.from_text(answer, where)
-        check_fault_target(fault, scenario.roles, where)
-    except ScenarioError as error:
-        raise ScheduleError(str(error)) from None
-    for kinds, is_there, missing in (
-        (NEEDS_DISK, scenario.has_disks, 'disks (set disks = "on")'),
-        (NEEDS_CLOCK, scenario.has_clocks, "clocks of their own (set clocks)"),
-    ):
-        if fault.kind in kinds and not is_there:
-            _reject(where, f"cannot inject fault {fault.kind!r}: the nodes have no {missing}")
-
-
-def _reject(where: str, problem: str) -> NoReturn:
-    message = f"{where}: {problem}"
-    raise ScheduleError(message)
-
-
-class _Simulation(NamedTuple):
+class _Finished(NamedTuple):
     """The objects of a finished simulation."""
 
     cluster: Cluster
@@ -163,10 +118,26 @@ class _Simulation(NamedTuple):
     choices: ChoiceSource
     collector: StatsCollector
     histories: dict[str, LeaderHistory]
+    faults: int  # see `_FaultChecksum`
+
+
+class _FaultChecksum:
+    """Sums up when nodes stopped and continued, to compare runs that have no digest."""
+
+    checksum = 0
+
+    def observe(self, trace: Trace) -> None:
+        for kind in (CrashEvent, RestartEvent, FailEvent, HealEvent, PauseEvent, ResumeEvent):
+            trace.observers[kind].append(self._add)
+
+    def _add(self, event: object) -> None:
+        self.checksum = crc32(msgspec.json.encode(event), self.checksum)
 
 
 class Run:
     """The result of a simulation.
+
+    Some properties repeat the simulation. If that gives another run, it is a NotReproducibleError.
 
     Attributes
     ----------
@@ -210,7 +181,7 @@ class Run:
         self.overrides = schedule
         self.checks = checks
         self.extend = extend
-        cluster, suite, choices, collector, self.leader_histories = self._simulate(
+        cluster, suite, choices, collector, self.leader_histories, self._faults = self._simulate(
             record, observe=observe
         )
         self.digest = cluster.trace.digest()
@@ -241,12 +212,17 @@ class Run:
             given.append(f"checks={self.checks}")
         if self.stop_at is not None:
             given.append(f"stop_at={self.stop_at}")
+        # Our own extensions only watch or limit a run, and the code has to work without them.
+        if self.extend is not None and not str(getattr(self.extend, "__module__", "")).startswith(
+            "paxos_des."
+        ):
+            given.append(f"extend={getattr(self.extend, '__name__', self.extend)}")
         return f"simulate({', '.join(given)})"
 
     @cached_property
     def trace(self) -> RunTrace:
         """All events in order. The simulation is repeated if the trace was not kept."""
-        again = self._simulate("trace")
+        again = self._repeat("trace")
         if self._violations:
             self._violations = again.suite.violations  # with all their evidence
         return self._trace_of(again.cluster)
@@ -259,7 +235,7 @@ class Run:
     def client_history(self) -> tuple[ClientRecord, ...]:
         """What clients requested and were answered. The simulation is repeated to find it."""
         history = HistoryRecorder()
-        self._simulate("nothing", observe=lambda cluster, _: history.observe(cluster.trace))
+        self._repeat("nothing", observe=lambda cluster, _: history.observe(cluster.trace))
         return history.records(self.stats.simulated_us)
 
     @property
@@ -271,10 +247,13 @@ class Run:
 
     @cached_property
     def violations(self) -> tuple[Violation, ...]:
-        """All violations, with the trace entries that prove them."""
+        """All violations, with the trace entries that prove them, if the run can be repeated."""
         if not self._violations:
             return ()
-        trace = self.trace  # now the violations have all their evidence
+        try:
+            trace = self.trace  # now the violations have all their evidence
+        except NotReproducibleError:
+            return self._violations
         wanted = {number for violation in self._violations for number in violation.evidence}
         entries = {entry["index"]: entry for entry in trace if entry["index"] in wanted}
         return tuple(
@@ -291,6 +270,7 @@ class Run:
         """
         from paxos_des.report.page.page import write_page  # noqa: PLC0415 - few runs need it
 
+        self._repeat("nothing")
         write_page(self, path)
 
     def _repr_html_(self) -> str:
@@ -304,34 +284,61 @@ class Run:
         """The overrides that reproduce this run without its seed: all choices that did not have
         their default values. The simulation is repeated to find them.
         """
-        return tuple(self._simulate("nothing", "schedule").choices.remembered)
+        return tuple(self._repeat("nothing", "schedule").choices.remembered)
 
     @cached_property
     def decisions(self) -> tuple[Choice, ...]:
         """All choices of the run, in order. The simulation is repeated to find them."""
-        return tuple(self._simulate("nothing", "decisions").choices.remembered)
+        return tuple(self._repeat("nothing", "decisions").choices.remembered)
+
+    def unverified_schedule(self) -> tuple[Choice, ...]:
+        """Return the schedule of a repetition, even if that is another run. This is for callers
+        that replay the schedule, and explain a difference themselves.
+        """
+        return tuple(self._simulate("nothing", "schedule").choices.remembered)
+
+    def _repeat(
+        self,
+        record: Recording,
+        remember: RecordChoices = "nothing",
+        observe: Callable[[Cluster, ChosenValues], object] | None = None,
+    ) -> _Finished:
+        """Simulate the run again, and make sure that it is the same one."""
+        if self.digest is not None:
+            again = self._simulate("digest" if record == "nothing" else record, remember, observe)
+            is_same = again.cluster.trace.digest() == self.digest
+        else:
+            again = self._simulate(record, remember, observe)
+            found = again.collector.stats(again.cluster), again.suite.verdicts, again.faults
+            is_same = found == (self.stats, self.verdicts, self._faults)
+        if not is_same:
+            cause = "the protocol" if self.extend is None else "extend or the protocol"
+            message = (
+                f"the run differs when it is repeated: {cause} keeps state from one run to the "
+                "next, or has unseeded random numbers (record='trace' keeps the first trace)"
+            )
+            raise NotReproducibleError(message)
+        return again
 
     def _simulate(
         self,
         record: Recording,
         remember: RecordChoices = "nothing",
         observe: Callable[[Cluster, ChosenValues], object] | None = None,
-    ) -> _Simulation:
+    ) -> _Finished:
         choices = ChoiceSource(self.seed, self.overrides, remember=remember)
-        trace = Trace(record)
-        suite = make_check_suite(self.scenario, self.checks, trace)
-        collector = StatsCollector(trace, suite.votes)
         for override in self.overrides:
             check_choice(override, self.scenario)
-        cluster = Cluster(self.scenario, choices, trace)
-        suite.stop_on_violation(cluster.env.stop, self.stop_at)
+        trace, faults = Trace(record), _FaultChecksum()
+        simulation = Simulation(self.scenario, choices, trace, self.checks, stop_at=self.stop_at)
+        cluster, suite = simulation.cluster, simulation.suite
+        collector = StatsCollector(trace, suite.votes)
         if self.extend is not None:
+            faults.observe(trace)
             self.extend(cluster)
         if observe is not None:
             observe(cluster, suite.votes)
-        cluster.run()
-        suite.finish(cluster.env.now)
+        simulation.run()
         histories = self.scenario.definition.histories(cluster)
-        cluster.break_cycles()
-        suite.break_cycles()
-        return _Simulation(cluster, suite, choices, collector, histories)
+        simulation.break_cycles()
+        return _Finished(cluster, suite, choices, collector, histories, faults.checksum)

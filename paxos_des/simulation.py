@@ -22,6 +22,7 @@ class Simulation:
 
     By default, the simulation is *timed*: delays determine the order of events. In a
     `ScheduledEnvironment`, any enabled event can be the next one, also a crash or a restart.
+    For `checks` and `stop_at`, see `simulate`.
     """
 
     def __init__(
@@ -32,12 +33,13 @@ class Simulation:
         checks: Collection[str] = CHECKS,
         *,
         env: DeterministicEnvironment | None = None,
+        stop_at: Collection[str] | None = None,
     ) -> None:
         self.scenario, self.choices, self.trace = scenario, choices, trace
         self.suite = make_check_suite(scenario, checks, trace)
         self.cluster = Cluster(scenario, choices, trace, env)
         self.env = self.cluster.env
-        self.suite.stop_on_violation(self.env.stop)
+        self.suite.stop_on_violation(self.env.stop, stop_at)
         self._replacements = prepare(scenario).replacements
 
     def run(self) -> None:

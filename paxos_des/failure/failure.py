@@ -39,11 +39,12 @@ from paxos_des._files import (
 )
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import known_checks
+from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import FailureError, ScenarioError, short_repr
 from paxos_des.failure.saved_scenario import scenario_with_code
 from paxos_des.failure.size_limits import check_lists, check_size, limit_trace
 from paxos_des.names import did_you_mean
-from paxos_des.run import Run, check_choice, simulate
+from paxos_des.run import Run, simulate
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice

@@ -24,7 +24,7 @@ def with_current_code(failure: Failure, events: int) -> Failure | None:
         return find_again(failure, events)
     if run.digest == failure.digest:
         return failure
-    return Failure.of(failure.scenario, run.schedule, failure.check, failure.found)
+    return Failure.of(failure.scenario, run.unverified_schedule(), failure.check, failure.found)
 
 
 def find_again(failure: Failure, events: int) -> Failure | None:
@@ -44,7 +44,9 @@ def find_again(failure: Failure, events: int) -> Failure | None:
             extend=limit_trace,
         )
         if is_same_bug(run.first_violation, failure):
-            return Failure.of(failure.scenario, run.schedule, failure.check, failure.found)
+            return Failure.of(
+                failure.scenario, run.unverified_schedule(), failure.check, failure.found
+            )
         events -= run.stats.events + EVENTS_PER_START
     return None
 

@@ -105,7 +105,7 @@ def _judge(run: Run, failure: Failure) -> tuple[Verdict, str]:
         )
     if (why := _why_undecided(run, check)) is not None:
         return "unknown", f"{check} is no longer violated, but it {why}"
-    request = RunRequest.of(failure.scenario, schedule=run.schedule, checks=(check,))
+    request = RunRequest.of(failure.scenario, schedule=run.unverified_schedule(), checks=(check,))
     with closing(FreshProcess(failure.scenario.protocol)) as process:
         difference = why_not_reproducible(request, process)
     if difference is not None:

@@ -8,12 +8,12 @@ from typing import Annotated, Any
 
 import msgspec
 
+from paxos_des.cluster.overrides import read_schedule
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import explain, why_not_reproducible
 from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.random_delays import Attempt
-from paxos_des.run import read_schedule
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
 from paxos_des.scheduled_run import ScheduledRun

@@ -113,7 +113,7 @@ class Oracle:
             return None
         if run.first_violation is None or run.stats.events > events_max:
             return None
-        return self.still_fails(scenario, run.schedule)
+        return self.still_fails(scenario, run.unverified_schedule())
 
     def _count_run(self) -> None:
         if self.runs >= self._runs_max or time.process_time() >= self._ends_at_s:

@@ -142,7 +142,7 @@ def _failure_of(run: Run, check: str) -> Failure | None:
     """
     if run.seed is None:
         return _shrink(run.scenario, run.overrides, check, 0)
-    return _shrink(run.scenario, run.schedule, check, SHRINK_RUNS)
+    return _shrink(run.scenario, run.unverified_schedule(), check, SHRINK_RUNS)
 
 
 @lru_cache(maxsize=8)  # Hypothesis asks several times

@@ -4,10 +4,11 @@ from itertools import count, takewhile
 
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.fault_injector import NOTHING, injection
+from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.paxos.types import NOOP, Slot, Value
-from paxos_des.run import Run, check_choice, simulate
+from paxos_des.run import Run, simulate
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario

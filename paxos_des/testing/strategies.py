@@ -82,7 +82,7 @@ def _simulate(scenario: Scenario, seed: int | None, schedule: tuple[Choice, ...]
 @lru_cache(maxsize=16)
 def _schedule_of(scenario: Scenario, seed: int) -> tuple[tuple[Choice, ...], float]:
     """Return the schedule of a seed, and the CPU time when it was first asked for."""
-    return DrawnRun(scenario, seed, (), "nothing", (), None).schedule, process_time()
+    return DrawnRun(scenario, seed, (), "nothing", (), None).unverified_schedule(), process_time()
 
 
 class DrawnRun(Run):

@@ -45,6 +45,6 @@ class RandomDelays:
             behaviour.digest(),
             run.stats.events,
             self.scenario,
-            lambda: run.schedule,
+            run.unverified_schedule,
             run.stats.unanswered,
         )

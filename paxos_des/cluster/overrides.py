@@ -1,0 +1,68 @@
+"""Reads the overrides of a schedule, and rejects those that do not fit the scenario."""
+
+from collections.abc import Iterable
+from typing import Any, NoReturn
+
+from paxos_des.cluster.cluster import prepare
+from paxos_des.cluster.fault_injector import NEMESIS, NOTHING
+from paxos_des.errors import ScenarioError, ScheduleError, mismatch, short_repr
+from paxos_des.names import did_you_mean
+from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.topology import check_fault_target
+from paxos_des.sim.choices import Choice
+
+
+def read_schedule(schedule: Iterable[Choice | dict[str, Any]]) -> tuple[Choice, ...]:
+    """Return the overrides of a schedule. An invalid one is a ScheduleError."""
+    if isinstance(schedule, str | bytes | dict):
+        raise ScheduleError(mismatch("schedule", "a list of overrides", type(schedule).__name__))
+    return tuple(
+        one if isinstance(one, Choice) else Choice.from_dict(one, f"schedule, item {index}")
+        for index, one in enumerate(schedule)
+    )
+
+
+def check_choice(choice: Choice, scenario: Scenario, where: str = "schedule") -> None:
+    """Reject an override for something that the scenario does not have: a node, a link, or what a
+    fault needs. The ScheduleError begins with `where`.
+    """
+    place = choice.key.place
+    if choice.key.kind in ("nemesis", "fault"):
+        if place != (NEMESIS,):
+            _reject(where, f"expected node {NEMESIS!r}, got {short_repr(place[0])}")
+        _check_fault(choice, scenario, where)
+        return
+    links = prepare(scenario).plan.links
+    for name in place:
+        if name not in links:
+            _reject(where, f"unknown node {short_repr(name)}{did_you_mean(name[:100], links)}")
+    if len(place) > 1 and place[1] not in links[place[0]]:
+        _reject(where, f"the scenario has no link from {place[0]} to {place[1]}")
+
+
+def _check_fault(choice: Choice, scenario: Scenario, where: str) -> None:
+    answer, what = str(choice.answer), choice.key.what
+    for start, words in (('{"kind"', ("on", "off")), ('{"bounded"', ("bounded", "unbounded"))):
+        if choice.key.kind == "nemesis" and what.startswith(start):
+            if answer not in words:
+                _reject(where, f"expected {' or '.join(words)}, got {short_repr(answer)}")
+            return
+    if answer == NOTHING:
+        return
+    try:
+        fault = Fault.from_text(answer, where)
+        check_fault_target(fault, scenario.roles, where)
+    except ScenarioError as error:
+        raise ScheduleError(str(error)) from None
+    for kinds, is_there, missing in (
+        (NEEDS_DISK, scenario.has_disks, 'disks (set disks = "on")'),
+        (NEEDS_CLOCK, scenario.has_clocks, "clocks of their own (set clocks)"),
+    ):
+        if fault.kind in kinds and not is_there:
+            _reject(where, f"cannot inject fault {fault.kind!r}: the nodes have no {missing}")
+
+
+def _reject(where: str, problem: str) -> NoReturn:
+    message = f"{where}: {problem}"
+    raise ScheduleError(message)
