@@ -29,6 +29,7 @@ from paxos_des.paxos.coverage import StateCoverage, observe_ballots
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import KINDS
 from paxos_des.paxos.progress import UnlearnedCommands, UnlearnedSlots
+from paxos_des.paxos.scenario_space import paxos_space
 from paxos_des.paxos.settings import PaxosSettings, settings_of
 from paxos_des.paxos.summary import consensus_rows
 from paxos_des.paxos.topology import AcceptorsTalk, RoleTopology
@@ -37,6 +38,7 @@ from paxos_des.paxos.validate import validate_settings
 from paxos_des.protocol.definition import ClientHabits, FaultMix, ProtocolDefinition
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.progress import LearningProgress
+from paxos_des.protocol.scenario_space import Keys, Space
 from paxos_des.protocol.topology import Names
 from paxos_des.result import Stats
 from paxos_des.runtime.client import Workload
@@ -228,6 +230,9 @@ class Paxos(ProtocolDefinition):
         return consensus_rows(scenario, stats)
 
     # Searching.
+
+    def scenario_space(self, fixed: Keys) -> Space:
+        return paxos_space(fixed)
 
     def steps_per_request(self, scenario: Scenario) -> int:
         """Return enough for three ballots."""

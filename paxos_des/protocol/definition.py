@@ -19,6 +19,7 @@ from paxos_des.node import Node
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.message_types import message_types_beside
 from paxos_des.protocol.progress import LearningProgress, UnlearnedIndexes
+from paxos_des.protocol.scenario_space import Keys, Space, space_of_nodes
 from paxos_des.protocol.topology import Names, Topology
 from paxos_des.protocol.trace_types import TraceTypes
 from paxos_des.sim.trace import Trace
@@ -236,6 +237,10 @@ class ProtocolDefinition:
         return {}
 
     # Searching.
+
+    def scenario_space(self, fixed: Keys) -> Space:
+        """Return what `testing.scenarios` draws from, given the values of the fixed attributes."""
+        return space_of_nodes(self.kinds, fixed)
 
     def steps_per_request(self, scenario: "Scenario") -> int:
         """Return how many events a request may need if a scheduler picks their order. If the

@@ -1,0 +1,136 @@
+"""The scenarios of Paxos that `testing.scenarios` draws from.
+
+All times are multiples of the typical delay of a message. Timeouts are short, so that a run of a
+few thousand events has many ballots.
+"""
+
+from paxos_des.names import acceptor_name
+from paxos_des.protocol.scenario_space import (
+    FAULT_PERIOD,
+    Aspect,
+    Keys,
+    Space,
+    common_space,
+    duration,
+    fixed_delays_us,
+    last_fault_us,
+    request_timeouts,
+    time_range,
+    values_of,
+)
+from paxos_des.sim.delays import median_us
+
+_DELAY_US = 5_000
+_STATE_MACHINES = (
+    {"state_machine": "register", "operations": {"write": 1, "read": 2}},
+    {"state_machine": "list", "operations": {"append": 3, "read": 1}},
+    {"state_machine": "kv", "operations": {"put": 2, "get": 2, "cas": 1}},
+)
+
+
+def paxos_space(fixed: Keys) -> Space:
+    unit_us = _delay_us(fixed)
+    space = common_space(fixed, unit_us, FAULT_PERIOD * unit_us, _faults(fixed, unit_us))
+    failed = fixed.get("failed_leaders", 0)
+    # A lease is safe only within `max_clock_drift`, which the user's faults may exceed.
+    may_lease = not any(fixed.get(key) for key in ("clocks", "faults", "nemesis"))
+    return space | {
+        "acceptors": _acceptors(fixed, unit_us),
+        "standby": Aspect([{}], [{"standby_acceptors": count} for count in (1, 2, 3, 5, 10)]),
+        "lag": Aspect([{}], [{"reconfiguration_lag": 3}]),
+        "leaders": values_of(
+            "leaders", [failed + count for count in (1, 2, 2, 2, 3, 3, 3, 3)], (4, 5, 10, 100)
+        ),
+        "phase1": values_of("phase1", ("stable", "per-slot")),
+        "elections": _elections(fixed),
+        "first contact": values_of("first_contact", ("own", "spread")),
+        "window": values_of("window", (100, 100, 2)),
+        "state machine": Aspect([{}, *_STATE_MACHINES], space["state machine"].spares),
+        "snapshots": values_of("snapshot_interval", ("never", "never", 2)),
+        "reads": values_of("reads", ("log", "log", "lease") if may_lease else ("log",), ("lease",)),
+        "timeouts": Aspect([{
+            **request_timeouts(20 * unit_us, fixed),
+            **time_range("backoff", unit_us // 5, 2 * unit_us, fixed),
+            "retransmit_timeout": duration(5 * unit_us),
+            "gap_timeout": duration(10 * unit_us),
+            "catch_up_interval": duration(10 * unit_us),
+            "peer_timeout": duration(20 * unit_us),
+            "lease_duration": duration(20 * unit_us),
+            "heartbeat_interval": duration(3 * unit_us),
+            "heartbeat_timeout": f"uniform {duration(5 * unit_us)} {duration(10 * unit_us)}",
+            "stop_when": "learned",
+        }]),
+    }  # fmt: skip
+
+
+def _delay_us(fixed: Keys) -> int:
+    """Return the typical delay of a message that fits the fixed times."""
+    ends_us = [last_fault_us(fixed), *(one.at_us for one in fixed.get("reconfigurations", ()))]
+    timeout = fixed.get("heartbeat_timeout")
+    usual_us = min(_DELAY_US, fixed.get("horizon_us", 10**9) // (2 * FAULT_PERIOD))
+    return int(
+        max(
+            10,
+            usual_us,
+            *fixed_delays_us(fixed),
+            max(ends_us) // FAULT_PERIOD,
+            fixed.get("heartbeat_interval_us", 0) // 3,
+            0 if timeout is None else median_us(timeout) // 8,
+        )
+    )
+
+
+def _acceptors(fixed: Keys, unit_us: int) -> Aspect:
+    """Return sizes, quorum systems and changes. A majority is left of any failed acceptors."""
+    least = max(3, 2 * fixed.get("failed_acceptors", 0) + 1)
+    small, even, large = (fixed.get("acceptors", least + more) for more in range(3))
+    options: list[Keys] = [{"acceptors": one} for one in (small, small, small, small, even, large)]
+    options.append({"acceptors": even, "quorums": f"flexible {even // 2 + 1} {(even + 1) // 2}"})
+    changes = [
+        {
+            "at": duration(20 * (index + 1) * unit_us),
+            "replace": [acceptor_name(index), acceptor_name(small + index)],
+        }
+        for index in range(2)
+    ]
+    changing = {"standby_acceptors": 2, "reconfiguration_lag": 3, "reconfigurations": changes}
+    options.append({"acceptors": small, **changing})
+    return Aspect(options, [{"acceptors": size} for size in (*range(1, 101), 1_000)])
+
+
+def _elections(fixed: Keys) -> Aspect:
+    """Return ways to get a primary. Without heartbeats, all leaders compete for ever."""
+    takeovers = [
+        {"initial_primaries": "highest"},
+        {"initial_primaries": "all"},
+        {"initial_primaries": "none", "elections": "highest-ballot"},
+    ]
+    duel = {"initial_primaries": "all", "heartbeats": "off"}
+    if fixed.get("heartbeats") == "off":
+        return Aspect([takeovers[0], duel, duel, duel])
+    needs_election = fixed.get("liveness_deadline_us") or fixed.get("initial_primaries") == "none"
+    return Aspect(takeovers if needs_election else [*takeovers, duel, duel])
+
+
+def _faults(fixed: Keys, unit_us: int) -> list[Keys]:
+    """Return settings of the nemesis: frequent short faults, and rarer long ones."""
+    swarm = {
+        "kinds": "swarm",
+        "bounded": "drawn",
+        "by": [duration(unit_us / 5), duration(10 * unit_us)],
+        "drift": min(0.5, fixed.get("max_clock_drift", 0.01)),
+    }
+    mixes: list[Keys] = [
+        {"kinds": ["crash"]},
+        {"kinds": ["crash", "pause", "cut", "partition"]},
+        swarm,
+    ]
+    return [
+        {
+            **mix,
+            "every": duration(max(1_000, every * unit_us)),
+            "lasts": [duration(unit_us / 5), duration(longest * unit_us)],
+        }
+        for mix in mixes
+        for every, longest in ((8, 19), (3, 4))
+    ]

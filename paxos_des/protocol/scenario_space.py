@@ -1,0 +1,150 @@
+"""The scenarios that `testing.scenarios` draws from: a few options for each aspect of a run."""
+
+from collections.abc import Mapping, Sequence
+from collections.abc import Set as AbstractSet
+from itertools import product
+from typing import Any, NamedTuple
+
+from paxos_des.sim.delays import median_us
+
+Keys = Mapping[str, Any]
+
+FAULT_PERIOD = 100
+"""For how many typical message delays faults go on."""
+
+
+class Aspect(NamedTuple):
+    """Some keys that vary together."""
+
+    options: Sequence[Keys]
+    """Equally likely values. Examples shrink towards the first one."""
+    spares: Sequence[Keys] = ()
+    """Values for when all options contradict the keys that the user has fixed."""
+
+
+Space = dict[str, Aspect]
+
+
+def values_of(key: str, options: Sequence[object], spares: Sequence[object] = ()) -> Aspect:
+    return Aspect([{key: one} for one in options], [{key: one} for one in spares])
+
+
+def duration(time_us: float) -> str:
+    return f"{max(1, round(time_us))}us"
+
+
+def time_range(key: str, low_us: int, high_us: int, fixed: Keys) -> dict[str, str]:
+    """Return the keys `…_min` and `…_max`. If one is fixed, the other one fits it."""
+    return {
+        f"{key}_min": f"{min(low_us, fixed.get(f'{key}_max_us', low_us))}us",
+        f"{key}_max": f"{max(high_us, fixed.get(f'{key}_min_us', high_us))}us",
+    }
+
+
+def fixed_delays_us(fixed: Keys) -> list[int]:
+    """Return the typical delays of messages and disks that fixed keys imply."""
+    delays = [fixed.get(key) for key in ("delay", "fsync")]
+    delays += [rule.delay for rule in fixed.get("links", ())]
+    found = [median_us(one) for one in delays if one is not None]
+    if fixed.get("latency_matrix") is not None:
+        found += [delay_us for _, _, delay_us in fixed["latency_matrix"].delays]
+    return [*found, 4 * fixed.get("pump_wait_us", 0)]
+
+
+def last_fault_us(fixed: Keys) -> int:
+    """Return when the faults of fixed keys are over, as far as they have an end."""
+    ends_us = [
+        one.at_us + max(one.duration_us or 0, one.count * one.interval_us)
+        for one in fixed.get("faults", ())
+    ]
+    ends_us += [rule.end_us or 0 for rule in fixed.get("random_failures", ())]
+    nemesis = fixed.get("nemesis")
+    return max([0 if nemesis is None else nemesis.until_us, *ends_us])
+
+
+def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Keys]) -> Space:
+    """Return the aspects that all protocols have.
+
+    `fixed` has parsed values by attribute. `delay_us` is the typical delay of a message. Requests
+    and faults are spread over `period_us`. `faults` are settings of the nemesis.
+    """
+    deadline_us = fixed.get("liveness_deadline_us") or 0
+    requests = fixed.get("requests", 0)
+    waits_us = (fixed.get(f"{key}_us", 0) for key in ("think_max", "think_min", "interarrival_max"))
+    busy_us = max(period_us, last_fault_us(fixed), 4 * delay_us * requests, 4 * max(waits_us))
+    horizon_us = fixed.get("horizon_us", 2 * busy_us + deadline_us)
+    until = duration(min(period_us, (horizon_us - deadline_us) // 2))
+    nemeses = [
+        {**one, "until": until, **({"bounded": "yes"} if deadline_us else {})} for one in faults
+    ]
+    typical, short, long = (duration(delay_us * factor) for factor in (1, 0.2, 2))
+    tail = f"quantiles 0:{short} 0.5:{typical} 0.85:{long} 1:{duration(30 * delay_us)}"
+    thinking = time_range("think", 0, period_us // 5, fixed)
+    arriving = time_range("interarrival", delay_us, period_us // 5, fixed)
+    return {
+        "end": Aspect([{"horizon": duration(horizon_us)}]),
+        "clients": values_of("clients", (1, 2, 2, 3, 3, 3), (10, 100, 1000)),
+        "requests": values_of("requests", (2, 6, 12, 12, 24, 24), (0,)),
+        "arrivals": Aspect([
+            {},
+            {"max_in_flight": 1, **thinking},
+            {"max_in_flight": 2, **thinking},
+            {"arrivals": "open", **arriving},
+        ], [{**thinking, **arriving, "max_in_flight": 1}]),
+        "delay": values_of("delay", (f"uniform {short} {long}", f"exponential {typical}", tail)),
+        # Heavy loss never ends, so no protocol could meet a deadline.
+        "drop": values_of("drop", (0, 0.01) if deadline_us else (0, 0.02, 0.1, 0.2, 0.3)),
+        "duplicate": values_of("duplicate", (0, 0.05, 0.3)),
+        "pump": values_of("pump", ("plain", "plain", "plain", "adversarial")),
+        "pump wait": Aspect([{"pump_wait": short}]),
+        "fsync": values_of("fsync", ("0us", f"uniform 1us {duration(delay_us / 2)}")),
+        "nemesis": values_of("nemesis", ("none", *nemeses)),
+        "state machine": Aspect([{}], [
+            *({"state_machine": name} for name in ("kv", "register", "list")),
+            {"state_machine": "kv", "operations": {"put": 1, "get": 1}},
+        ]),
+    }  # fmt: skip
+
+
+def space_of_nodes(kinds: Mapping[str, type], fixed: Keys) -> Space:
+    """Return the scenarios for plain node classes, with the times of the preset `own`.
+
+    A group has the sizes in the `cluster_sizes` of its class: with any other size, the protocol may
+    fail for a reason that is no bug.
+    """
+    faults = [
+        {"kinds": names, "every": every, "lasts": ["1ms", "500ms"]}
+        for names in (["crash"], ["crash", "pause", "partition"])
+        for every in ("200ms", "50ms", "20ms")
+    ]
+    slowest_us = max(7_000, *fixed_delays_us(fixed))
+    space = common_space(fixed, 7_000, max(3_000_000, FAULT_PERIOD * slowest_us), faults)
+    space["requests"] = values_of("requests", (2, 10, 30, 30), (0,))
+    # Bursts make requests overlap; with pauses, they meet more faults.
+    busy = [{"max_in_flight": 1, **time_range("think", 0, one, fixed)} for one in (0, 100_000)]
+    slow = space["arrivals"]
+    # A client has one request at a time: many protocols rely on it.
+    space["arrivals"] = Aspect([*busy, busy[1], slow.options[1]], [*slow.options, *slow.spares])
+    space["timeouts"] = Aspect([request_timeouts(max(300_000, 10 * slowest_us), fixed)])
+    declared = {group: _sizes(kind) for group, kind in kinds.items()}
+    if any(declared.values()):
+        counts = product(*(sizes or [_USUAL_SIZE] for sizes in declared.values()))
+        space["nodes"] = values_of("nodes", [dict(zip(kinds, one, strict=True)) for one in counts])
+    return space
+
+
+def request_timeouts(timeout_us: int, fixed: Keys) -> dict[str, Any]:
+    limit_us = fixed.get("request_timeout_max_us") or timeout_us
+    return {"request_timeout": duration(min(timeout_us, limit_us)), "retry_jitter": 0.5}
+
+
+_USUAL_SIZE = 3
+_SIZES_MAX = 5
+
+
+def _sizes(kind: type) -> list[int]:
+    """Return the smallest sizes that a class allows for its group."""
+    sizes = getattr(kind, "cluster_sizes", ())
+    if not isinstance(sizes, tuple | list | range | AbstractSet):
+        return []
+    return [size for size in range(1, 1_001) if size in sizes][:_SIZES_MAX]
