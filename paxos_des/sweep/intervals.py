@@ -68,7 +68,7 @@ def summarize(
     """
     found = estimates(table, column, [by] if isinstance(by, str) else by, statistic)
     if statistic == "mean":
-        _warn_of_unanswered(table, column)
+        warn_of_unanswered(table, column)
     return found.drop(columns="is_lower_bound")
 
 
@@ -76,7 +76,7 @@ def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: st
     """Return what `summarize` does, and the column `is_lower_bound`: whether the estimate would
     grow if the unanswered requests waited longer.
     """
-    _check_columns(table, column, *by)
+    check_columns(table, column, *by)
     share = _share_of(statistic)
     rows = []
     for key, runs in table.groupby(list(by), sort=False):
@@ -106,7 +106,7 @@ def _without_limit(runs: pd.DataFrame, latencies: Sequence[Floats]) -> list[Floa
     ]
 
 
-def _warn_of_unanswered(table: pd.DataFrame, column: str) -> None:
+def warn_of_unanswered(table: pd.DataFrame, column: str) -> None:
     if column == "latency_us" and {"unanswered", "availability"} <= set(table):
         waiting = int(table.loc[table["availability"] > 0, "unanswered"].sum())
         if waiting:
@@ -119,14 +119,14 @@ def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataF
 
     Runs with the same seed are compared, so that the random choices that they share cancel out.
     """
-    _check_columns(table, column, by)
+    check_columns(table, column, by)
     numbers = [_numbers(one, column) for one in table[column]]
     means = table.assign(mean=[one.mean() if len(one) else np.nan for one in numbers])
     wide = means.pivot_table(index="seed", columns=by, values="mean")
     if base not in wide:
         message = f"compare: no run with {by} = {base!r} has a value of {column}"
         raise InputError(message)
-    _warn_of_unanswered(table, column)
+    warn_of_unanswered(table, column)
     cut_off = set()
     if column == "latency_us" and "unanswered" in table:
         cut_off = set(table.loc[table["unanswered"] > 0, by])
@@ -139,7 +139,7 @@ def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataF
     return pd.DataFrame(rows, columns=[by, *Estimate._fields])
 
 
-def _check_columns(table: pd.DataFrame, *names: str) -> None:
+def check_columns(table: pd.DataFrame, *names: str) -> None:
     for name in names:
         if name not in table:
             message = f"unknown column {name!r}{did_you_mean(name, list(table))}"

@@ -103,3 +103,77 @@ def test_lines_say_what_is_between_measurements() -> None:
         assert (axes.lines[0].get_drawstyle(), axes.lines[0].get_linestyle()) == style
         (bars,) = axes.containers
         assert [len(bar) for bar in bars[2][0].get_segments()] == [0, 2]
+
+
+def drawn_values(axes):
+    return {value for line in axes.lines for value in line.get_ydata()}
+
+
+def test_known_latencies_beyond_the_deadline_are_drawn(table):
+    _, latency = plot_service(table.assign(unanswered=0), ["acceptors", "failed_acceptors"]).axes
+
+    assert {2, 99} <= drawn_values(latency)
+    assert (latency.get_yscale(), list(latency.texts)) == ("log", [])
+
+
+def test_without_any_answer_the_lower_bounds_are_drawn(table):
+    _, latency = plot_service(table.query("availability == 0"), ["acceptors"]).axes
+
+    assert (drawn_values(latency), latency.get_title("right")) == ({99}, "△ at least")
+
+
+def test_violated_runs_have_a_panel_and_unmeasured_columns_have_none(table):
+    some = table.assign(verdict=["violated"] * 3 + ["ok"] * 9)
+    every = table.assign(verdict="violated", availability=None, latency_us=None, deadline_us=None)
+
+    violated, availability, _ = plot_service(some, ["acceptors"]).axes
+    (only,) = plot_service(every, ["acceptors"]).axes
+
+    assert list(violated.lines[0].get_ydata()) == [0.5, 0]
+    assert [list(one.get_xdata()) for one in availability.lines if one.get_marker() == "x"] == [[3]]
+    assert list(only.lines[0].get_ydata()) == [1, 1]
+
+
+def test_durations_are_numbers_on_their_axis(table):
+    timed = table.assign(delay=table["failed_acceptors"].map({0: "1s", 1: "500us", 2: "20ms"}))
+
+    top, bottom = plot_service(timed, ["delay"]).axes
+
+    assert top.lines[0].get_xydata().tolist() == [[0.5, 1], [20, 0.5], [1_000, 1]]
+    assert (bottom.get_xlabel(), bottom.get_xscale()) == ("delay (ms)", "log")
+
+
+def test_many_lines_are_spread_over_facets():
+    rows = [
+        {"a": a, "b": b, "x": x, "chosen": 100 * a + 10 * b + x}
+        for a in range(2) for b in range(4) for x in range(2)
+    ]  # fmt: skip
+
+    _, second = plot_service(pd.DataFrame(rows), ["a", "b", "x"]).axes
+
+    lines = [list(one.get_ydata()) for one in second.lines if one.get_linestyle() == ":"]
+    assert lines == [[100, 101], [110, 111], [120, 121], [130, 131]]
+    assert second.texts[0].get_text() == "a = 1"
+
+
+def test_labels_are_shown_as_typed(tmp_path):
+    names = ["$5 (10%) or $9", r"\$x^$", "_low"]
+    table = pd.DataFrame({"$a%$": names, "$b%$": names, "chosen": 1})
+    figure, axes = new_figure()
+    plot(table, axes, x="$a%$", y="chosen", by="$b%$")
+
+    for one in (figure, plot_service(table, ["$a%$", "$b%$"])):
+        (file,) = save(one, tmp_path / "figure", ["svg"])
+        assert all(f" {name}</text>" in file.read_text(encoding="utf-8") for name in names)
+
+
+def test_a_legend_that_finds_no_room_stands_beside_the_data(tmp_path):
+    table = pd.DataFrame([{"x": x, "line": y, "y": y} for x in (0, 1) for y in range(6)])
+    figure, axes = new_figure()
+    plot(table, axes, x="x", y="y", by="line")
+
+    save(figure, tmp_path / "figure", ["svg"])
+
+    figure.draw_without_rendering()
+    box = axes.get_legend().get_window_extent()
+    assert axes.bbox.x1 <= box.x0 < box.x1 <= figure.bbox.x1

@@ -1,0 +1,1 @@
+"""The parts of `paxos_des.sweep.plot`."""

@@ -1,0 +1,260 @@
+"""The figure of a whole sweep. It chooses its panels, lines and scales from the table."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from math import ceil
+from paxos_des.scenario.own_protocol import short_name
+from textwrap import fill
+from typing import Any
+
+import matplotlib as mpl
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
+
+from paxos_des.errors import InputError
+from paxos_des.scenario.parse import duration_us
+from paxos_des.sim.describe import format_duration
+from paxos_des.sweep.figures.canvas import COLOURS, STYLE, WIDTH_IN, SweepFigure, as_typed, column_title
+from paxos_des.sweep.figures.panel import SHARES, TICKS_MAX, Panel, line_look, places_of, set_ticks, unit_of
+from paxos_des.sweep.intervals import check_columns
+from paxos_des.sweep.provenance import has_closed_loop, provenance
+
+PANEL_IN, LINE_IN, LETTER_IN = 1.8, 0.17, 0.065
+"""The height of a panel and of a line of text, and the width of a letter."""
+FACETS_MAX, FACETS_ACROSS, LEGEND_MAX = 12, 4, 16
+WIDE = 20
+"""An axis is logarithmic if its values differ by more than this factor."""
+NEARLY_ALL = 0.9
+LOAD = frozenset(("clients", "max_in_flight", "arrival_rate", "interarrival_min", "interarrival_max", "think_max"))
+"""Keys that change how many requests there are in a second."""
+PLAIN = "{:,.10g}"
+
+
+def plot_service(table: pd.DataFrame, varied: Sequence[str], *, details: bool = False) -> Figure:
+    """Return a figure of what clients see: availability, and the 99th percentile of the latency.
+
+    Violated runs and own metrics have panels too. A panel without any value is left out.
+
+    Parameters
+    ----------
+    varied
+        The varied columns. The last one is the horizontal axis, and the others name the lines. If
+        these are too many, the first columns name groups of panels (*facets*).
+    details
+        Whether to add the median latency, and the throughput if the load is varied or is a closed
+        loop.
+    """
+    check_columns(table, *varied)
+    x, line_keys, facet_keys = _roles(table, varied)
+    panels = _panels(table, varied, details=details)
+    points = panels[0].points
+    lines, facets = _groups(points, line_keys), _groups(points, facet_keys)
+    horizontal = _Horizontal(points[x])
+    shown = list(facets)[:FACETS_MAX]
+    bands = ceil(len(shown) / FACETS_ACROSS)
+    across = ceil(len(shown) / bands)
+    with mpl.rc_context(STYLE):
+        height_in = bands * (len(panels) * PANEL_IN + horizontal.height_in)
+        figure = SweepFigure(figsize=(0.6 + across * horizontal.width_in, height_in))
+        grid = figure.add_gridspec(bands * len(panels), across)
+        for row, panel in enumerate(panels):
+            alike: list[Axes] = []
+            for number, facet in enumerate(shown):
+                band, column = divmod(number, across)
+                cell = grid[band * len(panels) + row, column]
+                axes = figure.add_subplot(cell, sharey=alike[0] if alike else None)
+                alike.append(axes)
+                _draw(axes, panel, horizontal, [one & facets[facet] for one in lines.values()])
+                horizontal.label(axes, is_lowest=panel is panels[-1])
+                axes.set_ylabel("" if column else _title(panel, table) or fill(axes.get_ylabel(), 28))
+                if row == 0 and facet:
+                    _name_facet(axes, facet_keys, facet)
+            _scale(alike[0], panel)
+        figure.align_ylabels()
+        if line_keys:
+            _add_legend(figure, line_keys, list(lines))
+        _add_caption(figure, table, varied, len(facets) - len(shown))
+    return figure
+
+
+def _roles(table: pd.DataFrame, varied: Sequence[str]) -> tuple[str, list[str], list[str]]:
+    """Return the column of the horizontal axis, those of the lines, and those of the facets."""
+    if not varied:
+        message = "figure: expected one varied column or more, got none"
+        raise InputError(message)
+    sizes = {name: table[name].nunique() for name in varied}
+    names = [name for name in varied if sizes[name] > 1] or [varied[-1]]
+    if max(sizes.values()) > len(COLOURS):  # an axis has more room than a legend
+        names.sort(key=sizes.__getitem__)
+    *others, x = names
+    if not others or len(table[others].drop_duplicates()) <= len(COLOURS):
+        return x, others, []
+    return x, others[-1:], others[:-1]
+
+
+def _groups(points: pd.DataFrame, keys: list[str]) -> dict[tuple[Any, ...], pd.Series]:
+    """Return, for each combination of values in some columns, which points have it."""
+    values = dict.fromkeys(zip(*(points[key] for key in keys), strict=True)) if keys else [()]
+    return {one: (points[keys] == list(one)).all(axis=1) for one in values}
+
+
+def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> list[Panel]:
+    origin = provenance(table)
+    table = table.assign(violated=table.get("verdict") == "violated")
+
+    def measured(*wanted: str, statistic: str = "mean") -> list[Panel]:
+        found = (Panel(table, one, statistic, varied, can_be_logarithmic=True) for one in wanted if one in table and one not in varied)
+        return [one for one in found if not one.is_empty]
+
+    panels = measured("availability")
+    if details:
+        if has_closed_loop(origin) or LOAD & _changed_keys(origin):
+            panels += measured("throughput")
+        panels += measured("latency_us", statistic="p50")
+    panels += measured("latency_us", statistic="p99") + measured(*origin.get("metrics", ()))
+    if not panels:  # no client hears an answer
+        panels = measured("chosen", "leader_changes", "leaderless_us")
+    return measured("violated") + panels if table["violated"].any() or not panels else panels
+
+
+def _changed_keys(origin: Mapping[str, Any]) -> set[str]:
+    return {key for point in origin.get("points", ()) for key in point["changes"]}
+
+
+class _Horizontal:
+    """The horizontal axis: numbers, durations, or names."""
+
+    def __init__(self, values: pd.Series) -> None:
+        self._title = column_title(str(values.name))
+        with suppress(InputError):  # they are no durations
+            times_us = values.map(lambda one: duration_us(one, "axis"))
+            unit, factor = unit_of("time_us", times_us.median())
+            values, self._title = times_us / factor, self._title + unit
+        self.places, names = places_of(values)
+        self.width_in = min(max(WIDTH_IN - 0.6, 0.3 * len(names)), 12)
+        room = int(self.width_in / LETTER_IN / max(len(names), 1)) - 2
+        self._is_slanted = any(len(word) > room for name in names for word in name.split())
+        self.names = [_wrapped(name, 24 if self._is_slanted else room) for name in names]
+        self.height_in = 1.0 if self._is_slanted else 0.4
+        self._ticks = np.unique(self.places)
+        self.is_count = not names and set(np.diff(self._ticks)) == {1}
+
+    def label(self, axes: Axes, *, is_lowest: bool) -> None:
+        ticks, gaps = self._ticks, np.diff(self._ticks)
+        axes.update_datalim([(ticks[0], 0), (ticks[-1], 0)], updatey=False)
+        if len(gaps) and ticks[0] >= 0 and np.ptp(ticks) > WIDE * gaps[0] and gaps[-1] > 4 * gaps[0]:
+            if ticks[0] > 0:
+                axes.set_xscale("log")
+            else:
+                axes.set_xscale("symlog", linthresh=ticks[1], linscale=0.7)
+            _plain_numbers(axes.xaxis)
+            steps = np.diff(axes.xaxis.get_transform().transform(ticks))
+            if steps.min() > steps.sum() / (TICKS_MAX + 2):
+                axes.set_xticks(ticks)
+        else:
+            set_ticks(axes, self.places, self.names)
+        axes.autoscale(axis="x")
+        if self.names:
+            axes.set_xlim(-0.5, len(self.names) - 0.5)
+        if self._is_slanted:
+            for text in axes.get_xticklabels():
+                text.set(rotation=55, ha="right", va="center", rotation_mode="anchor")
+        axes.tick_params(labelbottom=is_lowest)
+        axes.set_xlabel(as_typed(_wrapped(self._title, 40)) if is_lowest else "")
+
+
+def _draw(axes: Axes, panel: Panel, horizontal: _Horizontal, lines: Sequence[pd.Series]) -> None:
+    is_all_or_none = panel.column in SHARES and panel.shown.dropna().isin((0, 1)).all()
+    between = "-" if is_all_or_none and horizontal.is_count else ":"
+    for number, is_in_line in enumerate(lines):
+        places = horizontal.places[is_in_line].sort_values()
+        look = line_look(number, len(lines)) | {"linestyle": between}
+        if horizontal.names:  # side by side, so that no interval hides another
+            places = places + 0.6 * ((number + 0.5) / len(lines) - 0.5)
+            look |= {"linestyle": "none", "markersize": 4}
+        panel.draw(axes, places, look)
+    panel.label(axes)
+
+
+def _title(panel: Panel, table: pd.DataFrame) -> str | None:
+    if panel.column == "availability":
+        return f"requests answered\nin {format_duration(int(table['deadline_us'].max()))}"
+    return {"violated": "runs that violate a check", "throughput": "answers per second", "chosen": "chosen commands"}.get(panel.column)
+
+
+def _scale(axes: Axes, panel: Panel) -> None:
+    """Choose the vertical scale and its limits."""
+    least, most = panel.shown.min(), panel.shown.max()
+    if panel.column in SHARES:
+        if not NEARLY_ALL <= least < 1:
+            axes.set_ylim(-0.07, 1.07)
+    elif least > 0 and (top := axes.get_ylim()[1]) > WIDE * least:
+        axes.set_yscale("log")
+        is_short = top < WIDE**2 * least
+        axes.yaxis.set_major_locator(LogLocator(subs=(1, 3) if is_short else (1,)))
+        _plain_numbers(axes.yaxis)
+        axes.set_ymargin(0.12)
+        axes.autoscale(axis="y")
+    elif least >= 0:
+        top = max(axes.get_ylim()[1], 1.18 * most) if most else 1
+        axes.set_ylim(0 if least else -0.05 * top, top)
+
+
+def _plain_numbers(axis: Any) -> None:  # noqa: ANN401 - either axis
+    axis.set_major_formatter(FuncFormatter(lambda value, _: PLAIN.format(value)))
+    axis.set_minor_locator(NullLocator())
+
+
+def _name_facet(axes: Axes, keys: Sequence[str], values: Sequence[object]) -> None:
+    pairs = zip(map(column_title, keys), values, strict=True)
+    name = _wrapped(", ".join(f"{key} = {value}" for key, value in pairs), 36)
+    above = {"xycoords": "axes fraction", "textcoords": "offset points", "ha": "center"}
+    offset = 0, 24 if axes.get_title("left") or axes.get_title("right") else 6
+    axes.annotate(as_typed(name), (0.5, 1), offset, weight="bold", **above)
+
+
+def _add_legend(figure: Figure, keys: Sequence[str], lines: Sequence[tuple[Any, ...]]) -> None:
+    """Name the lines above all panels; of very many, some that are evenly spaced."""
+    numbers = np.unique(np.linspace(0, len(lines) - 1, LEGEND_MAX).round().astype(int))
+    room = int(figure.get_figwidth() / LETTER_IN)
+    labels = [_wrapped(", ".join(map(str, lines[one])), room - 10) for one in numbers]
+    rows = ceil(len(labels) / max(room // (max(map(len, labels)) + 7), 1))
+    figure.legend(
+        [Line2D([], [], **line_look(one, len(lines)) | {"ls": "none"}) for one in numbers],
+        [f" {as_typed(one)}" for one in labels],  # Matplotlib hides what starts with "_"
+        title=as_typed(_wrapped(", ".join(map(column_title, keys)), room)),
+        loc="outside upper center", ncols=ceil(len(labels) / rows), handletextpad=0, columnspacing=1,
+    )  # fmt: skip
+    figure.set_figheight(figure.get_figheight() + LINE_IN * (rows + 1 + "".join(labels).count("\n")))
+
+
+def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hidden: int) -> None:
+    said = []
+    if origin := provenance(table):
+        scenario, seeds = origin["scenario"], table["seed"]
+        facts = [f"Scenario {scenario['name']}"]
+        if "protocol" not in _changed_keys(origin):
+            facts.append(short_name(scenario["protocol"]))
+        fixed = (name for name in varied if table[name].nunique() == 1)
+        facts += [f"{column_title(name)} = {table[name].iloc[0]}" for name in fixed]
+        facts += [f"seeds {seeds.min()} to {seeds.max()}", f"paxos_des {origin['version']}"]
+        said.append(", ".join(facts) + ".")
+    if table.duplicated(list(varied)).any():
+        said.append("Bars: 95% confidence intervals, unless all runs agree.")
+    else:
+        said.append("One run for each point, so there are no intervals.")
+    if "violated" in set(table.get("verdict", ())):
+        said.append("Violated runs are not measured.")
+    if hidden:
+        said.append(f"{hidden:,} more groups of panels are only in the table.")
+    text = fill(" ".join(said), int(figure.get_figwidth() / LETTER_IN * 1.25))
+    figure.supxlabel(as_typed(text), size=6, color="0.3")
+    figure.set_figheight(figure.get_figheight() + LINE_IN * text.count("\n"))
+
+
+def _wrapped(text: str, width: int) -> str:
+    return fill(text, max(width, 4), max_lines=4, placeholder="…")

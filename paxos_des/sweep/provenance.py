@@ -1,0 +1,61 @@
+"""Where a table comes from: its scenario, its seeds, and the version that made it.
+
+A table has this as JSON in `attrs["paxos_des"]`, which pandas keeps in Parquet files. It is one
+string, because pandas copies `attrs` deeply in each operation.
+"""
+
+import json
+from collections.abc import Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from paxos_des import __version__
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sweep.plan import Point, Settings
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+ATTRIBUTE = "paxos_des"
+FORMAT_VERSION = 2
+"""Tables of version 1 have no provenance, and count a request's time from when it was sent."""
+
+
+def provenance(table: "pd.DataFrame") -> dict[str, Any]:
+    """Return how a table was made; nothing if it does not say so.
+
+    The keys are `version`, `format_version`, `scenario` (all its keys), `points` (the varied
+    `columns` of each, and its `changes` of the scenario), `seed` (the first), `replications`,
+    `warm_up`, `deadline`, and the names of `metrics` and `extend`.
+    """
+    return dict(json.loads(table.attrs.get(ATTRIBUTE, "{}")))
+
+
+def has_closed_loop(origin: Mapping[str, Any]) -> bool:
+    """Whether, by this provenance, some clients wait for answers before they ask again."""
+    scenarios = (origin["scenario"] | point["changes"] for point in origin.get("points", ()))
+    return any(one["arrivals"] == "closed" and one["max_in_flight"] != "all" for one in scenarios)
+
+
+def provenance_text(
+    scenario: Scenario,
+    points: Sequence[Point],
+    settings: Settings,
+    metrics: Collection[str],
+    extend: object,
+) -> str:
+    """Return the provenance of a sweep, as its table has it."""
+    base = scenario.to_dict()
+    found = {
+        "version": __version__,
+        "format_version": FORMAT_VERSION,
+        **settings.to_dict(),
+        "metrics": list(metrics),
+        "extend": None if extend is None else getattr(extend, "__name__", type(extend).__name__),
+        "scenario": base,
+        "points": [{"columns": one.cells, "changes": _changes(base, one)} for one in points],
+    }
+    return json.dumps(found)
+
+
+def _changes(base: Mapping[str, Any], point: Point) -> dict[str, Any]:
+    return {key: one for key, one in point.scenario.to_dict().items() if one != base.get(key)}
