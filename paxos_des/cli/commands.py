@@ -250,6 +250,8 @@ SWEEP = LazyCommand(
             help="Number of runs of each combination.  [default: 50, or the plan's]",
         ),
         Option(["--quick"], is_flag=True, help="Run each combination only twice."),
+        Option(["--warm-up"], metavar="TIME", help="Leave out earlier requests.  [default: 0ms]"),
+        Option(["--deadline"], metavar="TIME", help="Time for an answer.  [default: 1s]"),
         JOBS,
         Option(["--dask"], metavar="ADDRESS", help=_DASK),
         PLUGIN,

@@ -4,10 +4,12 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Executor
 from contextlib import AbstractContextManager, nullcontext
+from math import isnan
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any
 
+from paxos_des._files import reject_os_errors, short_path
 from paxos_des.cli.console import (
     EXIT_CODES,
     Row,
@@ -22,10 +24,11 @@ from paxos_des.errors import InputError
 from paxos_des.report.failure_text import with_import
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.intervals import summarize
+from paxos_des.sweep.intervals import estimates
 from paxos_des.sweep.plan import DEFAULT, parse_vary, read_plan
-from paxos_des.sweep.runner import FAILURES, TABLE
+from paxos_des.sweep.provenance import has_closed_loop, provenance
 from paxos_des.sweep.runner import sweep as run_sweep
+from paxos_des.sweep.store import EARLIER, FAILURES, FIGURE, TABLE
 from paxos_des.workers.dask_cluster import dask_executor
 
 if TYPE_CHECKING:
@@ -33,6 +36,10 @@ if TYPE_CHECKING:
 
 POINTS_SHOWN = 40
 QUICK = 2
+CLOSED_LOOP = (
+    "These clients ask no more while they wait, so availability understates an outage "
+    "(--set arrivals=open)."
+)
 
 
 def sweep(  # noqa: PLR0913 - one for each option
@@ -43,6 +50,8 @@ def sweep(  # noqa: PLR0913 - one for each option
     settings: Sequence[str],
     protocol: str | None,
     replications: int | None,
+    warm_up: str | None,
+    deadline: str | None,
     out: Path,
     jobs: int | None,
     dask: str | None,
@@ -53,6 +62,9 @@ def sweep(  # noqa: PLR0913 - one for each option
     wanted = _arguments(plan, vary, scenario, settings, protocol)
     if replications or quick:
         wanted["replications"] = replications or QUICK
+    window = {"warm_up": warm_up, "deadline": deadline}
+    wanted |= {key: value for key, value in window.items() if value is not None}
+    earlier = _earlier(out)
     if plot:
         # Other sweeps need no Matplotlib; if it is missing, this is reported before the sweep.
         from paxos_des.sweep.plot import plot_service, save  # noqa: PLC0415
@@ -73,18 +85,24 @@ def sweep(  # noqa: PLR0913 - one for each option
     counts = {str(name): int((table["verdict"] == name).sum()) for name in EXIT_CODES}
     failures = [out / FAILURES / name for name in table["failure"].dropna()]
     points = _points(table, varied)
-    is_measured = not table["availability"].isna().all()  # not if each run violates a check
-    figures = save(plot_service(table, varied), out / "service") if plot and is_measured else []
+    moved = sorted(_earlier(out) - earlier)
+    figures = save(plot_service(table, varied, details=True), out / FIGURE) if plot else []
     if as_json:
         document: dict[str, Any] = {"runs": len(table), **counts, "table": str(out / TABLE)}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}
-        print_json(document | {"points": points.to_dict("records")})
+        print_json(document | {"earlier": moved, "points": points.to_dict("records")})
     else:
         print_text(*(str(one.message) for one in left_out))
-        print_table(_rows(points))
+        print_table(_rows(points, varied))
+        if counts["violated"]:
+            print_text("Violated runs are not measured.")
+        if has_closed_loop(provenance(table)) and (points["availability"] < 1).any():
+            print_text(CLOSED_LOOP)
         told = ", ".join(f"{count:,} {name}" for name, count in counts.items())
         print_text("", f"{pluralize(len(table), 'run')}: {told}")
         print_table([("table", str(out / TABLE)), *(("figure", str(one)) for one in figures)])
+        for place in moved:
+            print_text(f"The results of the sweep before are now in {place}")
         if failures:
             plugins = with_import(wanted["scenario"].protocol)
             command = f"paxos-des replay {quote(str(failures[0]))}{plugins}"
@@ -129,35 +147,53 @@ def _cluster(
     return dask_executor(address, jobs or 1, tell)
 
 
+def _earlier(out: Path) -> set[str]:
+    with reject_os_errors(f"{short_path(out)}: cannot use folder"):
+        return set(map(str, out.glob(f"{EARLIER}/*")))
+
+
 def _points(table: "pd.DataFrame", varied: list[str]) -> "pd.DataFrame":
-    """Return what clients see at each point: availability, and quantiles of the latency in µs."""
-    columns = {"availability": ("availability", "mean")}
+    """Return what clients see at each point. `lower_bounds` names the latencies that depend on
+    requests without an answer.
+    """
+    columns = {"availability": ("availability", "mean"), "throughput": ("throughput", "mean")}
     columns |= {f"latency_{one}_us": ("latency_us", one) for one in ("p50", "p99")}
-    points = table.groupby(varied, sort=False)
-    found = points.agg(runs=("seed", "size"), deadline_us=("deadline_us", "max")).reset_index()
+    points = table.assign(violated=table["verdict"] == "violated").groupby(varied, sort=False)
+    found = points.agg(
+        runs=("seed", "size"), violated=("violated", "sum"), deadline_us=("deadline_us", "max")
+    ).reset_index()
+    bounds = {}
     for name, (column, statistic) in columns.items():
-        one = summarize(table, column, by=varied, statistic=statistic)
-        found = found.merge(one[[*varied, "estimate"]].rename(columns={"estimate": name}))
+        if name in varied:
+            continue
+        one = estimates(table, column, varied, statistic)
+        found[name], bounds[name] = one["estimate"], one["is_lower_bound"]
+    found["lower_bounds"] = [[name for name in bounds if bounds[name][at]] for at in found.index]
     return found
 
 
-def _rows(points: "pd.DataFrame") -> Iterator[Row]:
-    shown = [name for name in points if name != "deadline_us"]
-    yield [name.removesuffix("_us").replace("_", " ") for name in shown]
-    for point in points.head(POINTS_SHOWN).to_dict("records"):
-        limit_us = point.pop("deadline_us")
-        yield [_cell(name, value, limit_us) for name, value in point.items()]
+def _rows(points: "pd.DataFrame", varied: list[str]) -> Iterator[Row]:
+    hidden = {*varied, "deadline_us", "lower_bounds"}
+    if not points["violated"].any():
+        hidden.add("violated")
+    shown = [name for name in points if name not in hidden]
+    titles = [*varied, *(name.removesuffix("_us") for name in shown)]
+    yield [name.replace("_", " ") for name in titles]
+    first = (points["violated"] == 0).sort_values(kind="stable").index[:POINTS_SHOWN]
+    for point in points.loc[sorted(first)].to_dict("records"):
+        yield [*(str(point[name]) for name in varied), *(_cell(name, point) for name in shown)]
     if len(points) > POINTS_SHOWN:
-        yield ["…", *[""] * (len(shown) - 1)]
+        yield ["…", *[""] * (len(titles) - 1)]
 
 
-def _cell(name: str, value: Any, limit_us: float) -> str:  # noqa: ANN401 - of any type
-    if value != value:  # noqa: PLR0124 - NaN: it was not measured
+def _cell(name: str, point: dict[str, Any]) -> str:
+    value = point[name]
+    if isnan(value):
         return "-"
-    if name == "availability":
-        return f"{value:.1%}"
-    if not name.endswith("_us"):
-        return str(value)
-    if value >= limit_us:
-        return f"over {format_duration(int(limit_us))}"
-    return format_duration(round(value))
+    if name == "availability":  # only all and none are 100 % and 0 %
+        return f"{min(max(value, 0.001), 0.999) if 0 < value < 1 else value:.1%}"
+    if name == "throughput":
+        return f"{value:,.1f}/s" if value >= 1 else f"{value:.2g}/s"
+    if name in point["lower_bounds"]:
+        return f"over {format_duration(int(point['deadline_us']))}"
+    return format_duration(round(value)) if name.endswith("_us") else str(value)

@@ -86,6 +86,8 @@ RESERVED = (
     "violated", *COLUMNS,
 )  # fmt: skip
 """Columns that a sweep or a summary adds."""
+REPLACEABLE = ("throughput", "client_wait_us")
+"""Plans of earlier releases may give a varied column such a name. It replaces the measured one."""
 
 
 def points_of(vary: Vary, scenario: Scenario) -> tuple[list[Point], list[str]]:
@@ -206,7 +208,7 @@ def _length(values: Collection[Any]) -> int:
 def _levels(column: str, values: Iterable[Any], scenario: Scenario) -> list[Level]:
     """Return the levels of a varied column, each checked on its own."""
     where = f"vary, {column}"
-    if column in RESERVED:
+    if column in RESERVED and column not in REPLACEABLE:
         message = f"{where}: a sweep has a column of this name; choose another one"
         raise ScenarioError(message)
     if isinstance(values, Mapping):

@@ -1,20 +1,20 @@
 """Runs a sweep, and keeps what is finished."""
 
+import math
 import time
 import warnings
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager
 from functools import partial
 from hashlib import sha256
-from io import BytesIO
 from itertools import groupby
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from paxos_des._files import format_json, short_path, write_bytes, write_text
+from paxos_des._files import format_json
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
@@ -24,25 +24,30 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
+from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
 from paxos_des.sweep.plan import DEFAULT, Cell, Point, Settings, Vary, points_of
+from paxos_des.sweep.provenance import provenance_text
+from paxos_des.sweep.store import ResultStore
 from paxos_des.workers.pool import worker_pool
 from paxos_des.workers.shipment import hashes_in_memory
 
-try:
+if TYPE_CHECKING:
     import pandas as pd
-    import pyarrow as pa
-    import pyarrow.parquet as pq
-except ImportError:
-    MISSING = "sweeps need pandas and pyarrow: pip install 'paxos_des[sweep]'"
-    raise InputError(MISSING) from None
 
-TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 RUNS_PER_TASK = 25
 """Enough to make up for the cost of a task, and few enough to keep all processes busy."""
+RUNS_MAX = 100_000_000
 LISTED = 10
 
 OnProgress = Callable[[int, int, int], object]
 """Called with the number of finished runs, of all runs, and of violated ones."""
+
+
+class UserFunctions(NamedTuple):
+    """What a user adds to each run: see `sweep`."""
+
+    metrics: OwnMetrics
+    extend: Callable[[Cluster], object] | None
 
 
 class Task(NamedTuple):
@@ -52,18 +57,21 @@ class Task(NamedTuple):
     scenario: Scenario
     seeds: range
     window: Window
+    functions: UserFunctions
 
 
 def sweep(
     vary: Vary,
     scenario: Scenario | str = DEFAULT,
     *,
+    metrics: OwnMetrics | None = None,
+    extend: Callable[[Cluster], object] | None = None,
     out: str | Path | None = None,
     jobs: int = 1,
     executor: Executor | None = None,
     on_progress: OnProgress | None = None,
     **settings: object,
-) -> pd.DataFrame:
+) -> "pd.DataFrame":
     """Run every combination of some scenario keys, and return a table with one row for each run.
 
     Parameters
@@ -73,9 +81,15 @@ def sweep(
         See `paxos_des.sweep.plan` for values that change several keys.
     scenario
         What all runs have in common. The default has a steady load.
+    metrics
+        Further columns, by name. Each function gets a `Run` that violates no check, and returns a
+        number, or None if the run has none.
+    extend
+        Called with the cluster of each run before it starts: see `simulate`.
     out
         A folder for the table, a file for each finished point, and the failures. A sweep that was
-        stopped continues there with the points that are not finished.
+        stopped continues there with the points that are not finished. The table and the figure of
+        another sweep move to `earlier/`.
     jobs
         Number of processes.
     executor
@@ -104,15 +118,22 @@ def sweep(
         parse.reject("jobs", jobs, "an integer from 1")
     wanted: Settings = parse.convert(settings, Settings, "sweep")
     points, left_out = points_of(vary, scenario)
+    wanted_runs = len(points) * wanted.replications
+    if wanted_runs > RUNS_MAX:
+        message = f"sweep: expected at most {RUNS_MAX:,} runs in all, got {wanted_runs:,}"
+        raise InputError(message)
+    functions = UserFunctions({} if metrics is None else metrics, extend)
+    check_metrics(functions.metrics, vary)
+    if extend is not None and not callable(extend):
+        parse.reject("extend", extend, "a function that takes a cluster")
     if left_out:
         some = "; ".join(left_out[:LISTED]) + ("; …" if len(left_out) > LISTED else "")
         text = f"left out {pluralize(len(left_out), 'impossible combination')}: {some}"
         warnings.warn(text, stacklevel=2)
-    code = _code_of(points)
-    store = _Store(None if out is None else Path(out))
-    tasks = {_key(point, wanted, code): _tasks(point, wanted) for point in points}
+    code = _code_of(points, functions)
+    store = ResultStore(None if out is None else Path(out))
+    tasks = {_key(point, wanted, code): _tasks(point, wanted, functions) for point in points}
     todo = [(key, task) for key, its in tasks.items() if key not in store for task in its]
-    wanted_runs = len(points) * wanted.replications
     done = wanted_runs - sum(len(task.seeds) for _, task in todo)
     violated = 0
     with _results([task for _, task in todo], jobs, executor) as results:
@@ -126,26 +147,29 @@ def sweep(
                 if on_progress is not None:
                     on_progress(done, wanted_runs, violated)
             store.add(key, rows)
-    return store.table(tasks)
+    return store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
 
 
-def _tasks(point: Point, settings: Settings) -> list[Task]:
+def _tasks(point: Point, settings: Settings, functions: UserFunctions) -> list[Task]:
     """Return the tasks that run a point as often as wanted."""
     seeds = range(settings.seed, settings.seed + settings.replications)
     window = Window(settings.warm_up_us, settings.deadline_us)
     return [
-        Task(point.cells, point.scenario, seeds[at : at + RUNS_PER_TASK], window)
+        Task(point.cells, point.scenario, seeds[at : at + RUNS_PER_TASK], window, functions)
         for at in range(0, len(seeds), RUNS_PER_TASK)
     ]
 
 
-def _code_of(points: list[Point]) -> dict[str, Hashes]:
+def _code_of(points: list[Point], functions: UserFunctions) -> dict[str, Hashes]:
     """Return the hashes of the package and of the user's modules, by protocol."""
     protocols = {point.scenario.protocol: point.scenario for point in points}
     for scenario in protocols.values():
         if scenario.is_own:  # handlers may import further modules
             simulate(scenario.replace(), seed=0, record="nothing")  # a copy: it keeps objects
-    return {protocol: hashes_in_memory(protocol) | hashes_of(protocol) for protocol in protocols}
+    return {
+        protocol: hashes_in_memory(protocol, *functions) | hashes_of(protocol)
+        for protocol in protocols
+    }
 
 
 def _key(point: Point, settings: Settings, code: dict[str, Hashes]) -> str:
@@ -166,23 +190,28 @@ def _results(
         yield map(run_task, tasks)
         return
     scenarios = {task.scenario.protocol: task.scenario for task in reversed(tasks)}
-    function = partial(_run_sent, run_task)
+    function = partial(_run_sent, run_task, tasks[0].functions)
     with worker_pool(function, scenarios.values(), min(jobs, len(tasks)), executor) as submit:
         # Not `Executor.map`: it cancels tasks when it is interrupted, and if their processes have
         # ended by then, Python 3.11 prints an error.
-        sent = (task._asdict() | {"scenario": task.scenario.to_dict()} for task in tasks)
+        sent = (
+            task._asdict() | {"scenario": task.scenario.to_dict(), "functions": None}
+            for task in tasks
+        )
         futures = list(map(submit, sent))[::-1]
         yield (futures.pop().result() for _ in tasks)
 
 
-def _run_sent(run: Callable[[Task], list[Row]], fields: dict[str, Any]) -> list[Row]:
+def _run_sent(
+    run: Callable[[Task], list[Row]], functions: UserFunctions, fields: dict[str, Any]
+) -> list[Row]:
     scenario = Scenario.from_dict(fields["scenario"], where="scenario")
-    return run(Task(**fields | {"scenario": scenario}))
+    return run(Task(**fields | {"scenario": scenario, "functions": functions}))
 
 
 def run_task(task: Task) -> list[Row]:
     """Run a task, and return a row for each run."""
-    return [_run(task, seed) for seed in task.seeds]
+    return [_run(task, seed) | task.cells for seed in task.seeds]
 
 
 def _run(task: Task, seed: int) -> Row:
@@ -191,79 +220,16 @@ def _run(task: Task, seed: int) -> Row:
     def observe(cluster: Cluster, _: Votes) -> None:
         meters.append(Meter(cluster, task.window))
 
-    run = simulate(task.scenario, seed=seed, record="nothing", observe=observe)
+    metrics, extend = task.functions
+    run = simulate(task.scenario, seed=seed, record="nothing", extend=extend, observe=observe)
     row: Row = {**task.cells, "seed": seed, "verdict": run.verdict, "violation": None}
-    row |= {"failure": None, **dict.fromkeys(COLUMNS)}
+    row |= {"failure": None, **dict.fromkeys(COLUMNS), **dict.fromkeys(metrics, math.nan)}
     if run.first_violation is None:
-        return row | meters[0].row(run)
+        return row | meters[0].row(run) | own_columns(metrics, run, task.cells)
     # The run stopped at the violation: its measurements would mean something else.
     row["violation"] = check = run.first_violation.check
-    try:
+    try:  # a failure file has no `extend`, so there is none for a violation that needs it
         found = Failure.of(task.scenario, run.schedule, check, {"seed": seed, "strategy": "sweep"})
     except InputError:  # it is too large for a file: the seed replays it
         return row
     return row | {"failure": None if found is None else format_json(found.to_dict())}
-
-
-class _Store:
-    """The tables of finished points: files in a folder, or in memory without one.
-
-    A file is written completely or not at all, and its name says what it contains. So a sweep can
-    be killed at any moment, and two that run in the same folder do no harm.
-    """
-
-    def __init__(self, folder: Path | None) -> None:
-        self._folder = folder
-        self._tables: dict[str, Any] = {}
-        if folder is not None:
-            try:
-                for one in (folder, folder / POINTS, folder / FAILURES):
-                    one.mkdir(parents=True, exist_ok=True)
-            except (OSError, ValueError) as error:  # a ValueError if there is a null byte
-                message = f"{short_path(folder)}: cannot use folder: {error}"
-                raise InputError(message) from None
-
-    def __contains__(self, key: str) -> bool:
-        return self._read(key) is not None
-
-    def add(self, key: str, rows: list[Row]) -> None:
-        """Keep the rows of a finished point."""
-        for row in rows:
-            if self._folder is not None and row["failure"] is not None:
-                name = f"{row['violation']}-{key[:8]}-{row['seed']}.json"
-                write_text(self._folder / FAILURES / name, row["failure"])
-                row["failure"] = name
-        table = pa.Table.from_pylist(rows)
-        if self._folder is None:
-            self._tables[key] = table
-        else:
-            write_bytes(self._path(key), _parquet(table))
-
-    def table(self, keys: Iterable[str]) -> pd.DataFrame:
-        """Return the table of several points, and write it."""
-        table = pa.concat_tables(map(self._read, keys), promote_options="permissive")
-        if self._folder is not None:
-            write_bytes(self._folder / TABLE, _parquet(table))
-        return table.to_pandas()
-
-    def _path(self, key: str) -> Path:
-        assert self._folder is not None, "these rows are in memory"
-        return self._folder / POINTS / f"{key}.parquet"
-
-    def _read(self, key: str) -> Any:  # noqa: ANN401 - Arrow has no types
-        """Return the rows of a point; None if it is not finished, or its file is damaged."""
-        if self._folder is None:
-            return self._tables.get(key)
-        try:
-            # In one thread: a forked process has no others.
-            return pq.read_table(
-                self._path(key), use_threads=False, page_checksum_verification=True
-            )
-        except (pa.ArrowException, OSError):
-            return None
-
-
-def _parquet(table: Any) -> bytes:  # noqa: ANN401 - likewise
-    file = BytesIO()
-    pq.write_table(table, file, compression="zstd", write_page_checksum=True)
-    return file.getvalue()

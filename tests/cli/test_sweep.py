@@ -137,3 +137,31 @@ def test_a_changed_module_that_a_handler_imports_is_noticed(tmp_path: Path) -> N
         found.append(json.loads(done.stdout)["violated"])
 
     assert found == [0, 1]
+
+
+def test_a_row_says_how_many_of_its_runs_are_violated(tmp_path):
+    command = "sweep --scenario duel --deadline 1ms --replications 8 --vary"
+    protocols = "protocol=multi-paxos,accept-below-promise"
+
+    _, printed, _ = in_process(*command.split(), protocols, "--out", str(tmp_path))
+
+    violated = len(list(tmp_path.glob("failures/*")))
+    assert violated
+    assert [row.split()[2] for row in printed.splitlines()[:3]] == ["violated", "0", str(violated)]
+
+
+def test_a_known_latency_beyond_the_deadline_is_printed(tmp_path):
+    command = "sweep --vary delay=2ms --deadline 1ms --warm-up 1us"
+
+    _, printed, _ = in_process(*command.split(), *SMALL, "--out", str(tmp_path))
+
+    assert re.search(r" 0\.0% .* 8 ms +8 ms$", printed.splitlines()[1])
+
+
+def test_a_plan_may_call_a_varied_column_throughput(tmp_path):
+    plan = tmp_path / "plan.toml"
+    plan.write_text("[vary.throughput]\nlow = { clients = 1 }\n")
+
+    code, printed, _ = in_process("sweep", str(plan), *SMALL, "--out", str(tmp_path), "--json")
+
+    assert (code, json.loads(printed)["points"][0]["throughput"]) == (0, "low")

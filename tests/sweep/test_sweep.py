@@ -16,7 +16,8 @@ from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
 from paxos_des.sweep import sweep
-from paxos_des.sweep.runner import POINTS, TABLE, Task, run_task
+from paxos_des.sweep.runner import Task, run_task
+from paxos_des.sweep.store import POINTS, TABLE
 
 SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 """A run takes a millisecond."""

@@ -1,0 +1,47 @@
+"""Columns that a user's functions compute from each run."""
+
+from collections.abc import Callable, Collection, Mapping
+from decimal import Decimal
+from math import isinf, nan
+from numbers import Real
+
+import numpy as np
+
+from paxos_des.errors import InputError, describe_exception, mismatch, short_repr
+from paxos_des.run import Run
+from paxos_des.scenario import parse
+from paxos_des.sweep.plan import RESERVED, Cell
+
+OwnMetrics = Mapping[str, Callable[[Run], float | None]]
+
+
+def check_metrics(metrics: OwnMetrics, varied: Collection[str]) -> None:
+    """Reject what is no function, and a name that another column has."""
+    if not isinstance(metrics, Mapping):
+        parse.reject("metrics", metrics, "a dict of functions by column name")
+    for name, function in metrics.items():
+        if not isinstance(name, str) or name in ("", *RESERVED, *varied):
+            parse.reject("metrics", name, "a name that no other column has")
+        if not callable(function):
+            parse.reject(f"metrics, {name}", function, "a function that takes a run")
+
+
+def own_columns(metrics: OwnMetrics, run: Run, cells: Mapping[str, Cell]) -> dict[str, float]:
+    """Return each metric of a run. An InputError says for which run one has failed."""
+    found = {}
+    which = ", ".join(f"{key}={cell}" for key, cell in {**cells, "seed": run.seed}.items())
+    for name, function in metrics.items():
+        where = f"metric {name!r} of the run with {which}"
+        try:
+            value: object = function(run)
+        except Exception as error:
+            _, text, calls = describe_exception(error)
+            message = f"{where}: {text} ({calls[-1]})"
+            raise InputError(message) from error
+        if value is None:
+            found[name] = nan
+        elif isinstance(value, Real | Decimal | np.bool_) and not isinf(value):
+            found[name] = float(value)
+        else:
+            raise InputError(mismatch(where, "a finite number or None", short_repr(value)))
+    return found

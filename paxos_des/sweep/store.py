@@ -1,0 +1,109 @@
+"""The folder of a sweep: its finished points, its table, and the results of earlier sweeps."""
+
+import json
+from collections.abc import Iterable
+from io import BytesIO
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+from paxos_des._files import reject_os_errors, short_path, write_bytes, write_text
+from paxos_des.errors import InputError
+from paxos_des.sweep.metrics import Row
+from paxos_des.sweep.provenance import ATTRIBUTE
+
+try:
+    import pandas as pd
+    import pyarrow as pa
+    import pyarrow.parquet as pq
+except ImportError:
+    MISSING = "sweeps need pandas and pyarrow: pip install 'paxos_des[sweep]'"
+    raise InputError(MISSING) from None
+
+TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
+FIGURE, EARLIER = "service", "earlier"
+
+
+class ResultStore:
+    """The tables of finished points: files in a folder, or in memory without one.
+
+    A file is written completely or not at all, and its name says what it contains. So a sweep can
+    be killed at any moment, and two that run in the same folder keep all their points.
+    """
+
+    def __init__(self, folder: Path | None) -> None:
+        self._folder = folder
+        self._tables: dict[str, Any] = {}
+        if folder is not None:
+            try:
+                for one in (folder, folder / POINTS, folder / FAILURES):
+                    one.mkdir(parents=True, exist_ok=True)
+            except (OSError, ValueError) as error:  # a ValueError if there is a null byte
+                message = f"{short_path(folder)}: cannot use folder: {error}"
+                raise InputError(message) from None
+
+    def __contains__(self, key: str) -> bool:
+        return self._read(key) is not None
+
+    def add(self, key: str, rows: list[Row]) -> None:
+        """Keep the rows of a finished point."""
+        for row in rows:
+            if self._folder is not None and row["failure"] is not None:
+                name = f"{row['violation']}-{key[:8]}-{row['seed']}.json"
+                write_text(self._folder / FAILURES / name, row["failure"])
+                row["failure"] = name
+        table = pa.Table.from_pylist(rows)
+        if self._folder is None:
+            self._tables[key] = table
+        else:
+            write_bytes(self._path(key), _parquet(table))
+
+    def table(self, keys: Iterable[str], provenance: str) -> pd.DataFrame:
+        """Return the table of several points, and write it."""
+        table = pa.concat_tables(map(self._read, keys), promote_options="permissive")
+        attrs = {ATTRIBUTE: provenance}
+        if self._folder is not None:
+            content = _parquet(table.replace_schema_metadata({"PANDAS_ATTRS": json.dumps(attrs)}))
+            _replace_table(self._folder, content)
+        found = table.to_pandas()
+        found.attrs = attrs
+        return found
+
+    def _path(self, key: str) -> Path:
+        assert self._folder is not None, "these rows are in memory"
+        return self._folder / POINTS / f"{key}.parquet"
+
+    def _read(self, key: str) -> Any:  # noqa: ANN401 - Arrow has no types
+        """Return the rows of a point; None if it is not finished, or its file is damaged."""
+        if self._folder is None:
+            return self._tables.get(key)
+        try:
+            # In one thread: a forked process has no others.
+            return pq.read_table(
+                self._path(key), use_threads=False, page_checksum_verification=True
+            )
+        except (pa.ArrowException, OSError):
+            return None
+
+
+def _replace_table(folder: Path, content: bytes) -> None:
+    """Write a table. Another one that is there moves to a new folder, with its figures."""
+    table = folder / TABLE
+    with reject_os_errors(f"{short_path(folder)}: cannot keep the earlier results"):
+        if table.is_file() and table.read_bytes() == content:
+            return
+        # The figures go first, so that none is left beside another table if this is interrupted.
+        figures = (folder / f"{FIGURE}.{form}" for form in ("png", "svg", "pdf"))
+        if files := [one for one in (*figures, table) if one.is_file()]:
+            places = (folder / EARLIER / str(number) for number in count(1))
+            place = next(one for one in places if not one.exists())
+            place.mkdir(parents=True)
+            for file in files:
+                file.rename(place / file.name)
+    write_bytes(table, content)
+
+
+def _parquet(table: Any) -> bytes:  # noqa: ANN401 - likewise
+    file = BytesIO()
+    pq.write_table(table, file, compression="zstd", write_page_checksum=True)
+    return file.getvalue()
