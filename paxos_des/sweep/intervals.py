@@ -96,10 +96,10 @@ def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: st
 
 def _without_limit(runs: pd.DataFrame, latencies: Sequence[Floats]) -> list[Floats]:
     """Return the latencies of each run, in which those of unanswered requests are infinite."""
-    unknown = [np.inf] * len(runs)  # in a table without the column
-    counts, deadlines_us = (
-        np.array(runs.get(name, unknown), dtype=float) for name in ("unanswered", "deadline_us")
-    )
+    said = runs.reindex(columns=["unanswered", "availability", "deadline_us"]).astype(float)
+    counts, shares, deadlines_us = said.to_numpy().T
+    # If the table does not say: a run that answered nothing in time may have answered nothing.
+    counts = np.where(np.isnan(counts) & (shares == 0), np.inf, counts)
     return [
         np.where((np.arange(len(one)) >= len(one) - count) & (one >= deadline_us), np.inf, one)
         for one, count, deadline_us in zip(latencies, counts, deadlines_us, strict=True)

@@ -18,7 +18,6 @@ from paxos_des._files import format_json
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
-from paxos_des.paxos.checks.votes import Votes
 from paxos_des.run import simulate
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
@@ -217,7 +216,7 @@ def run_task(task: Task) -> list[Row]:
 def _run(task: Task, seed: int) -> Row:
     meters: list[Meter] = []
 
-    def observe(cluster: Cluster, _: Votes) -> None:
+    def observe(cluster: Cluster, _: object) -> None:
         meters.append(Meter(cluster, task.window))
 
     metrics, extend = task.functions

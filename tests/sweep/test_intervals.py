@@ -229,3 +229,10 @@ def test_intervals_at_none_and_all_mirror_each_other():
     for runs in range(2, 20):
         none, every = one([0.0] * runs), one([1.0] * runs)
         assert (none[1], every[2], none[2]) == (0, 1, pytest.approx(1 - every[1]))
+
+
+def test_late_requests_count_as_answered_in_a_table_that_does_not_say():
+    latencies = [np.array([1, 8]), np.array([1, 9])]
+    table = pd.DataFrame({"latency_us": latencies, "deadline_us": 5, "availability": 0.5})
+
+    assert summarize(table, "latency_us", "deadline_us")["high"][0] < 10

@@ -40,7 +40,7 @@ MOVABLE = "movable-legend"
 
 
 class SweepFigure(Figure):
-    """A figure that knows the provenance of the tables that it shows, and that notebooks display."""
+    """A figure that knows the provenance of its tables, and that notebooks display."""
 
     sources: tuple[str, ...] = ()
 
@@ -122,5 +122,3 @@ def as_typed(text: object) -> str:
 def column_title(column: str, statistic: str = "") -> str:
     """Return a column's name for readers: `latency_us` is `latency`."""
     return f"{column.removesuffix('_us').replace('_', ' ')} {statistic}".strip()
-
-

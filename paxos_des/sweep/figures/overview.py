@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from math import ceil
-from paxos_des.scenario.own_protocol import short_name
 from textwrap import fill
 from typing import Any
 
@@ -16,10 +15,26 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from paxos_des.errors import InputError
+from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.parse import duration_us
 from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.figures.canvas import COLOURS, STYLE, WIDTH_IN, SweepFigure, as_typed, column_title
-from paxos_des.sweep.figures.panel import SHARES, TICKS_MAX, Panel, line_look, places_of, set_ticks, unit_of
+from paxos_des.sweep.figures.canvas import (
+    COLOURS,
+    STYLE,
+    WIDTH_IN,
+    SweepFigure,
+    as_typed,
+    column_title,
+)
+from paxos_des.sweep.figures.panel import (
+    SHARES,
+    TICKS_MAX,
+    Panel,
+    line_look,
+    places_of,
+    set_ticks,
+    unit_of,
+)
 from paxos_des.sweep.intervals import check_columns
 from paxos_des.sweep.provenance import has_closed_loop, provenance
 
@@ -29,7 +44,16 @@ FACETS_MAX, FACETS_ACROSS, LEGEND_MAX = 12, 4, 16
 WIDE = 20
 """An axis is logarithmic if its values differ by more than this factor."""
 NEARLY_ALL = 0.9
-LOAD = frozenset(("clients", "max_in_flight", "arrival_rate", "interarrival_min", "interarrival_max", "think_max"))
+LOAD = frozenset(
+    (
+        "clients",
+        "max_in_flight",
+        "arrival_rate",
+        "interarrival_min",
+        "interarrival_max",
+        "think_max",
+    )
+)
 """Keys that change how many requests there are in a second."""
 PLAIN = "{:,.10g}"
 
@@ -70,7 +94,9 @@ def plot_service(table: pd.DataFrame, varied: Sequence[str], *, details: bool = 
                 alike.append(axes)
                 _draw(axes, panel, horizontal, [one & facets[facet] for one in lines.values()])
                 horizontal.label(axes, is_lowest=panel is panels[-1])
-                axes.set_ylabel("" if column else _title(panel, table) or fill(axes.get_ylabel(), 28))
+                axes.set_ylabel(
+                    "" if column else _title(panel, table) or fill(axes.get_ylabel(), 28)
+                )
                 if row == 0 and facet:
                     _name_facet(axes, facet_keys, facet)
             _scale(alike[0], panel)
@@ -107,7 +133,11 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
     table = table.assign(violated=table.get("verdict") == "violated")
 
     def measured(*wanted: str, statistic: str = "mean") -> list[Panel]:
-        found = (Panel(table, one, statistic, varied, can_be_logarithmic=True) for one in wanted if one in table and one not in varied)
+        found = (
+            Panel(table, one, statistic, varied, can_be_logarithmic=True)
+            for one in wanted
+            if one in table and one not in varied
+        )
         return [one for one in found if not one.is_empty]
 
     panels = measured("availability")
@@ -146,7 +176,12 @@ class _Horizontal:
     def label(self, axes: Axes, *, is_lowest: bool) -> None:
         ticks, gaps = self._ticks, np.diff(self._ticks)
         axes.update_datalim([(ticks[0], 0), (ticks[-1], 0)], updatey=False)
-        if len(gaps) and ticks[0] >= 0 and np.ptp(ticks) > WIDE * gaps[0] and gaps[-1] > 4 * gaps[0]:
+        if (
+            len(gaps)
+            and ticks[0] >= 0
+            and np.ptp(ticks) > WIDE * gaps[0]
+            and gaps[-1] > 4 * gaps[0]
+        ):
             if ticks[0] > 0:
                 axes.set_xscale("log")
             else:
@@ -183,7 +218,11 @@ def _draw(axes: Axes, panel: Panel, horizontal: _Horizontal, lines: Sequence[pd.
 def _title(panel: Panel, table: pd.DataFrame) -> str | None:
     if panel.column == "availability":
         return f"requests answered\nin {format_duration(int(table['deadline_us'].max()))}"
-    return {"violated": "runs that violate a check", "throughput": "answers per second", "chosen": "chosen commands"}.get(panel.column)
+    return {
+        "violated": "runs that violate a check",
+        "throughput": "answers per second",
+        "chosen": "chosen commands",
+    }.get(panel.column)
 
 
 def _scale(axes: Axes, panel: Panel) -> None:
@@ -212,7 +251,11 @@ def _plain_numbers(axis: Any) -> None:  # noqa: ANN401 - either axis
 def _name_facet(axes: Axes, keys: Sequence[str], values: Sequence[object]) -> None:
     pairs = zip(map(column_title, keys), values, strict=True)
     name = _wrapped(", ".join(f"{key} = {value}" for key, value in pairs), 36)
-    above = {"xycoords": "axes fraction", "textcoords": "offset points", "ha": "center"}
+    above: dict[str, Any] = {
+        "xycoords": "axes fraction",
+        "textcoords": "offset points",
+        "ha": "center",
+    }
     offset = 0, 24 if axes.get_title("left") or axes.get_title("right") else 6
     axes.annotate(as_typed(name), (0.5, 1), offset, weight="bold", **above)
 
@@ -227,9 +270,12 @@ def _add_legend(figure: Figure, keys: Sequence[str], lines: Sequence[tuple[Any, 
         [Line2D([], [], **line_look(one, len(lines)) | {"ls": "none"}) for one in numbers],
         [f" {as_typed(one)}" for one in labels],  # Matplotlib hides what starts with "_"
         title=as_typed(_wrapped(", ".join(map(column_title, keys)), room)),
-        loc="outside upper center", ncols=ceil(len(labels) / rows), handletextpad=0, columnspacing=1,
+        loc="outside upper center", ncols=ceil(len(labels) / rows), handletextpad=0,
+        columnspacing=1,
     )  # fmt: skip
-    figure.set_figheight(figure.get_figheight() + LINE_IN * (rows + 1 + "".join(labels).count("\n")))
+    figure.set_figheight(
+        figure.get_figheight() + LINE_IN * (rows + 1 + "".join(labels).count("\n"))
+    )
 
 
 def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hidden: int) -> None:
@@ -239,7 +285,7 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
         facts = [f"Scenario {scenario['name']}"]
         if "protocol" not in _changed_keys(origin):
             facts.append(short_name(scenario["protocol"]))
-        fixed = (name for name in varied if table[name].nunique() == 1)
+        fixed = (name for name in varied if len(set(table[name])) == 1)
         facts += [f"{column_title(name)} = {table[name].iloc[0]}" for name in fixed]
         facts += [f"seeds {seeds.min()} to {seeds.max()}", f"paxos_des {origin['version']}"]
         said.append(", ".join(facts) + ".")

@@ -12,7 +12,15 @@ from matplotlib.ticker import MaxNLocator, PercentFormatter
 
 from paxos_des.errors import InputError
 from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.figures.canvas import COLOURS, MARKERS, MOVABLE, STYLE, SweepFigure, as_typed, column_title
+from paxos_des.sweep.figures.canvas import (
+    COLOURS,
+    MARKERS,
+    MOVABLE,
+    STYLE,
+    SweepFigure,
+    as_typed,
+    column_title,
+)
 from paxos_des.sweep.intervals import estimates, warn_of_unanswered
 from paxos_des.sweep.provenance import ATTRIBUTE
 
@@ -78,7 +86,9 @@ def plot(
             its = places[line.index].sort_values()
             panel.draw(axes, its, look | {"label": label, "linestyle": between})
             if theory is not None:
-                expected = [theory(row) / panel.factor for row in line.loc[its.index].to_dict("records")]
+                expected = [
+                    theory(row) / panel.factor for row in line.loc[its.index].to_dict("records")
+                ]
                 axes.plot(its, expected, color=look["color"], linewidth=look["linewidth"])
         panel.label(axes)
         set_ticks(axes, places, names)
@@ -100,14 +110,24 @@ class Panel:
         That unit, in the unit of the table.
     """
 
-    def __init__(self, table: pd.DataFrame, column: str, statistic: str, by: Sequence[str], *, can_be_logarithmic: bool = False) -> None:
+    def __init__(
+        self,
+        table: pd.DataFrame,
+        column: str,
+        statistic: str,
+        by: Sequence[str],
+        *,
+        can_be_logarithmic: bool = False,
+    ) -> None:
         self.column, self.statistic = column, statistic
         self._source = table.attrs.get(ATTRIBUTE)
         found = self.points = estimates(table, column, by, statistic)
         self.is_empty = bool(found["estimate"].isna().all())
         self._is_violated = pd.Series(data=False, index=found.index)
         if "verdict" in table and column != "violated":
-            runs = (table["verdict"] == "violated").groupby([table[name] for name in by], sort=False)
+            runs = (table["verdict"] == "violated").groupby(
+                [table[name] for name in by], sort=False
+            )
             self._is_violated = runs.any().reset_index(drop=True)
         values, is_bound = found["estimate"], found["is_lower_bound"]
         has_deadline = column == "latency_us" and "deadline_us" in table
@@ -134,9 +154,15 @@ class Panel:
         axes.plot(places[inner], known[inner], **{**look, **style})
         self._draw_intervals(axes, places[known.notna()], look["color"])
         axes.update_datalim([(place, 0) for place in places], updatey=False)
-        edges = {"xycoords": axes.get_xaxis_transform(), "ha": "center", "va": "bottom"}
+        edges: dict[str, Any] = {
+            "xycoords": axes.get_xaxis_transform(),
+            "ha": "center",
+            "va": "bottom",
+        }
         for place in places[self._is_at_edge]:
-            axes.annotate("▲", (place, 1), color=look["color"], size=1 + 1.5 * look["markersize"], **edges)
+            axes.annotate(
+                "▲", (place, 1), color=look["color"], size=1 + 1.5 * look["markersize"], **edges
+            )
             self._notes.add(f"▲ over {format_duration(int(self._edge_us))}")
         if (some := is_bound & values.notna()).any():
             size = look["markersize"] + 2
@@ -144,9 +170,13 @@ class Panel:
             self._notes.add("△ at least")
         for index, place in places[self._is_violated].items():
             if np.isnan(values[index]):
-                axes.annotate(CROSS, (place, 1), color=look["color"], size=5 + look["markersize"], **edges)
+                axes.annotate(
+                    CROSS, (place, 1), color=look["color"], size=5 + look["markersize"], **edges
+                )
             else:
-                axes.plot(place, values[index], "x", color="black", ms=look["markersize"] + 4, mew=0.7)
+                axes.plot(
+                    place, values[index], "x", color="black", ms=look["markersize"] + 4, mew=0.7
+                )
             self._notes.add(f"{CROSS} violated")
 
     def _draw_intervals(self, axes: Axes, places: pd.Series, colour: Any) -> None:  # noqa: ANN401
@@ -162,8 +192,15 @@ class Panel:
         axes.errorbar(places, values, errors, fmt="none", color=colour, linewidth=1)
         for sign, some in zip((-1, 1), is_open, strict=True):
             if some.any():
-                arrow = {"marker": Path(sign * ARROW), "ms": 20, "mfc": "none", "mew": 0.7}
-                axes.plot(places[some], values[some], ls="none", color=colour, clip_on=False, **arrow)
+                arrow: dict[str, Any] = {
+                    "marker": Path(sign * ARROW),
+                    "ms": 20,
+                    "mfc": "none",
+                    "mew": 0.7,
+                }
+                axes.plot(
+                    places[some], values[some], ls="none", color=colour, clip_on=False, **arrow
+                )
                 self._notes.add(OPEN)
 
     def label(self, axes: Axes) -> None:
