@@ -5,12 +5,10 @@ from functools import partial, wraps
 from operator import itemgetter
 from typing import NamedTuple, TypeVar
 
-from simpy import Process
-
 from paxos_des._lazy import lazy_getattr
 from paxos_des.cluster.failure_repair import FailureRepairProcess
 from paxos_des.cluster.fault_injector import FaultInjector
-from paxos_des.cluster.forbidden_calls import Replacement, forbidden_calls, replacements_for
+from paxos_des.cluster.forbidden_calls import Replacement, replacements_for
 from paxos_des.cluster.nemesis import FaultTolerance, Nemesis
 from paxos_des.cluster.stop_condition import StopCondition
 from paxos_des.cluster.workload import client_config, client_of
@@ -33,6 +31,7 @@ from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.sim.events import DropEvent, EndEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import LinkConfig, Network, NetworkPlan
+from paxos_des.sim.processes import ProcessTable
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.trace import Trace
 
@@ -142,22 +141,11 @@ class Cluster:
         return {name: self.machines[name].node for name in self.scenario.leader_names}
 
     @property
-    def processes(self) -> dict[str, Process]:
+    def processes(self) -> ProcessTable:
         """The SimPy processes that the nodes have now, by name: `leader-0`,
         `leader-0/heartbeat-sender`, and so on. Those of a node that is down have ended.
         """
-        return {
-            process.name: process
-            for machine in self.machines.values()
-            for process in (machine.processes.main, *machine.processes.others.values())
-        }
-
-    def run(self) -> None:
-        """Start all nodes and simulate up to the stop condition or the horizon."""
-        with forbidden_calls(self._prepared.replacements):
-            self.start()
-            self.env.run(until=self.scenario.horizon_us)
-            self.end()
+        return ProcessTable(self.machines)
 
     def end(self) -> None:
         """Add to the trace that the run is over, and which messages were not handled."""

@@ -7,7 +7,7 @@
 A crash interrupts them all. Protocol code yields timers; this module turns them into SimPy events.
 """
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from types import CoroutineType, GeneratorType
@@ -187,6 +187,29 @@ class Processes:
         self._is_over = True
         for process in (self.main, *self.others.values()):
             process.close()
+
+
+class ProcessTable(Mapping[str, NodeProcess]):
+    """A view of the current processes of several machines, by name."""
+
+    def __init__(self, machines: Mapping[str, "Machine"]) -> None:
+        self._machines = machines
+
+    def __getitem__(self, name: str) -> NodeProcess:
+        node, slash, own_name = name.partition("/")
+        processes = self._machines[node].processes
+        return processes.others[own_name] if slash else processes.main
+
+    def __iter__(self) -> Iterator[str]:
+        for node, machine in self._machines.items():
+            yield node
+            yield from [process.name for process in machine.processes.others.values()]
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+    def __repr__(self) -> str:
+        return repr(dict(self))
 
 
 def _start_sleep(node: Node, timer: Timer, found: object) -> None:

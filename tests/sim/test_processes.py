@@ -263,3 +263,23 @@ def test_a_store_passes_crashed_nodes_to_a_process_that_restarts_them():
     expected = simulate(PAXOS.replace(faults=[crash | {"duration": "7ms"}]))
 
     assert beside(repair, PAXOS.replace(faults=[crash])).digest == expected.digest
+
+
+def test_the_table_of_processes_follows_restarts():
+    def look(cluster):
+        processes, machine = cluster.processes, cluster.machines["leader-1"]
+        yield cluster.env.timeout(1)
+        machine.crash()
+        machine.restart()
+        assert all(process.is_alive for process in processes.values())
+        assert {*OF_A_LEADER} < processes.keys()
+
+    beside(look)
+
+
+def test_a_node_can_be_crashed_while_its_processes_are_active():
+    def crash(cluster):
+        cluster.trace.observe(Heartbeat, lambda event: cluster.machines[event.node].crash())
+        yield cluster.env.all_of([cluster.processes[name] for name in OF_A_LEADER])
+
+    assert beside(crash).first_violation is None
