@@ -1,7 +1,6 @@
 """Reads and writes files safely: failure files, whole-file writes, and file locks."""
 
 import errno
-import fcntl
 import json
 import os
 import re
@@ -14,6 +13,7 @@ from typing import Any, NoReturn
 
 import msgspec
 
+from paxos_des._text import TOO_DEEP, decode_text
 from paxos_des.errors import FailureError, InputError, short_repr
 
 FAILURE_FORMAT = "paxos-des-failure"
@@ -42,23 +42,30 @@ def lock(descriptor: int) -> bool:
     holds the lock; on a file system without locks, return True.
 
     Child processes that are forked while the lock is held hold it, too. If this process is killed,
-    they end a little later; until then, the lock cannot be taken.
+    they end a little later; until then, the lock cannot be taken. On Windows, a locked file can be
+    read only through this descriptor.
     """
+    from filelock import lock_descriptor  # noqa: PLC0415 - it imports asyncio, which takes long
+
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
+        return lock_descriptor(descriptor, blocking=False)
     except OSError as error:
-        if error.errno not in (errno.ENOLCK, errno.ENOTSUP, errno.EINVAL):
+        if error.errno not in (errno.ENOLCK, errno.ENOTSUP, errno.EINVAL, errno.ENOSYS):
             raise
     return True
 
 
 def fsync_directory(folder: Path) -> None:
     """Write a directory to disk. Otherwise, a crash may lose the names of new files."""
-    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        descriptor = os.open(folder, os.O_RDONLY)
+    except PermissionError:
+        return  # Windows cannot open a directory
     try:
         os.fsync(descriptor)
+    except OSError as error:
+        if error.errno not in (errno.ENOTSUP, errno.EINVAL):  # as some shared folders answer
+            raise
     finally:
         os.close(descriptor)
 
@@ -66,17 +73,17 @@ def fsync_directory(folder: Path) -> None:
 def read_document(path: Path) -> dict[str, Any]:
     """Return the JSON object in a failure file, after checking its format and version."""
     where = short_path(path)
-    content = read_bytes(path, where)
+    content = decode_text(read_bytes(path, where), where, FailureError)
     expected = f'expected {{"format": "{FAILURE_FORMAT}", "version": {FAILURE_VERSION}, …}}'
     try:
         document = msgspec.json.decode(content)
-        json.loads(content, object_pairs_hook=_reject_repeated_keys)
-    except (msgspec.DecodeError, UnicodeDecodeError, ValueError) as error:
+        json.loads(content, object_pairs_hook=without_repeated_keys)
+    except (msgspec.DecodeError, ValueError) as error:
         reason = " ".join(str(error).split())[:100]
         got = f"invalid JSON ({reason})" if content.strip() else "an empty file"
         reject_file(where, f"{expected}, got {got}")
     except RecursionError:
-        reject_file(where, f"{expected}, got JSON that is nested too deeply")
+        reject_file(where, f"{expected}, got JSON that is {TOO_DEEP}")
     if not isinstance(document, dict):
         reject_file(where, f"{expected}, got JSON of type {type(document).__name__}")
     if document.get("format") != FAILURE_FORMAT:
@@ -133,25 +140,26 @@ def write_bytes(path: Path, content: bytes) -> None:
 def read_bytes(path: Path, where: str, bytes_max: int = BYTES_MAX) -> bytes:
     """Return the content of a regular file of limited size."""
     with reject_os_errors(f"{where}: cannot read file"):
-        # O_NONBLOCK: opening a pipe must not wait for a writer.
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
-        with open(descriptor, "rb") as file:  # noqa: PTH123 - a descriptor, not a path
-            status = os.fstat(descriptor)
-            if not stat.S_ISREG(status.st_mode):
-                reject_file(where, "cannot read file: not a regular file")
-            content = file.read(bytes_max + 1)
-    if len(content) > bytes_max:
-        size = max(status.st_size, len(content))
-        reject_file(where, f"expected at most {bytes_max:,} bytes, got {size:,}")
+        status = path.stat()
+        if not stat.S_ISREG(status.st_mode):  # opening a pipe would wait for a writer
+            reason = os.strerror(errno.EISDIR) if path.is_dir() else "not a regular file"
+            reject_file(where, f"cannot read file: {reason}")
+        content = path.read_bytes() if status.st_size <= bytes_max else b""
+    size = max(status.st_size, len(content))
+    if size > bytes_max:
+        in_mib = "" if bytes_max % 2**20 else f" ({bytes_max // 2**20} MiB)"
+        reject_file(where, f"expected at most {bytes_max:,} bytes{in_mib}, got {size:,}")
     return content
 
 
-def _reject_repeated_keys(pairs: list[tuple[str, Any]]) -> None:
-    """Raise a ValueError if an object has a key twice: it is not clear which of them is meant."""
-    if len(dict(pairs)) < len(pairs):
+def without_repeated_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Return a JSON object. A repeated key is a ValueError: it is not clear which one is meant."""
+    table = dict(pairs)
+    if len(table) < len(pairs):
         key = next(key for key, count in Counter(key for key, _ in pairs).items() if count > 1)
         message = f"the key {short_repr(key)} occurs twice in an object"
         raise ValueError(message)
+    return table
 
 
 def _block(value: object) -> str:

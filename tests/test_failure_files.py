@@ -220,7 +220,7 @@ def test_refuses_what_cannot_be(file: Path) -> None:
 
 CONTENTS = (
     (b"", "an empty file"),
-    (b"\xff{}", "invalid JSON"),
+    (b"\xff{}", "the byte 0xff in line 1"),
     (b"{}", "format: expected 'paxos-des-failure', got None"),
     (b"[]", "got JSON of type list"),
     (b"7", "got JSON of type int"),

@@ -6,14 +6,17 @@ could not decide; 130 interrupted.
 
 import os
 import sys
-from collections.abc import Sequence
-from contextlib import suppress
+import warnings
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from io import TextIOWrapper
 from pathlib import Path
+from typing import Any
 
 import click
 from click.shell_completion import shell_complete
 
+from paxos_des._text import InputWarning
 from paxos_des.cli.commands import PROGRAM, usage_message
 from paxos_des.errors import InputError, printable
 
@@ -45,7 +48,8 @@ def _run(arguments: list[str]) -> int:
     if isinstance(sys.stdout, TextIOWrapper):  # where it cannot hold a letter, escape it
         sys.stdout.reconfigure(errors="backslashreplace")
     try:
-        code = _dispatch(arguments)
+        with _short_warnings():
+            code = _dispatch(arguments)
         sys.stdout.flush()
     except click.UsageError as error:
         _complain(usage_message(error))
@@ -77,6 +81,23 @@ def _dispatch(arguments: list[str]) -> int:
             return code
     except click.exceptions.Exit as end:  # after --help and --version
         return end.exit_code
+
+
+@contextmanager
+def _short_warnings() -> Iterator[None]:
+    """Print what was assumed about a file once, in one line."""
+    show_other, shown = warnings.showwarning, set()
+
+    def show(message: Warning | str, *details: Any, **more: Any) -> None:  # noqa: ANN401 - passed on
+        if not isinstance(message, InputWarning):
+            show_other(message, *details, **more)
+        elif str(message) not in shown:
+            shown.add(str(message))
+            _complain(str(message))
+
+    with warnings.catch_warnings(action="always", category=InputWarning):
+        warnings.showwarning = show
+        yield
 
 
 def _discard_output() -> None:

@@ -1,24 +1,22 @@
 """Delays as scenarios write them: `2ms`, `uniform 1ms 10ms`, or a file with measured times."""
 
 import re
+from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, fields
-from fractions import Fraction
 from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, get_args
 
 import msgspec
 
-from paxos_des._files import short_path
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario import parse
+from paxos_des.scenario.measured.sample_file import Measured, read_samples
 from paxos_des.scenario.parse import located, unparse_duration
 from paxos_des.sim import delays
 from paxos_des.sim.delays import Constant, Delay, Empirical, Quantiles
-
-Measured = Literal["one-way", "round-trip"]
 
 
 class _Samples(msgspec.Struct, forbid_unknown_fields=True):
@@ -33,6 +31,8 @@ _KINDS: dict[str, Any] = {
     name: getattr(delays, name.capitalize())
     for name in ("constant", "uniform", "exponential", "lognormal", "bimodal")
 }
+_LISTED_MAX = 10_000
+"""More samples than these are written with their counts: `2ms*300`."""
 _ALLOWED = (
     "a duration (2ms), uniform LOW HIGH, exponential MEAN, lognormal MEDIAN SIGMA, "
     "bimodal FAST SLOW SHARE, quantiles SHARE:TIME …, samples TIME …, or a table with a file"
@@ -45,7 +45,7 @@ def parse_delay(found: object, where: str) -> Delay:
             return _of_text(found)
         if isinstance(found, Mapping):
             table: _Samples = parse.convert(found, _Samples, "")
-            return Empirical(read_pings(Path(table.file), table.measured))
+            return Empirical(read_samples(Path(table.file), table.measured))
     except ScenarioError as error:
         message = str(error).removeprefix("delay: ").removeprefix("delay, ")
         raise ScenarioError(located(where, message)) from None
@@ -69,7 +69,7 @@ def _of_text(line: str) -> Delay:
             del words[0]
             one_way = parse.half_us
         if name == "samples":
-            return Empirical(tuple(one_way(parse.duration_us(word, name)) for word in words))
+            return Empirical(_samples_us(words, one_way))
         pairs = [word.partition(":")[::2] for word in words]
         return Quantiles(
             tuple((_number(share), one_way(parse.duration_us(us, name))) for share, us in pairs)
@@ -89,6 +89,17 @@ def _of_text(line: str) -> Delay:
     return delay
 
 
+def _samples_us(words: list[str], one_way: Callable[[int], int]) -> tuple[int, ...]:
+    delays_us: list[int] = []
+    for word in words:
+        counted = re.fullmatch(r"(.*)\*([0-9]{1,18})", word)
+        time, count = (counted[1], int(counted[2])) if counted else (word, 1)
+        if len(delays_us) + count > delays.SAMPLES_MAX:
+            parse.reject("", len(delays_us) + count, f"up to {delays.SAMPLES_MAX:,} samples")
+        delays_us += [one_way(parse.duration_us(time, "samples"))] * count
+    return tuple(delays_us)
+
+
 def _number(word: str) -> float:
     try:
         return float(word)
@@ -105,6 +116,9 @@ def format_delay(delay: Delay) -> str:
         case Quantiles(points=points):
             words = [f"{float(share)!r}:{unparse_duration(time_us)}" for share, time_us in points]
             return f"quantiles {' '.join(words)}"
+        case Empirical(delays_us=delays_us) if len(delays_us) > _LISTED_MAX:
+            words = [f"{unparse_duration(us)}*{count}" for us, count in Counter(delays_us).items()]
+            return f"samples {' '.join(words)}"
         case Empirical(delays_us=delays_us):
             return f"samples {' '.join(map(unparse_duration, delays_us))}"
     words = [type(delay).__name__.lower()]
@@ -114,23 +128,3 @@ def format_delay(delay: Delay) -> str:
             is_time = field.name.endswith("_us")
             words.append(unparse_duration(value) if is_time else repr(float(value)))
     return " ".join(words)
-
-
-_TIME = re.compile(r"\btime=([0-9.]+) *ms\b", re.ASCII)
-
-
-def read_pings(path: Path, measured: Measured | None) -> tuple[int, ...]:
-    """Return one-way times in µs from the output of `ping`, or from a list of times in ms."""
-    where = f"file {short_path(path)}"
-    lines = parse.read_lines(path, where)
-    allowed = "a time in ms, such as 12.3, or the output of ping with time=12.3 ms"
-    is_ping = any("time=" in line or "time<" in line for _, line in lines)
-    times_us: list[Fraction] = []
-    for number, line in lines:
-        if is_ping and "time=" not in line and "time<" not in line:
-            continue  # a lost ping has no time
-        answer = _TIME.search(line)  # `time<1ms` is not exact
-        time = answer[1] if answer else line
-        times_us.append(parse.measured_us(time, f"{where}, line {number}", allowed))
-    is_round_trip = (measured or ("round-trip" if is_ping else "one-way")) == "round-trip"
-    return tuple(parse.half_us(time) if is_round_trip else round(time) for time in times_us)

@@ -4,26 +4,29 @@ The delay of a link is half of the round trip from the sender's city to the rece
 directions may differ. Round trips are a shipped matrix, a CSV file, or a table.
 """
 
-import csv
+from bisect import bisect_left
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from fractions import Fraction
-from itertools import permutations
+from itertools import permutations, product
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from paxos_des._files import short_path
-from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.names import NodeId, did_you_mean
 from paxos_des.scenario import parse
+from paxos_des.scenario.measured.cells import fold_name
+from paxos_des.scenario.measured.matrix_file import (
+    Way,
+    describe_way,
+    read_round_trips,
+    require_city_count,
+)
 from paxos_des.scenario.parse import Text, located
 
 SHIPPED = Path(__file__).parent / "matrices"
-CITIES_MAX = 200
-"""A matrix is part of every trace, and has a round trip for each two cities."""
-
-Way = tuple[str, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,9 +39,31 @@ class RoundTrips:
     """The matrix with all cities, for other scenarios that are made from this one."""
 
     def between(self, cities: frozenset[str]) -> "RoundTrips":
-        """Return the part that these cities use. All of them must be known."""
-        used = tuple(row for row in self.all.delays if row[0] in cities and row[1] in cities)
-        return RoundTrips(tuple(sorted(cities)), used, self.all)
+        """Return the part that these cities use, in their spelling. All of them must be known."""
+        known = {city: self.all.find(city) or city for city in sorted(cities)}
+        used = tuple(
+            (source, target, delay_us)
+            for source, target in product(known, repeat=2)
+            if (delay_us := self.all.delay_us(known[source], known[target])) is not None
+        )
+        return RoundTrips(tuple(known), used, self.all)
+
+    def find(self, city: str) -> str | None:
+        """Return the name that a city has here. Its letter case may differ."""
+        if city in self.cities:
+            return city
+        found = [known for known in self.cities if fold_name(known) == fold_name(city)]
+        return found[0] if len(found) == 1 else None
+
+    def delay_us(self, source: str, target: str) -> int | None:
+        at = bisect_left(self.delays, (source, target, 0))
+        return next(
+            (row[2] for row in self.delays[at : at + 1] if row[:2] == (source, target)), None
+        )
+
+    def without_diagonal(self) -> "RoundTrips":
+        delays = tuple(row for row in self.all.delays if row[0] != row[1])
+        return RoundTrips(self.all.cities, delays)
 
     @property
     def all(self) -> "RoundTrips":
@@ -61,8 +86,9 @@ def latency_matrix(found: object, where: str) -> RoundTrips:
     """Return the round trips of a shipped matrix, a CSV file or a table."""
     if isinstance(found, str):
         path = SHIPPED / f"{found}.csv" if found in names() else Path(found)
+        file = f"file {short_path(path)}"
         try:
-            return _read_csv(path)
+            return _matrix(*read_round_trips(path, file), file)
         except ScenarioError as error:
             hint = did_you_mean(found, names()) if "cannot read" in str(error) else ""
             raise ScenarioError(located(where, f"{error}{hint}")) from None
@@ -72,60 +98,29 @@ def latency_matrix(found: object, where: str) -> RoundTrips:
         allowed = "the name of a shipped matrix, a CSV file, or a table of tables"
         parse.reject(where, found, allowed)
     times_us: dict[Way, Fraction | int] = {
-        (source, target): parse.duration_us(time, located(where, _way(source, target)))
+        (source, target): parse.duration_us(time, located(where, describe_way(source, target)))
         for source, row in found.items()
         for target, time in row.items()
     }
     return _matrix({*found, *(target for _, target in times_us)}, times_us, where)
 
 
-def _read_csv(path: Path) -> RoundTrips:
-    where = f"file {short_path(path)}"
-    lines = (line for _, line in parse.read_lines(path, where))
-    try:
-        rows = list(csv.reader(lines, strict=True, skipinitialspace=True))
-    except csv.Error as error:
-        parse.reject(where, str(error), "a row of cells between commas")
-    header, *rows = [[cell.strip() for cell in row] for row in rows] or [[]]
-    columns, sources = header[1:], [row[0] for row in rows]
-    for city in (*sources, *columns):
-        if (columns.count(city), sources.count(city)) != (1, 1):
-            hint = did_you_mean(city, {*columns, *sources} - {city})
-            parse.reject(where, city, "each city in one row and in one column", hint)
-    times_us: dict[Way, Fraction | int] = {}
-    for source, *cells in rows:
-        if len(cells) != len(columns):
-            allowed = f"a row of {len(header)} cells, as the first one has"
-            parse.reject(f"{where}, row {short_repr(source)}", [source, *cells], allowed)
-        for target, cell in zip(columns, cells, strict=True):
-            if cell or source != target:
-                place = f"{where}, {_way(source, target)}"
-                allowed = "a time in ms, such as 31 or 12.5"
-                times_us[source, target] = parse.measured_us(cell, place, allowed)
-    return _matrix(columns, times_us, where)
-
-
 def _matrix(
     cities: Collection[str], times_us: Mapping[Way, Fraction | int], where: str
 ) -> RoundTrips:
-    """Return a matrix with a delay for every two cities, both ways."""
-    if not 0 < len(cities) <= CITIES_MAX:
-        parse.reject(where, f"{len(cities):,} cities", f"1 to {CITIES_MAX} cities")
+    """Return a matrix, which may have gaps. A zero on the diagonal is one: nobody measured it."""
+    require_city_count(len(cities), where)
     for city in cities:
         parse.text(city, located(where, "the name of a city"))
     delays = []
-    for way in permutations(sorted(cities), 2):
-        if way not in times_us:
-            allowed = "a time for every two cities, both ways"
-            parse.reject_missing(located(where, _way(*way)), allowed)
-        if times_us[way] > parse.MEASURED_US_MAX:
-            parse.reject(located(where, _way(*way)), f"{times_us[way]}us", "half an hour or less")
-        delays.append((*way, parse.half_us(times_us[way])))
-    return RoundTrips(tuple(sorted(cities)), tuple(delays))
-
-
-def _way(source: str, target: str) -> str:
-    return f"from {short_repr(source)} to {short_repr(target)}"
+    for (source, target), time_us in times_us.items():
+        if time_us > parse.MEASURED_US_MAX:
+            place = located(where, describe_way(source, target))
+            parse.reject(place, f"{time_us}us", "half an hour or less")
+        delay_us = parse.half_us(time_us)
+        if delay_us or source != target:
+            delays.append((source, target, delay_us))
+    return RoundTrips(tuple(sorted(cities)), tuple(sorted(delays)))
 
 
 def regions(found: object, where: str) -> tuple[Way, ...]:
@@ -158,7 +153,7 @@ def region_of_nodes(
         matching = [node for node in nodes if fnmatchcase(node, pattern)]
         if not matching:
             parse.reject(where, pattern, "a pattern that matches some node")
-        if city not in matrix.all.cities:
+        if matrix.all.find(city) is None:
             hint = did_you_mean(city, matrix.all.cities)
             place = f"{where}, {short_repr(pattern)}"
             parse.reject(place, city, "a city of latency_matrix", hint)
@@ -166,4 +161,18 @@ def region_of_nodes(
     for node in nodes:
         if node not in found:
             parse.reject_missing(f"{where}, {node}", "a city for every node, under latency_matrix")
+    _require_times(matrix.all, set(found.values()), where)
     return {node: found[node] for node in nodes}
+
+
+def _require_times(matrix: RoundTrips, cities: set[str], where: str) -> None:
+    """Refuse a gap between two cities that have nodes."""
+    known = {city: matrix.find(city) or city for city in sorted(cities)}
+    for source, target in permutations(known, 2):
+        if known[source] == known[target]:
+            parse.reject(where, [source, target], "one spelling for each city")
+        if matrix.delay_us(known[source], known[target]) is None:
+            unused = sorted({*matrix.cities} - {*known.values()})
+            hint = did_you_mean(source, unused) or did_you_mean(target, unused)
+            place = f"{where}, {describe_way(source, target)}"
+            raise ScenarioError(mismatch(place, "a time in latency_matrix", "nothing", hint))

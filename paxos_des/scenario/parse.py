@@ -19,6 +19,7 @@ import msgspec
 from msgspec import Meta, inspect
 
 from paxos_des._files import read_bytes, short_path
+from paxos_des._text import NESTING_MAX, TOO_DEEP, decode_text
 from paxos_des.errors import FailureError, ScenarioError, mismatch, short_repr
 from paxos_des.names import did_you_mean
 
@@ -31,7 +32,6 @@ TEXT_MAX = 200
 MILLION = 1_000_000
 
 _DURATION = re.compile(r" *(-?\d{1,18}(?:\.\d{1,18})?) *(us|µs|ms|s|m) *", re.ASCII)
-_MILLISECONDS = re.compile(r"\d{1,7}(?:\.\d{1,18})?", re.ASCII)
 _DURATION_ALLOWED = "a duration with a unit (us, ms, s, m), such as 2ms or 1.5s"
 
 
@@ -242,16 +242,6 @@ else:
 Probability = Annotated[float, Meta(ge=0, le=1)]
 
 
-def measured_us(found: object, where: str, allowed: str) -> Fraction:
-    """Return a measured time in microseconds, from a text that says it in ms, without a unit."""
-    if not isinstance(found, str) or _MILLISECONDS.fullmatch(found) is None:
-        reject(where, found, allowed)
-    time_us = Fraction(found) * UNITS_US["ms"]
-    if time_us > MEASURED_US_MAX:
-        reject(where, found, f"up to {MEASURED_US_MAX // UNITS_US['ms']:,} ms")
-    return time_us
-
-
 def half_us(round_trip_us: Fraction | int) -> int:
     """Return half of a round trip in whole microseconds. A half is rounded to an even number."""
     return round(Fraction(round_trip_us) / 2)
@@ -267,34 +257,39 @@ def unparse_duration(time_us: int) -> str:
 
 
 BYTES_MAX = 1_000_000
-"""Maximum size of a scenario's file, and of each file that it names."""
+"""Maximum size of a scenario's file or of a plan."""
 _SENTENCE_MAX = 400
+_LONG_KEY = re.compile(rf"(?:\. *(?:[\w-]++|\"[^\"\n]*+\"|'[^'\n]*+') *){{{NESTING_MAX}}}")
+"""A key with that many dots. The parser needs quadratic time and memory for it."""
 
 
 def read_toml(path: Path) -> dict[str, Any]:
     where = short_path(path)
     text = read_text(path, where)
+    problem = f"tables or lists are {TOO_DEEP}"
     try:
-        return tomllib.loads(text)
+        if not _LONG_KEY.search(text) and _is_shallow(keys := tomllib.loads(text)):
+            return keys
     except RecursionError:
-        problem = "tables or lists are nested too deeply"
+        pass
     except ValueError as error:  # a TOMLDecodeError, or an integer with thousands of digits
         problem = str(error)
     message = f"{where}: cannot parse TOML: {problem}"
     raise ScenarioError(message[:_SENTENCE_MAX])
 
 
-def read_lines(path: Path, where: str) -> list[tuple[int, str]]:
-    """Return the lines of a file with their numbers, without blank lines and comments (`#`)."""
-    lines = read_text(path, where).removeprefix("\ufeff").splitlines()  # spreadsheets write a mark
-    stripped = ((number, line.strip()) for number, line in enumerate(lines, start=1))
-    return [(number, line) for number, line in stripped if line and not line.startswith("#")]
+def _is_shallow(found: object, levels: int = NESTING_MAX) -> bool:
+    if not isinstance(found, dict | list):
+        return True
+    parts = found.values() if isinstance(found, dict) else found
+    return levels > 0 and all(_is_shallow(part, levels - 1) for part in parts)
 
 
-def read_text(path: Path, where: str) -> str:
+def read_text(
+    path: Path, where: str, bytes_max: int = BYTES_MAX, *, any_code_page: bool = False
+) -> str:
     try:
-        return read_bytes(path, where, BYTES_MAX).decode()
+        content = read_bytes(path, where, bytes_max)
     except FailureError as error:
         raise ScenarioError(str(error)) from None
-    except UnicodeDecodeError as error:
-        return reject(where, error.object[error.start : error.start + 1], "text in UTF-8")
+    return decode_text(content, where, ScenarioError, any_code_page=any_code_page)

@@ -12,11 +12,12 @@ small for 2, and 70 % too small for 3 (and the mean 0.5 %).
 
 import decimal
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from decimal import Decimal, localcontext
 from functools import lru_cache
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from typing import NoReturn, assert_never
 
 import numpy as np
@@ -123,6 +124,8 @@ def _rounded(value: Decimal) -> int:
 DELAY_US_MAX = 2**31 - 1
 """Some 35 minutes: products with a 32-bit fraction stay within 64 bits."""
 SIGMA_MAX = 3
+SAMPLES_MAX = 500_000
+"""More than a day of five pings a second."""
 MEASURED_MAX = 10_000
 """Quantiles or samples of one delay: what is measured is written into every trace."""
 
@@ -242,9 +245,13 @@ class Empirical:
             _require_us("delay, sample", delay_us)
         if not delays_us:
             _refuse("delay", "no samples", "one or more")
-        _require_few("samples", len(delays_us))
+        _require_few("samples", len(delays_us), SAMPLES_MAX)
         # The order in which they were measured says nothing: two that differ in it are one.
         object.__setattr__(self, "delays_us", tuple(sorted(delays_us)))
+
+    def __hash__(self) -> int:
+        # Each run looks up the delay of each link. That must not take longer with more samples.
+        return hash(self.delays_us[:: 1 + len(self.delays_us) // 64])
 
 
 Delay = Constant | Uniform | Exponential | Lognormal | Bimodal | Quantiles | Empirical
@@ -313,8 +320,9 @@ def quantile_function(delay: Delay) -> QuantileFunction:  # noqa: PLR0911 - one 
             knots = [(probability_threshold(share), us) for share, us in points]
             return QuantileFunction(pairwise(knots))
         case Empirical(delays_us):
-            count = len(delays_us)
-            return _flat([ALL * place // count for place in range(count + 1)], delays_us)
+            counts = Counter(delays_us)
+            places = accumulate(counts.values(), initial=0)
+            return _flat([ALL * place // len(delays_us) for place in places], tuple(counts))
         case Exponential():
             knots = exponential_quantiles(delay.mean_us, delay.minimum_us)
             return QuantileFunction(pairwise(knots))
@@ -339,9 +347,9 @@ def _require_us(where: str, found: object) -> None:
         _refuse(where, f"{short_repr(found)}us", f"0 to {DELAY_US_MAX}us")
 
 
-def _require_few(what: str, count: int) -> None:
-    if count > MEASURED_MAX:
-        _refuse("delay", f"{count:,} {what}", f"up to {MEASURED_MAX:,}")
+def _require_few(what: str, count: int, count_max: int = MEASURED_MAX) -> None:
+    if count > count_max:
+        _refuse("delay", f"{count:,} {what}", f"up to {count_max:,}")
 
 
 def _refuse(where: str, found: str, allowed: str) -> NoReturn:

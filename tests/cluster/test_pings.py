@@ -3,9 +3,10 @@
 from pathlib import Path
 
 import pytest
+from shell import in_process
 
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.delay_syntax import parse_delay
+from paxos_des.scenario.delay_syntax import format_delay, parse_delay
 from paxos_des.sim.delays import Delay, Empirical
 
 LINUX = """PING example.org (192.0.2.7) 56(84) bytes of data.
@@ -42,15 +43,73 @@ def test_plain_numbers_are_one_way_and_what_ping_prints_are_round_trips_unless_t
     assert of_file(tmp_path, WINDOWS, measured="one-way") == Empirical((12_000, 15_000))
 
 
+@pytest.mark.parametrize(
+    ("line", "code_page"),
+    [
+        ("[1700000000.1] 64 bytes from a (::1): icmp_seq=1 ttl=5 time={}.0 ms", "ascii"),
+        ("64 bytes from a: icmp_seq=0. time={}. ms", "ascii"),
+        ("time={} ms\ntime=600 ms (DUP!)\nZeit=600 ms (DOPPELT!)", "ascii"),
+        ("64 octets de a : icmp_seq=1 ttl=5 temps={},0\xa0ms", "cp1252"),
+        ("Réponse de a\xa0: octets=32 temps={} ms TTL=57", "cp850"),
+        ("Antwort von ::1: Zeit={}ms\n  Minimum = 1ms, Maximum = 9ms, Mittelwert = 5ms", "cp850"),
+        ("Ответ от ::1: время={}мс\nМинимальное = 1мсек, Максимальное = 9 мсек", "cp866"),  # noqa: RUF001
+        ("a からの応答: バイト数 =32 時間 ={}ms TTL=57", "cp932"),
+        ("64 字节 a: icmp_seq=1 ttl=5 时间={} 毫秒", "gbk"),
+        (("a : [0], 64 bytes, {}.0 ms (1.0 avg, 0% loss)\na : duplicate for [0], 64 bytes, 9 ms"
+         "\na : [1], timed out (1.0 avg, 50% loss)\na : 12.0 -"), "ascii"),
+        ("a : - {}.00 -", "ascii"),
+        ("a is alive ({}.0 ms)", "ascii"),
+    ],
+)  # fmt: skip
+def test_replies_of_any_system_and_language_give_their_times(line, code_page, tmp_path):
+    text = f"{line.format(12)}\n{line.format(30)}\n"
+    for encoding in (code_page, "utf-8-sig", "utf-16", "utf-16-be"):
+        for end in ("\n", "\r\n", "\r"):
+            content = text.replace("\n", end).encode(encoding)
+            assert of_file(tmp_path, content) == Empirical((6_000, 15_000)), content
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["12,5\n3\n", "delay (us)\n12500\n3000", "12.5 ms\n3e0\n", "seq,rtt\n1,25\n2,\n3,6\n",
+     'delay;\n"12,5";\n;\n3;\n', "host;delay [s]\na;0,0125\na;0,003\n"],
+)  # fmt: skip
+def test_a_column_of_a_spreadsheet_gives_its_times(text, tmp_path):
+    assert of_file(tmp_path, text) == Empirical((3_000, 12_500))
+
+
+def test_a_run_says_what_it_took_for_less_than_a_millisecond(tmp_path):
+    with pytest.warns(UserWarning, match="in 1 of 3 replies"):
+        delay = of_file(tmp_path, WINDOWS + "Reply from a: bytes=32 time<1ms TTL=57")
+    setting = f"delay={{kind='samples',file='{tmp_path / 'pings.txt'}'}}"
+
+    code, _, complaint = in_process("run", "--set", "requests=1", "--set", setting)
+
+    assert delay == Empirical((250, 6_000, 7_500))
+    assert (code, complaint.count("\n")) == (0, 1)
+    assert "took 0.5 ms for 'time<1ms'" in complaint
+
+
+def test_a_day_of_samples_is_kept_exactly_in_little_space(tmp_path):
+    delay = of_file(tmp_path, "time=4 ms\n" * 86_399 + "time=900 ms\n")
+
+    assert format_delay(delay) == "samples 2ms*86399 450ms*1"
+    assert parse_delay(format_delay(delay), "") == delay
+
+
 def test_refuses_a_file_that_holds_no_times(tmp_path: Path) -> None:
     for says, content in (
         ("got no samples", b"# nothing\n"),
-        ("line 2: expected a time in ms", b"12.3\n12.3 ms\n"),
+        ("line 2: expected a time in ms", b"12.3\n12.3 km\n"),
         ("line 1: expected", b"nan\n"),
         ("line 1: expected up to 2,000,000 ms", b"2000001"),
-        ("line 1: expected", b"Reply from 192.0.2.7: bytes=32 time<1ms TTL=57"),
+        ("line 1: expected", b"64 bytes from a: icmp_seq=1 ttl=57 tid=3 years"),
+        ("one host", b"a : 1.20 1.30\nb : 7.10 -\n"),
+        ("two columns", b"1,12\n2,15\n3,11\n"),
+        ("may separate thousands", b"900\n1,200\n"),
+        ("one column with times", b"a,b\n1.5,2.5\n"),
         ("line 2: expected", b"time=1 ms\ntime= ms"),
-        ("expected up to 10,000", b"1\n" * 10_001),
+        ("expected up to 500,000", b"1\n" * 500_002),
     ):
         with pytest.raises(ScenarioError) as refused:
             of_file(tmp_path, content)

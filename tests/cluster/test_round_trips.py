@@ -120,20 +120,72 @@ def test_a_path_in_a_file_is_seen_from_the_folder_of_the_file(
         Scenario(latency_matrix="mine.csv", regions={"*": "Rome"})
 
 
+TWO = {"*": "Köln", "leader-0": "Oslo"}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "sep=;\nfrom;Köln;Oslo\nKöln;;20,5\nOslo;21;\n",
+        "\tKöln\tOslo\nKöln\t\t20,5\nOslo\t21\t\n",
+        'Times, May,,\n,,,\n,from,Köln,Oslo,\n,Köln,-,"20,5",\n,,,\n,Oslo,21 ms,0,\n,Source: us',
+        "from,KÖLN,oslo,Rio\nOSLO,21,,n/a\nköln,,20.5,\nLima,,35,\n",
+        "RTT (µs),Köln,Oslo\nKöln,,20500\nOslo,21000\n",
+        "Latency (US)\nKöln,Oslo\nKöln,,20.5\nOslo,21,\n",
+        "to/from,Köln,Oslo\nKöln,,21\nOslo,20.5,\n",
+        "| | Köln | Oslo |\n|--|--|--|\n| Köln | | 20.5 |\n| Oslo | 21 | |\n",
+        "Köln,Oslo,20.5\noslo,Köln,21\n",
+        "min;avg;To;From\n1;20,5;Oslo;Köln\n1;21;Köln;Oslo\n",
+    ],
+)
+def test_a_matrix_means_the_same_however_it_was_saved(text, tmp_path):
+    table = {"Köln": {"Oslo": "20500us"}, "Oslo": {"Köln": "21ms"}}
+    for encoding in ("utf-8-sig", "utf-16", "cp1252"):
+        path = written(tmp_path, text.replace("\n", "\r\n").encode(encoding))
+
+        assert Scenario(latency_matrix=str(path), regions=TWO).to_dict()["latency_matrix"] == table
+
+
+@pytest.mark.parametrize("text", ["Oslo,Köln,20", ",Köln,Oslo,Rio\nKöln\nOslo,20\nRio,7,8"])
+def test_pairs_that_are_all_listed_once_count_both_ways(text, tmp_path):
+    scenario = Scenario(latency_matrix=str(written(tmp_path, text)), regions=TWO)
+
+    assert delay(scenario, "leader-1", "leader-0") == Constant(10_000)
+
+
+def test_a_gap_between_cities_with_nodes_is_refused(tmp_path):
+    for row, says in (("Oslo,,", "from 'Oslo' to 'Köln': expected"), ("Osloo,1,", "mean 'Osloo'")):
+        path = written(tmp_path, f"from,Köln,Oslo\nKöln,,1\n{row}\n")
+        with pytest.raises(ScenarioError, match=says):
+            Scenario(latency_matrix=str(path), regions=TWO)
+
+
+def test_the_diagonal_counts_unless_the_scenario_sets_a_delay(tmp_path):
+    path = written(tmp_path, "from,Köln,Oslo\nKöln,0.2,20\nOslo,21,0.4\n")
+    scenario = Scenario(latency_matrix=str(path), regions=TWO)
+
+    for one, delay_us in ((scenario, 100), (scenario.replace(intra_region_delay="1ms"), 1_000)):
+        for same in (one, one.replace(requests=3), Scenario.from_dict(one.to_dict(), where="")):
+            assert delay(same, "leader-1", "client-0") == Constant(delay_us)
+
+
 BAD_FILES: list[tuple[str, bytes]] = [
-    ("expected 1 to 200 cities", b"# nothing\n\n"),
-    ("got 'A'", b"\nfrom,A,B,A\n"),
+    ("expected 1 to 300 cities", b"# nothing\n\n"),
+    ("got 'A'", b"\nfrom,A,B,A\nB,1,,1\n"),
     ("expected a row of 3 cells", b"from,A,B\nA,,1,2\nB,1,\n"),
-    ("did you mean 'Dallas'", b"from,Dallas,B\nDalas,,1\n"),
+    ("expected a row of 4 cells", b"from,A,B,C\nA,1,2\nB,1,3\nC,2,3\n"),
     ("each city in one row and in one column", b"from,A,B\nA,,1\nA,,1\n"),
-    ("got 'B'", b"from,A,B\nA,,1\n"),
-    ("from 'B' to 'A': expected a time in ms", b"from,A,B\nA,,1\nB,,\n"),
-    ("from 'A' to 'B': expected", b"from,A,B\nA,,1e3\nB,1,\n"),
+    ("names of the cities in the first row", b"0.4,20.5\n21.5,0.3\n"),
+    ("names of the cities in the first row", b"0,20\n20,0\n"),
+    ("may separate thousands", b"from;A;B\nA;;1,200\nB;900;\n"),
+    ("may separate thousands", b"from;A;B\nA;;1.200\nB;900,5;\n"),
+    ("an earlier line has another", b"A,B,1\nA,B,2\n"),
+    ("line 2, from 'A' to 'B': expected", b"from,A,B\nA,,-1\nB,1,\n"),
     ("expected up to 2,000,000 ms", b"from,A,B\nA,,2000000.1\nB,1,\n"),
     ("unexpected end of data", b'from,A,B\n"A,,1\n'),
-    ("each city in one row", b"from" + b",a" * 201),
-    ("expected text in UTF-8", b"from,\xff\xfe\n"),
-    ("got 1,000,001", b"x" * 1_000_001),
+    ("got '301 cities'", b"from" + b",a" * 301 + b"\na,1"),
+    ("save it as CSV", b"PK\x03\x04\xff\0"),
+    ("(8 MiB), got 8,388,609", b"x" * (2**23 + 1)),
 ]
 
 

@@ -215,7 +215,7 @@ def refusals() -> list[tuple[str, type[Delay], dict[str, object]]]:
         ("quantile", Quantiles, {"points": ((0.0, -2), (1.0, 1))}),
         ("pairs", Quantiles, {"points": 5}),
         ("no samples", Empirical, {"delays_us": ()}),
-        ("10,001 samples", Empirical, {"delays_us": (1,) * 10_001}),
+        ("500,001 samples", Empirical, {"delays_us": (1,) * 500_001}),
         ("sample", Empirical, {"delays_us": (1, -1)}),
         ("measured delays", Empirical, {"delays_us": 5}),
     ]

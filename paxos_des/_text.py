@@ -1,0 +1,104 @@
+"""Reads text however it was saved: with a byte order mark, in UTF-16, with any line end."""
+
+import codecs
+import io
+import warnings
+from collections.abc import Iterator
+from pathlib import Path
+
+from paxos_des.errors import InputError
+
+DATA_BYTES_MAX = 2**26
+"""Maximum size of a client history, and of a file with measured times."""
+NESTING_MAX = 100
+"""Lists and tables in a file can be nested this deeply."""
+TOO_DEEP = f"nested too deeply (the limit is {NESTING_MAX} levels)"
+
+_MARKS = {
+    codecs.BOM_UTF32_LE: "utf-32",  # it begins like that of UTF-16
+    codecs.BOM_UTF32_BE: "utf-32",
+    codecs.BOM_UTF16_LE: "utf-16",
+    codecs.BOM_UTF16_BE: "utf-16",
+}
+_NOT_TEXT = {
+    b"PK\x03\x04": "a workbook or a ZIP archive: save it as CSV, or unpack it",
+    b"\xd0\xcf\x11\xe0": "a workbook: save it as CSV",
+    b"\x1f\x8b": "a compressed file: unpack it",
+}
+_START = 256
+_WINDOWS_1252 = {
+    0xDC00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 256)
+}
+"""The character for each byte that `surrogateescape` has kept."""
+
+
+class InputWarning(UserWarning):
+    """Says what was assumed about a file. The command line prints it as one line."""
+
+
+def warn_about_input(message: str) -> None:
+    warnings.warn(message, InputWarning, stacklevel=2)
+
+
+def decode_text(
+    content: bytes, where: str, error: type[InputError], *, any_code_page: bool = False
+) -> str:
+    r"""Return the text of a file. All its lines end with `\n`.
+
+    Spreadsheets and consoles write in a code page that the file does not name. With
+    `any_code_page`, bytes that are not UTF-8 are read as Windows-1252: digits are right in any
+    case, and names that differ stay different.
+    """
+    got = next((name for start, name in _NOT_TEXT.items() if content.startswith(start)), None)
+    encoding, text = _encoding_of(content[:_START]), ""
+    try:
+        text = content.decode(encoding)
+    except UnicodeDecodeError as problem:
+        if any_code_page and encoding == "utf-8-sig":
+            text = content.decode(encoding, "surrogateescape").translate(_WINDOWS_1252)
+        elif got is None:
+            line = problem.object.count(b"\n", 0, problem.start) + 1
+            got = f"the byte {problem.object[problem.start]:#04x} in line {line}: save it as UTF-8"
+    if got is None and any_code_page and "\0" in text:
+        line = text.count("\n", 0, text.index("\0")) + 1
+        got = f"a null byte in line {line}: the file is binary, or has several encodings"
+    if got is not None:
+        message = f"{where}: expected text in UTF-8 or UTF-16, got {got}"
+        raise error(message)
+    text = text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace("\r", "\n")
+    # Files that were joined have several marks, and `copy` on Windows ends them with Ctrl-Z.
+    return text.lstrip("\ufeff").replace("\n\ufeff", "\n").removesuffix("\x1a")
+
+
+def stream_lines(path: Path, length_max: int) -> Iterator[bytes]:
+    r"""Yield the lines of a file of any size, in UTF-8 and with `\n`. Longer lines come in parts.
+    Raises an OSError, or a ValueError for damaged UTF-16.
+    """
+    with path.open("rb") as file:
+        encoding = _encoding_of(file.peek(_START)[:_START])
+        with io.TextIOWrapper(file, encoding, "surrogateescape") as text:
+            while line := text.readline(length_max):
+                yield line.encode(errors="surrogateescape")
+
+
+def numbered_lines(text: str) -> Iterator[tuple[int, str]]:
+    """Yield the lines with their numbers, without blank lines and comments (`#`)."""
+    number = start = 0
+    while start < len(text):
+        end = text.find("\n", start + 2**16) + 1 or len(text)  # a list of all lines can be huge
+        for line in text[start:end].removesuffix("\n").split("\n"):
+            number += 1
+            if line.lstrip()[:1] not in ("", "#"):
+                yield number, line
+        start = end
+
+
+def _encoding_of(start: bytes) -> str:
+    for mark, encoding in _MARKS.items():
+        if start.startswith(mark):
+            return encoding
+    # Without a mark: in UTF-16, one of the two bytes of each ASCII character is zero.
+    even, odd = start[::2].count(0), start[1::2].count(0)
+    if abs(even - odd) > max(1, len(start) // 8):
+        return "utf-16-le" if odd > even else "utf-16-be"
+    return "utf-8-sig"

@@ -1,0 +1,147 @@
+"""The rows of a table and the times in its cells, as people and spreadsheets write them."""
+
+import csv
+import re
+import unicodedata
+from collections.abc import Iterable, Sequence
+from fractions import Fraction
+from typing import NamedTuple
+
+from paxos_des.scenario import parse
+
+UNITS_US: dict[str, Fraction | int] = {
+    **dict.fromkeys(("ns", "nanoseconds"), Fraction(1, 1_000)),
+    **dict.fromkeys(("us", "\u00b5s", "\u03bcs", "usec", "microseconds"), 1),
+    **dict.fromkeys(("ms", "msec", "milliseconds"), 1_000),
+    **dict.fromkeys(("s", "sec", "seconds"), 1_000_000),
+}
+_UNIT = "|".join(UNITS_US)
+_TIME = re.compile(
+    r"\+?(?=[.,]?[0-9])"
+    r"(?P<whole>[0-9]{0,15}|[1-9][0-9]{0,2}(?P<group>[.,' \u2019])[0-9]{3}(?:(?P=group)[0-9]{3})?)"
+    r"(?:(?!(?P=group))(?P<mark>[.,])(?P<decimals>[0-9]{0,30}))?"
+    rf"(?P<exponent>e[+-]?[0-9]{{1,2}})? ?(?P<unit>{_UNIT})?"
+)
+_MAY_BE_THOUSANDS = re.compile(r"\+?[1-9][0-9]{0,2}[.,][0-9]{3}(?![0-9e.,])")
+_GAPS = frozenset(("", "n/a", "n.a.", "na", "#n/a", "#nv", "nan", "null", "none", "x", "?", "*"))
+_UNIT_IN_HEADING = re.compile(
+    rf"(?:[(\[_/]|\bin |, |\b(?:rtt|time|latency|delay|unit:) |^)({_UNIT})(?=[)\]]|$)"
+    r"|\bin (\w*seconds)|\b(\u03bcs|microseconds)\b"
+)
+_TIME_HEADINGS = ("avg|average|mean", "median|p50", "rtt|round.?trip|latency|delay", r"ping|ms\b")
+
+
+class TableRow(NamedTuple):
+    """The cells of a line, without space around them."""
+
+    line: int
+    cells: list[str]
+
+    def at(self, column: int) -> str:
+        return self.cells[column] if column < len(self.cells) else ""
+
+
+def split_rows(lines: Sequence[tuple[int, str]], where: str) -> list[TableRow]:
+    """Return the rows of a table, without empty rows and without empty columns at the left."""
+    sample = [re.sub(r'"[^"]*"', "", line) for _, line in lines[:200]]
+    with_digits = [line for line in sample if re.search("[0-9]", line)]
+
+    def count(mark: str) -> int:
+        """Return in how many lines it separates cells. A tab beside another mark is only space."""
+        padding = r"[,;|]\s+|\t[,;|]" if mark == "\t" else "^"
+        return sum(mark in re.sub(padding, "", line) for line in sample)
+
+    # Commas come last: they are also in numbers, names and titles.
+    marks = (mark for mark in ";|\t," if count(mark) > min(len(with_digits), len(sample) - 1) / 2)
+    delimiter = next(marks, "," if count(",") > 1 else " ")
+    rows = []
+    reader = csv.reader(
+        (re.sub(r'" +(?=[,;\t]|$)', '"', line.strip(" ")) + "\n" for _, line in lines),
+        delimiter=delimiter,
+        strict=True,
+        skipinitialspace=True,
+    )
+    try:
+        for found in reader:
+            cells = [cell.strip().replace("\n", " ") for cell in found]
+            if any(cell.strip("-:=") for cell in cells) and not cells[0].startswith("#"):
+                rows.append(TableRow(lines[reader.line_num - 1][0], cells))
+    except csv.Error as error:
+        parse.reject(f"{where}, line {lines[reader.line_num - 1][0]}", str(error), "a row of cells")
+    wide = (cells for _, cells in rows if sum(map(bool, cells)) > 1)
+    starts = [next(at for at, cell in enumerate(cells) if cell) for cells in wide]
+    margin = (
+        min(starts[len(starts) // 2 - 1 :]) if starts[1:] else 0
+    )  # a title may begin further left
+    return [
+        row if any(row.cells[:margin]) else TableRow(row.line, row.cells[margin:]) for row in rows
+    ]
+
+
+def fold_name(text: str) -> str:
+    """Return a text without differences in letter case, space, and the encoding of accents."""
+    return " ".join(unicodedata.normalize("NFKC", text).replace("\u200b", "").casefold().split())
+
+
+def is_time(cell: str) -> bool:
+    return _TIME.fullmatch(fold_name(cell)) is not None
+
+
+def is_gap(cell: str) -> bool:
+    return cell.strip("-\u2013\u2014").casefold() in _GAPS
+
+
+def says_one_way(heading: str) -> bool:
+    return bool(re.search("one.?way", fold_name(heading))) and not says_round_trip(heading)
+
+
+def says_round_trip(heading: str) -> bool:
+    return bool(re.search("(?<![a-z])(rtt|round.?trip|ping)", fold_name(heading)))
+
+
+def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:
+    """Return which of several columns with numbers has the times."""
+    for pattern in ("", *_TIME_HEADINGS):
+        found = [at for at in columns if re.search(pattern, fold_name(header.at(at)))]
+        if len(found) == 1:
+            return found[0]
+    allowed = "one column with times: call it 'rtt' or 'delay', or remove the others"
+    return parse.reject(f"{where}, line {header.line}", header.cells, allowed)
+
+
+class TimeFormat:
+    """How a file writes times. Its cells show the decimal mark. The last heading that names a unit
+    gives the unit, which is otherwise ms.
+    """
+
+    def __init__(self, cells: Iterable[str], headings: Iterable[str]) -> None:
+        clear = (cell for cell in cells if not _MAY_BE_THOUSANDS.match(cell))
+        times = filter(None, (_TIME.fullmatch(fold_name(cell)) for cell in clear))
+        self._marks = {time["mark"] for time in times} - {None}
+        self._unit = "ms"
+        for heading in headings:
+            # "Latency (US)" is about a country.
+            country = "" if heading.isupper() else "US"
+            if found := _UNIT_IN_HEADING.search(fold_name(heading.replace(country, ""))):
+                self._unit = found[1] or found[2] or found[3]
+        self._unit_us = UNITS_US.get(self._unit, UNITS_US["ms"])
+
+    def time_us(self, cell: str, where: str) -> Fraction:
+        time = _TIME.fullmatch(fold_name(cell))
+        if time is None:
+            parse.reject(where, cell, f"a time in {self._unit}, such as 31 or 12.5")
+        if _MAY_BE_THOUSANDS.match(cell) and (self._marks or {"."}) != {time["mark"]}:
+            whole, rest = time["whole"], time["decimals"]
+            advice = (
+                f"'{time['mark']}' may separate thousands; write {whole}{rest} or {whole}.{rest}0"
+            )
+            parse.reject(where, cell, f"a number that can be read in one way only: {advice}")
+        whole = re.sub("[^0-9]", "", time["whole"])
+        number = Fraction(f"0{whole}.{time['decimals'] or 0}{time['exponent'] or ''}")
+        return require_measured(number * UNITS_US.get(time["unit"], self._unit_us), cell, where)
+
+
+def require_measured(time_us: Fraction, written: str, where: str) -> Fraction:
+    if time_us > parse.MEASURED_US_MAX:
+        parse.reject(where, written, f"up to {parse.MEASURED_US_MAX // 1_000:,} ms")
+    return time_us

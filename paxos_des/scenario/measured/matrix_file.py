@@ -1,0 +1,191 @@
+"""Reads round trips between cities from a matrix, or from a list of pairs."""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from fractions import Fraction
+from itertools import islice
+from pathlib import Path
+from typing import NamedTuple
+
+from paxos_des._text import numbered_lines, warn_about_input
+from paxos_des.errors import short_repr
+from paxos_des.scenario import parse
+from paxos_des.scenario.measured.cells import (
+    TableRow,
+    TimeFormat,
+    fold_name,
+    is_gap,
+    is_time,
+    says_one_way,
+    split_rows,
+    time_column,
+)
+
+CITIES_MAX = 300
+BYTES_MAX = 2**23
+_ROWS_MAX = 100_000
+_TITLES_MAX = 50
+_FROM = re.compile(r"(from|source|src|origin|sender)(?![a-z])")
+_TO = re.compile(r"(to|target|destination|dest|dst|receiver)(?![a-z])")
+
+Way = tuple[str, str]
+
+
+class _Table(NamedTuple):
+    """The cells that should be times, each with its line and its two cities."""
+
+    cities: set[str]
+    cells: list[tuple[int, Way, str]]
+    headings: list[str]
+
+
+def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fraction]]:
+    """Return the cities of a file, and the round trips that it has, in microseconds."""
+    text = parse.read_text(path, where, BYTES_MAX, any_code_page=True)
+    lines = list(islice(numbered_lines(text), _ROWS_MAX + 1))
+    if len(lines) > _ROWS_MAX:
+        parse.reject(where, "more", f"at most {_ROWS_MAX:,} rows")
+    rows = split_rows(lines, where)
+    if not rows:
+        require_city_count(0, where)
+    pairs = _pairs(rows, where)
+    cities, cells, headings = pairs or _matrix(rows, where)
+    require_city_count(len(cities), where)
+    form = TimeFormat((cell for _, _, cell in cells), headings)
+    factor = 2 if says_one_way(" ".join(headings)) else 1
+    times_us: dict[Way, Fraction] = {}
+    for line, way, cell in cells:
+        if not is_gap(cell):
+            place = f"{where}, line {line}, {describe_way(*way)}"
+            time_us = factor * form.time_us(cell, place)
+            if times_us.setdefault(way, time_us) != time_us:
+                parse.reject(place, cell, "one time for these cities: an earlier line has another")
+    if factor != 1:
+        warn_about_input(f"{where}: took the times as one-way delays, as its heading says")
+    back = {(target, source): us for (source, target), us in times_us.items() if source != target}
+    # Other matrices than triangles have gaps, and so has a matrix with a single time.
+    is_triangle = 1 < len(back) == len(cities) * (len(cities) - 1) // 2
+    if back.keys().isdisjoint(times_us) and (pairs or is_triangle):
+        times_us |= back
+    return cities, times_us
+
+
+def describe_way(source: str, target: str) -> str:
+    return f"from {short_repr(source)} to {short_repr(target)}"
+
+
+def require_city_count(count: int, where: str) -> None:
+    if not 0 < count <= CITIES_MAX:
+        parse.reject(where, f"{count:,} cities", f"1 to {CITIES_MAX} cities")
+
+
+def _matrix(rows: Sequence[TableRow], where: str) -> _Table:
+    start = _header_index(rows, where)
+    header = rows[start]
+    body = [row for row in rows[start + 1 :] if any(row.cells[1:]) and row.cells != header.cells]
+    corner, *columns = header.cells
+    require_city_count(max(len(body), sum(map(bool, columns))), where)
+    if corner not in columns and corner in (row.cells[0] for row in body) and corner:
+        corner, columns = "", header.cells  # R writes no cell above the names of the rows
+    spelling = {fold_name(city): city for city in columns}
+    names = (row.cells[0] for row in body)
+    sources = [name if name in columns else spelling.get(fold_name(name), name) for name in names]
+    for city, count in (Counter(columns) | Counter(sources)).items():
+        if city and count > 1:
+            parse.reject(where, city, "each city in one row and in one column")
+    is_transposed = _TO.match(fold_name(corner)) and _FROM.search(fold_name(corner))
+    cells = []
+    for source, row in zip(sources, body, strict=True):
+        _require_aligned(row, source, columns, where)
+        cells += [
+            (row.line, (target, source) if is_transposed else (source, target), cell)
+            for target, cell in zip(columns, row.cells[1:], strict=False)
+            if cell
+        ]
+    return _Table({*columns, *sources} - {""}, cells, [*_texts(rows[:start]), corner])
+
+
+def _header_index(rows: Sequence[TableRow], where: str) -> int:
+    """Return the row that names most cities of the first column. The rows above it are titles."""
+    last = {fold_name(row.cells[0]): at for at, row in enumerate(rows) if row.cells[0]}
+    counts = [
+        sum(last.get(name, 0) > at for name in map(fold_name, set(row.cells[1:])))
+        for at, row in enumerate(rows[:_TITLES_MAX])
+    ]
+    start = max(at for at, count in enumerate(counts) if count == max(counts))
+    if any(map(is_time, rows[start].cells[: CITIES_MAX + 1])):  # cities may be numbered
+        start = counts.index(max(counts))
+    corner, *columns = rows[start].cells
+    is_numbers = is_time(corner or "0") and any(map(is_time, columns))
+    sources = [row.cells[0] for row in rows[start + 1 :]]
+    is_numbered = columns[1:] and columns == sources and all(map(str.isdecimal, columns))
+    if not counts[start] or (is_numbers and not is_numbered):
+        allowed = "the names of the cities in the first row and in the first column"
+        parse.reject(f"{where}, line {rows[0].line}", rows[0].cells, allowed)
+    return start
+
+
+def _require_aligned(row: TableRow, source: str, columns: list[str], where: str) -> None:
+    """Refuse a row whose cells may be in the wrong columns."""
+    place, cells = f"{where}, line {row.line}", row.cells[1:]
+    if not source:
+        parse.reject(place, row.cells, "the name of a city in the first column")
+    # A row may end early, at the diagonal or after an empty diagonal.
+    own = columns.index(source) if source in columns else len(columns)
+    may_end = len(cells) in (own, own + 1) or (own < len(cells) and is_gap(cells[own]))
+    has_more = len(cells) > len(columns) and any(cells[len(columns) :])
+    is_unnamed = any(cell and not city for city, cell in zip(columns, cells, strict=False))
+    if has_more or is_unnamed or (any(columns[len(cells) :]) and not may_end):
+        allowed = f"a row of {len(columns) + 1} cells, with each time below the name of a city"
+        parse.reject(place, row.cells, allowed)
+
+
+def _pairs(rows: Sequence[TableRow], where: str) -> _Table | None:
+    """Return the times of a list with two cities in each row; None if the rows are not a list."""
+    found = _named_ends(rows) or _unnamed_ends(rows)
+    if found is None:
+        return None
+    start, ends = found
+    header = rows[start - 1] if start else TableRow(rows[0].line, [])
+    body = [
+        row for row in rows[start:] if sum(map(bool, row.cells)) > 1 and row.cells != header.cells
+    ]
+    numbers = {at for row in body[:1_000] for at, cell in enumerate(row.cells) if is_time(cell)}
+    column = time_column(header if start else rows[0], sorted(numbers - {*ends}), where)
+    spelling: dict[str, str] = {}
+    cells = []
+    for row in body:
+        source, target = (spelling.setdefault(fold_name(row.at(at)), row.at(at)) for at in ends)
+        if not source or not target or any(row.cells[max(len(header.cells), column + 1, 3) :]):
+            parse.reject(f"{where}, line {row.line}", row.cells, "two cities and one time")
+        cells.append((row.line, (source, target), row.at(column)))
+    titles = rows[: start - 1] if header.at(column) else rows[:start]
+    return _Table({*spelling.values()}, cells, [*_texts(titles), header.at(column)])
+
+
+def _named_ends(rows: Sequence[TableRow]) -> tuple[int, tuple[int, int]] | None:
+    """Return the first row below a header with `from` and `to`, and these two columns."""
+    cities = {row.cells[0] for row in rows}
+    for start, row in enumerate(rows[:_TITLES_MAX], 1):
+        sources, targets = (
+            [at for at, cell in enumerate(row.cells) if word.match(fold_name(cell))]
+            for word in (_FROM, _TO)
+        )
+        is_list = sum(map(bool, row.cells)) > len(("from", "to"))
+        if sources and targets and is_list and cities.isdisjoint(filter(None, row.cells[1:])):
+            return start, (sources[0], targets[0])
+    return None
+
+
+def _unnamed_ends(rows: Sequence[TableRow]) -> tuple[int, tuple[int, int]] | None:
+    """Return the first row with a time, if all such rows begin with two names."""
+    timed = [at for at, row in enumerate(rows[:_TITLES_MAX]) if any(map(is_time, row.cells[1:]))]
+    seconds = [rows[at].cells[1] for at in timed]
+    if all(map(is_gap, seconds)) or any(not cell or is_time(cell) for cell in seconds):
+        return None
+    return timed[0], (0, 1)
+
+
+def _texts(rows: Iterable[TableRow]) -> list[str]:
+    return [" ".join(row.cells).strip() for row in rows]
