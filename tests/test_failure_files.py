@@ -228,11 +228,11 @@ CONTENTS = (
     (b'{"format": 1e999}', "invalid JSON"),
     (b'{"format": ' + b"9" * 5000 + b"}", "invalid JSON"),
     (b'{"format": "\\ud800"}', "invalid JSON"),
-    (b'{"format": "\xed\xa0\x80"}', "invalid JSON"),
+    (b'{"format": "\xed\xa0\x80"}', "text in UTF-8"),
     (b'{"version": 1, "version": 2}', "the key 'version' occurs twice"),
     (b"[" * 100_000, "nested too deeply"),
     (b'{"a":' * 100_000, "nested too deeply"),
-    (b"\x80\x04\x95\x0b\x00\x00\x00\x00\x00\x00\x00\x8c\x05posix", "invalid JSON"),
+    (b"\x80\x04\x95\x0b\x00\x00\x00\x00\x00\x00\x00\x8c\x05posix", "text in UTF-8"),
 )
 
 

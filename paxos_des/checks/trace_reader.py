@@ -15,6 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from paxos_des._files import short_path
+from paxos_des._text import stream_lines
 from paxos_des.checks.suite import Suite
 from paxos_des.errors import TraceError
 from paxos_des.protocol.trace_types import TraceTypes
@@ -59,9 +60,7 @@ def _lines(path: Path) -> Iterator[bytes]:
     reason: object = "not a regular file"
     try:
         if path.is_file() or not path.exists():
-            with path.open("rb") as file:
-                while line := file.readline(LINE_MAX):
-                    yield line
+            yield from stream_lines(path, LINE_MAX)
             return
     except (OSError, ValueError) as error:  # a ValueError if the path contains a null byte
         reason = error.strerror if isinstance(error, OSError) else error
@@ -85,10 +84,15 @@ def _header(line: bytes, path: Path) -> TraceHeader:
 
 
 def _entries(lines: Iterator[bytes], path: Path, decoder: "_EntryDecoder") -> Lines:
-    for number, line in enumerate(lines, start=2):
+    for number, found in enumerate(lines, start=2):
+        if found.isspace():
+            continue
+        # Editors add space, and remove the last line end. That must not change the digest.
+        line = found.strip() + b"\n"
         try:
-            if not line.endswith(b"\n"):
-                message = "the line is cut off"
+            if not found.endswith((b"\n", b"}")):
+                is_long = len(line) >= LINE_MAX
+                message = f"over {LINE_MAX:,} bytes" if is_long else "the line is cut off"
                 raise msgspec.DecodeError(message)  # noqa: TRY301 - the line number is added below
             entry = decoder.decode(line)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

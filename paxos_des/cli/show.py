@@ -10,6 +10,7 @@ from typing import Any, Literal
 import msgspec
 
 from paxos_des._files import short_path
+from paxos_des._text import stream_lines
 from paxos_des.checks.check import Violation
 from paxos_des.checks.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.cli.console import print_diagram, print_json, print_page, print_text
@@ -77,8 +78,7 @@ def _is_trace(path: Path) -> bool:
     try:
         if not path.is_file():
             return False
-        with path.open("rb") as file:
-            header = msgspec.json.decode(file.readline(LINE_MAX))
+        header = msgspec.json.decode(next(stream_lines(path, LINE_MAX), b""))
     except (OSError, ValueError, RecursionError):
         return False
     return isinstance(header, dict) and header.get("format") == TRACE_FORMAT

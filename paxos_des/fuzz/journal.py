@@ -110,8 +110,9 @@ class Journal:
         size, text = 0, b""
         with (
             reject_os_errors(f"cannot write {short_path(self._path)}"),
-            self._path.open("rb") as file,
+            os.fdopen(self._file.fileno(), "rb", closefd=False) as file,  # it has the lock
         ):
+            file.seek(0)
             for number, text in enumerate(file, 1):
                 if not text.endswith(b"\n"):
                     break

@@ -96,7 +96,9 @@ class CommonKeys:
     regions: Regions = ()
     """Region of each node: a table from names or patterns to regions."""
     intra_region_delay_us: DurationOrZero = 1_000
-    """Time that a message takes between two nodes in one region."""
+    """Time that a message takes between two nodes in one region. If set, it overrides the
+    diagonal of `latency_matrix`.
+    """
     drop: Probability = 0.0
     """Probability that a message is lost."""
     duplicate: Probability = 0.0

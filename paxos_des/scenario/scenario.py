@@ -343,7 +343,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def _delays_us(self) -> dict[tuple[str, str], int]:
-        """The delay between each two different regions, from the first one to the second one."""
+        """The delay between each two regions, from the first one to the second one."""
         rows = () if self.latency_matrix is None else self.latency_matrix.delays
         return {(source, target): delay_us for source, target, delay_us in rows}
 
@@ -383,8 +383,16 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             where = next((at for at, keys in reversed(changes) if key in keys), changes[-1][0])
             raise ScenarioError(where + str(error)) from None
         if self.latency_matrix is not None:
+            matrix = self.latency_matrix
+            # A delay that the user has set wins over the diagonal. A saved scenario sets every key.
+            is_set = any(
+                "intra_region_delay" in keys and not isinstance(keys.get("latency_matrix"), Mapping)
+                for _, keys in changes
+            )
+            if is_set or self.intra_region_delay_us != Scenario.intra_region_delay_us:
+                matrix = matrix.without_diagonal()
             # Also cities of rules that later rules override: a saved scenario has those rules too.
-            used = self.latency_matrix.between(frozenset(city for _, city in self.regions))
+            used = matrix.between(frozenset(city for _, city in self.regions))
             vars(self)["latency_matrix"] = used
 
     def parse(self, keys: Mapping[str, object], where: str) -> dict[str, Any]:

@@ -155,7 +155,7 @@ HEADS: list[tuple[str, bytes, bytes]] = [
 LINES: list[tuple[str, bytes]] = [
     ("JSON is malformed", b"hello\n"),
     ("Expected `object`, got `array`", b"[1,2]\n"),
-    ("the line is cut off", b'{"event":"fail","index":0,"time_us":0,"node":"a"}'),
+    ("the line is cut off", b'{"event":"fail","index":0,"time_us":0,"node":"a"'),
     ("missing required field", b'{"event":"learn","index":0}\n'),
     ("got `str` - at `$.slot`", LEARN + b'"slot":"1","value":"noop","ballot":[1,1],"votes":[]}\n'),
     ("out of range", LEARN + b'"slot":' + b"9" * 5_000 + b"}\n"),

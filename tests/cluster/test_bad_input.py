@@ -91,9 +91,10 @@ BAD: list[tuple[str, dict[str, object]]] = [
     ("matches some node", {"links": [{"from": "cleint-*", "to": "*", "drop": 1}]}),
     ("item 0, drop: expected", {"links": [{"from": "*", "to": "*", "drop": 2}]}),
     # Cities.
-    ("expected 1 to 200 cities", {"latency_matrix": {}}),
+    ("expected 1 to 300 cities", {"latency_matrix": {}}),
     ("from 'A' to 'B': expected", {"latency_matrix": {"A": {"B": "-1ms"}}}),
-    ("from 'B' to 'A': expected", {"latency_matrix": {"A": {"B": "1ms"}}}),
+    ("from 'B' to 'A': expected",
+     {"latency_matrix": {"A": {"B": "1ms"}}, "regions": {"*": "A", "leader-0": "B"}}),
     ("regions, leader-0: expected", {"latency_matrix": {"A": {}}}),
     ("did you mean 'Rome'", {"latency_matrix": {"Rome": {}}, "regions": {"*": "Roma"}}),
     ("none without latency_matrix", {"regions": {"*": "A"}}),
