@@ -5,6 +5,8 @@
     run = simulate(Scenario.named("2009"), seed=7)
 
 A run depends only on its scenario and its seed.
+
+PYTEST_DONT_REWRITE: or pytest would warn in any project that imports Hypothesis before it starts.
 """
 
 from typing import TYPE_CHECKING

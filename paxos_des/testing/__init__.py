@@ -1,29 +1,34 @@
 """Tests of protocols with Hypothesis and pytest.
 
-Only here are Hypothesis and pytest imported: `pip install "paxos_des[testing]"`.
+Only here are Hypothesis and pytest imported: `pip install hypothesis pytest`.
 """
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from paxos_des._extras import require_packages
 from paxos_des._lazy import lazy_getattr
 
 if TYPE_CHECKING:
     from paxos_des.testing.assertions import SafetyViolation, assert_histories_agree, assert_safe
+    from paxos_des.testing.drawn_scenarios import scenarios
     from paxos_des.testing.live_cluster import LiveCluster
     from paxos_des.testing.stateful import ClusterMachine
     from paxos_des.testing.strategies import runs
+    from paxos_des.untested import UntestedWarning
 
 __all__ = [
     "ClusterMachine",
     "LiveCluster",
     "SafetyViolation",
+    "UntestedWarning",
     "assert_histories_agree",
     "assert_safe",
     "runs",
+    "scenarios",
 ]
 
 # Imported on first use, as pytest imports the plugin each time it starts.
-__getattr__ = lazy_getattr(
+_find = lazy_getattr(
     __name__,
     {
         "ClusterMachine": "paxos_des.testing.stateful",
@@ -31,9 +36,17 @@ __getattr__ = lazy_getattr(
         "SafetyViolation": "paxos_des.testing.assertions",
         "assert_histories_agree": "paxos_des.testing.assertions",
         "assert_safe": "paxos_des.testing.assertions",
+        "UntestedWarning": "paxos_des.untested",
+        "scenarios": "paxos_des.testing.drawn_scenarios",
         "runs": "paxos_des.testing.strategies",
     },
 )
+
+
+def __getattr__(name: str) -> Any:  # noqa: ANN401 - any object
+    if name in ("ClusterMachine", "runs", "scenarios"):
+        require_packages(f"paxos_des.testing.{name}", "hypothesis")
+    return _find(name)
 
 
 def __dir__() -> list[str]:

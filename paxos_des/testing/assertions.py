@@ -1,14 +1,8 @@
 """Assertions about runs. An error describes a small schedule that has the same failure."""
 
-import os
-import sys
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+import warnings
+from contextlib import closing, suppress
 from functools import cached_property, lru_cache
-from pathlib import Path
-from tempfile import gettempdir
-from time import perf_counter
-from typing import Any
 
 from paxos_des.checks.check import Violation
 from paxos_des.errors import InputError, mismatch, short_repr
@@ -22,7 +16,13 @@ from paxos_des.run import Run, simulate
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.shrink import shrink
 from paxos_des.sim.choices import Choice
+from paxos_des.testing.engine import is_in_test, is_trial, untimed
+from paxos_des.testing.pytest_plugin import failure_folder
+from paxos_des.testing.tally import current_tally
+from paxos_des.untested import UntestedWarning
 
+HISTORY_CHECKS = ("agreement", "no-exceptions")
+"""What `assert_histories_agree` reports. Only these end a run that Hypothesis draws."""
 NOT_SAFETY = ("liveness", "something-chosen")
 """Checks of progress: a run that violates them can still be safe."""
 SHRINK_RUNS, SHRINK_SECONDS = 2_000, 30.0
@@ -40,6 +40,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
     def __init__(self, run: Run, violation: Violation) -> None:
         super().__init__(violation.check, violation.message)
         self.run = run
+        self.verdict = run.verdict  # this also tells a drawn run that its violation was seen
         self.violation = violation
 
     def __str__(self) -> str:
@@ -59,11 +60,11 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         failure = self.failure
         if failure is None:
             return f"It happens in {self.run!r}; its schedule alone does not reproduce it.\n"
-        default = Path(gettempdir()) / "paxos-des-failures"
-        folder = Path(os.environ.get("PAXOS_DES_FAILURES", default))
-        folder.mkdir(parents=True, exist_ok=True)
-        file = folder / f"{failure.check}-{failure.digest[:10]}.json"
-        failure.save(file)
+        try:
+            file = failure_folder() / f"{failure.check}-{failure.digest[:10]}.json"
+            failure.save(file)
+        except (OSError, InputError) as error:
+            return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
         page = file.with_suffix(".html")
         is_saved = save_page(failure, page)
         more = f"\nTo follow it step by step, open {page} in a browser.\n" if is_saved else ""
@@ -88,26 +89,44 @@ def assert_safe(run: Run) -> None:
     """
     __tracebackhide__ = True  # pytest shows the line of the test
     _require_run(run)
+    add_to_tally(run)
     for violation in run._violations:
         if violation.check not in NOT_SAFETY:
             raise SafetyViolation(run, violation)
 
 
 def assert_histories_agree(run: Run) -> None:
-    """Raise an error if two leaders have learned different values for a slot.
+    """Raise an error if two leaders have learned different values for a slot, or a node raised.
 
     A slot that a leader has not learned does not count. What leaders learned before a crash does.
-    The error is that of `assert_safe`.
+    The error is that of `assert_safe`. If nothing was learned, it gives an `UntestedWarning`; in a
+    Hypothesis test, only if that holds for all runs.
 
     A run ends when any check is violated. If this is another one than `agreement`, the run is
     repeated without the other checks.
     """
     __tracebackhide__ = True
     _require_run(run)
+    add_to_tally(run)
     run = agreement_run(run)
     for violation in run._violations:
-        if violation.check == "agreement":
+        if violation.check in HISTORY_CHECKS:
             raise SafetyViolation(run, violation)
+    tally = current_tally()
+    tally.compares_histories = True
+    tally.has_learned |= _has_learned(run)
+    if not is_in_test() and not tally.has_learned:
+        message = "nothing was learned in this run, so no histories were compared"
+        warnings.warn(message, UntestedWarning, stacklevel=2)
+
+
+def add_to_tally(run: Run) -> None:
+    if is_trial() and "verdicts" in vars(run):  # a `SmallestRun` has none yet
+        current_tally().add(run.scenario, run.verdicts, has_learned=_has_learned(run))
+
+
+def _has_learned(run: Run) -> bool:
+    return any(vars(run)["leader_histories"].values())  # not a use by the test: see `DrawnRun`
 
 
 def _require_run(run: object) -> None:
@@ -117,9 +136,9 @@ def _require_run(run: object) -> None:
 
 def agreement_run(run: Run) -> Run:
     """Return the same run with `agreement` as its only check, unless this would change nothing."""
-    if run._violations and run._violations[0].check == "agreement":
+    if run._violations and run._violations[0].check in HISTORY_CHECKS:
         return run
-    if run.verdict != "violated" and "agreement" in run.checks:
+    if (not run._violations or run.stop_at == HISTORY_CHECKS) and "agreement" in run.checks:
         return run
     with untimed():
         return simulate(
@@ -154,27 +173,3 @@ def _shrink(
         with suppress(InputError):
             return shrink(failure, runs_max=runs_max, seconds_max=SHRINK_SECONDS).failure
     return failure
-
-
-def is_trial() -> bool:
-    """Return whether Hypothesis is trying an example that it does not show."""
-    control: Any = sys.modules.get("hypothesis.control")
-    if control is None or not control.currently_in_test_context():
-        return False
-    return not control.current_build_context().is_final
-
-
-@contextmanager
-def untimed() -> Iterator[None]:
-    """Exclude simulations from the time limits of Hypothesis. By default, a test fails if the first
-    ten examples take a second, or if one takes 0.2 seconds.
-
-    Hypothesis excludes only the time of garbage collections. So other time is added to that.
-    """
-    module: Any = sys.modules.get("hypothesis.internal.conjecture.junkdrawer")
-    before_s, start_s = getattr(module, "_gc_cumulative_time", 0.0), perf_counter()
-    try:
-        yield
-    finally:
-        if module is not None:
-            module._gc_cumulative_time = before_s + perf_counter() - start_s

@@ -14,15 +14,19 @@ A subclass selects the scenario, and can add properties:
 """
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any, ClassVar, TypeVar
 
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.testing.assertions import assert_safe
 from paxos_des.testing.live_cluster import LiveCluster
+from paxos_des.testing.tally import current_tally
+from paxos_des.untested import unused_classes
 
 DrawnValue = TypeVar("DrawnValue")
 Table = dict[str, Any]
@@ -45,6 +49,7 @@ SMALL = Scenario(
     request_timeout="200ms",
 )
 """Two leaders that both consider themselves the primary, and so compete for slots."""
+_HEARTBEATS = {"heartbeats": "on", "heartbeat_interval": "40ms", "heartbeat_timeout": "90ms"}
 _TIMES_MS = (100, 50, 20, 10, 5, 1)
 """The longest comes first: Hypothesis prefers it, so one step replaces several."""
 
@@ -70,9 +75,18 @@ class ClusterMachine(RuleBasedStateMachine):
     """Without one, all choices have their default answers, and examples shrink best."""
     cluster: LiveCluster
 
-    @initialize()
-    def start(self) -> None:
-        self.cluster = LiveCluster(self.scenario, seed=self.seed)
+    variations: ClassVar[Sequence[Table]] = (
+        {},
+        _HEARTBEATS,
+        {"phase1": "stable"},
+        {"phase1": "stable", **_HEARTBEATS},
+    )
+    """Changes of the scenario; each example has one of them. The default ones apply only to a
+    scenario that is made from the default one, and only to the keys that it has not changed."""
+
+    @initialize(changes=_one_of(lambda machine: machine._variations))
+    def start(self, changes: Table | None = None) -> None:
+        self.cluster = LiveCluster(self.scenario.replace(**changes or {}), seed=self.seed)
 
     @rule(ms=st.sampled_from(_TIMES_MS))
     def advance(self, ms: int) -> None:
@@ -92,6 +106,13 @@ class ClusterMachine(RuleBasedStateMachine):
     def repair(self, fault: Table) -> None:
         self.cluster.inject(**fault)
 
+    @precondition(lambda self: len(self.scenario.leader_names) > 1)
+    @rule(ms=st.sampled_from((200, 1_000, 3_000)))
+    def replace_primary(self, ms: int) -> None:
+        """Pause the primary, so that another node takes over, and let the old one continue."""
+        self.cluster.inject(pause="primary", duration=f"{ms}ms")
+        self.cluster.advance(ms * 1_000)
+
     @invariant()
     def every_check_holds(self) -> None:
         if self.cluster.violations:
@@ -99,8 +120,26 @@ class ClusterMachine(RuleBasedStateMachine):
 
     def teardown(self) -> None:
         """Apply the checks that need the whole run, unless another one is violated already."""
-        if hasattr(self, "cluster") and not self.cluster.violations and self.cluster.judge():
+        if not hasattr(self, "cluster") or self.cluster.violations:
+            return
+        if self.cluster.judge():
             assert_safe(self.cluster.to_run())
+        has_learned = any(self.cluster._learned.values())
+        verdicts = self.cluster._suite.verdicts
+        current_tally().add(self.cluster.scenario, verdicts, has_learned=has_learned)
+
+    @property
+    def _variations(self) -> list[Table]:
+        """Those that fit the scenario, and use the classes of its protocol."""
+        if self.variations is not ClusterMachine.variations:
+            return list(self.variations) or [{}]
+        keys, usual, found = self.scenario.to_dict(), SMALL.to_dict(), []
+        for variation in self.variations if self.scenario.name == SMALL.name else ():
+            changes = {key: one for key, one in variation.items() if keys.get(key) == usual[key]}
+            with suppress(ScenarioError):
+                if changes not in found and not unused_classes(self.scenario.replace(**changes)):
+                    found.append(changes)
+        return found or [{}]
 
     @property
     def _faults(self) -> list[Table]:

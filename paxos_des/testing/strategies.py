@@ -1,11 +1,10 @@
 """`runs`: simulated runs that Hypothesis draws, and shrinks if a test fails."""
 
-import sys
-from functools import lru_cache
+from functools import lru_cache, partial
 from time import process_time
 from typing import Any
 
-from hypothesis import reject
+from hypothesis import note, reject
 from hypothesis import strategies as st
 
 from paxos_des.checks.suite import CHECKS
@@ -14,12 +13,15 @@ from paxos_des.run import Run
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.testing.assertions import (
+    HISTORY_CHECKS,
     SHRINK_SECONDS,
+    SafetyViolation,
+    add_to_tally,
     agreement_run,
-    is_trial,
     smallest_run,
-    untimed,
 )
+from paxos_des.testing.engine import after_example, is_trial, stop_tracing, untimed
+from paxos_des.testing.tally import Tally, current_tally
 
 GROUPS = 32
 # Hypothesis copies choices of one strategy to others. With three strategies, it draws new runs.
@@ -28,8 +30,16 @@ _SEED = st.integers(0, 2**24 - 1)
 _KEPT = st.binary(min_size=4 * GROUPS, max_size=4 * GROUPS)
 
 
-def runs(scenario: Scenario) -> st.SearchStrategy[Run]:
-    """Return a strategy for runs of a scenario: `@given(runs(scenario))`.
+_VERDICTS = frozenset(("verdict", "violations", "first_violation"))
+_RESULTS = frozenset(("stats", "client_history", "trace"))
+
+
+def runs(scenario: Scenario | st.SearchStrategy[Scenario]) -> st.SearchStrategy[Run]:
+    """Return a strategy for runs of a scenario, or of drawn ones: `@given(runs(scenarios()))`.
+
+    A run goes on after a violation, until histories disagree or a node raises an exception. Such an
+    exception fails the test, unless the test reads the run's verdict or violations. A test that
+    passes gives an `UntestedWarning` for what it has not tested.
 
     Each example is the run of a random seed. If a test fails, Hypothesis shrinks the example. If
     the test fails because a check is violated, the example becomes as small as `paxos-des shrink`
@@ -37,21 +47,58 @@ def runs(scenario: Scenario) -> st.SearchStrategy[Run]:
     need are removed from the schedule, in at most half a minute. The example is shown as code for
     `@example(…)`.
     """
+    if isinstance(scenario, st.SearchStrategy):
+        return _watched_run(scenario)
+    return _watched_run(st.just(_require_scenario(scenario)))
+
+
+def _require_scenario(scenario: object) -> Scenario:
     if not isinstance(scenario, Scenario):
-        expected = "a Scenario, as Scenario.named(…)"
+        expected = "a Scenario, as Scenario.named(…), or a strategy, as scenarios()"
         raise InputError(mismatch("scenario", expected, short_repr(scenario)))
-    return _draw_run(scenario)
+    return scenario
 
 
 @st.composite
-def _draw_run(draw: st.DrawFn, scenario: Scenario) -> Run:
+def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run:
+    stop_tracing()
+    tally = current_tally()
+    run = _draw_run(draw, scenarios, tally)
+    add_to_tally(run)
+    for violation in run._violations:
+        if violation.check == "no-exceptions" and not isinstance(run, SmallestRun):
+            note(f"The run ended with an exception in {violation.message}")
+    run._used.clear()
+    after_example(partial(_on_pass, run, tally), tally.add_failure)
+    return run
+
+
+def _on_pass(run: "DrawnRun", tally: Tally) -> None:
+    """Report the violations that a test has not looked at."""
+    __tracebackhide__ = True
+    tally.compares_histories |= "leader_histories" in run._used
+    if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked":
+        tally.has_other_results |= run.verdicts.get("something-chosen") != "unknown"
+    if run._used & _VERDICTS:
+        return
+    for violation in run._violations:
+        if violation.check == "no-exceptions" and violation is run._violations[0]:
+            tally.add_failure()
+            raise SafetyViolation(run, violation)
+        tally.add_ignored(violation)
+
+
+def _draw_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario], tally: Tally) -> "DrawnRun":
     """Draw the run of a seed. Only if some choices are 0, which is rare, it is a smaller one.
 
     Hypothesis shrinks an example by lowering its choices, and the first ones matter most. So it
-    tries the smallest run with the same violation, then lower seeds, and fewer overrides.
+    tries the smallest run with the same violation, then simpler scenarios, lower seeds, and fewer
+    overrides.
     """
-    _stop_tracing()
-    form, seed, kept = draw(_FORM), draw(_SEED), draw(_KEPT)
+    form, scenario = draw(_FORM), _require_scenario(draw(scenarios))
+    seed, kept = draw(_SEED), draw(_KEPT)
+    if tally.failed_at_s is not None and process_time() > tally.failed_at_s + SHRINK_SECONDS:
+        reject()
     if form > 1:
         # Two bytes for each group, as one of them is often 0 by chance.
         is_kept = [one or other for one, other in zip(kept[::2], kept[1::2], strict=True)]
@@ -59,9 +106,7 @@ def _draw_run(draw: st.DrawFn, scenario: Scenario) -> Run:
             return _simulate(scenario, seed, ())
         if not seed and not any(is_kept):
             reject()  # Hypothesis begins with several of these
-        schedule, since_s = _schedule_of(scenario, seed)
-        if is_trial() and process_time() > since_s + SHRINK_SECONDS:
-            reject()
+        schedule = _schedule_of(scenario, seed)
         # What is left of the first division is divided again: a schedule may have 1,000 overrides.
         for groups in (is_kept[:GROUPS], is_kept[GROUPS:]):
             schedule = tuple(one for index, one in enumerate(schedule) if groups[index % GROUPS])
@@ -75,22 +120,32 @@ def _draw_run(draw: st.DrawFn, scenario: Scenario) -> Run:
 
 
 @lru_cache(maxsize=4)  # while it shrinks, Hypothesis often changes choices that have no effect
-def _simulate(scenario: Scenario, seed: int | None, schedule: tuple[Choice, ...]) -> Run:
-    return DrawnRun(scenario, seed, schedule, "digest", CHECKS, None)
+def _simulate(scenario: Scenario, seed: int | None, schedule: tuple[Choice, ...]) -> "DrawnRun":
+    run = DrawnRun(scenario, seed, schedule, "digest", CHECKS, None, None, HISTORY_CHECKS)
+    if not run._violations:
+        run.stop_at = None  # it is the same run, with shorter code
+    return run
 
 
 @lru_cache(maxsize=16)
-def _schedule_of(scenario: Scenario, seed: int) -> tuple[tuple[Choice, ...], float]:
-    """Return the schedule of a seed, and the CPU time when it was first asked for."""
-    return DrawnRun(scenario, seed, (), "nothing", (), None).unverified_schedule(), process_time()
+def _schedule_of(scenario: Scenario, seed: int) -> tuple[Choice, ...]:
+    return _simulate(scenario, seed, ()).unverified_schedule()
 
 
 class DrawnRun(Run):
-    """A run whose simulation and checks do not count for the time limits of Hypothesis."""
+    """A run that records which attributes a test uses. Its simulation and checks do not count for
+    the time limits of Hypothesis.
+    """
 
     def __init__(self, *given: Any) -> None:  # noqa: ANN401 - as in `Run`
+        self._used: set[str] = set()
         with untimed():
             super().__init__(*given)
+
+    def __getattribute__(self, name: str) -> Any:  # noqa: ANN401 - of the attribute's type
+        if not name.startswith("_"):
+            self._used.add(name)
+        return super().__getattribute__(name)
 
     def _simulate(self, *given: Any, **options: Any) -> Any:  # noqa: ANN401 - as in `Run`
         with untimed():
@@ -106,6 +161,7 @@ class SmallestRun(DrawnRun):
     """
 
     def __init__(self, run: Run) -> None:
+        self._used = set()
         self._larger: Run | None = run
         self.verdict = run.verdict
         self._violations = run._violations[:1]
@@ -131,18 +187,5 @@ class SmallestRun(DrawnRun):
         if self._larger is not None:
             if is_trial():
                 reject()
-            vars(self).update(vars(smallest_run(self._larger)))
+            vars(self).update(vars(smallest_run(self._larger)), _used=self._used)
             self._larger = None
-
-
-def _stop_tracing() -> None:
-    """Stop Hypothesis from finding the lines that only failing examples run, until the next one.
-
-    These would be lines of the simulator, and it takes long to find them.
-    """
-    if type(getattr(sys.gettrace(), "__self__", None)).__module__.startswith("hypothesis."):
-        sys.settrace(None)
-    monitoring: Any = getattr(sys, "monitoring", None)  # from Python 3.12 on
-    for tool in range(6):
-        if monitoring is not None and monitoring.get_tool(tool) == "scrutineer":
-            monitoring.set_events(tool, 0)

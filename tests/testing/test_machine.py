@@ -93,5 +93,5 @@ def broken_by(
         run_state_machine_as_test(machine, settings=how)
     assert why in str(found.value)
     notes: Any = getattr(found.value, "__notes__", [])
-    steps = re.findall(r"^state\.(\w+\(.+\))$", "\n".join(notes), re.MULTILINE)
+    steps = re.findall(r"^state\.(?!start)(\w+\(.+\))$", "\n".join(notes), re.MULTILINE)
     return found.value, steps

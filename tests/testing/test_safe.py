@@ -117,11 +117,12 @@ def test_histories_agree_if_only_another_check_is_violated() -> None:
     pytest.fail("no seed shows it")
 
 
-def test_histories_agree_although_a_node_raises() -> None:
+def test_a_comparison_of_histories_shows_an_exception_in_a_node() -> None:
     run = simulate(Scenario(protocol=Raising), seed=0)
 
-    assert run.verdicts["no-exceptions"] == "violated"
-    assert_histories_agree(run)
+    with pytest.raises(SafetyViolation) as found:
+        assert_histories_agree(run)
+    assert "on_request: ValueError" in found.value.violation.message
 
 
 def test_failures_of_one_bug_have_files_of_their_own(folder: Path) -> None:

@@ -1,0 +1,107 @@
+"""Everything that relies on the internals of Hypothesis. Nothing here imports it."""
+
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from time import perf_counter
+from typing import Any, TypeVar
+
+State = TypeVar("State")
+
+
+def _context() -> Any:  # noqa: ANN401 - a `BuildContext`, or None
+    control: Any = sys.modules.get("hypothesis.control")
+    if control is None or not control.currently_in_test_context():
+        return None
+    return control.current_build_context()
+
+
+def is_in_test() -> bool:
+    return _context() is not None
+
+
+def is_trial() -> bool:
+    """Return whether Hypothesis is trying an example that it does not show."""
+    return is_in_test() and not _context().is_final
+
+
+def after_example(on_pass: Callable[[], object], on_failure: Callable[[], object]) -> None:
+    """Call a function when the test has passed or failed this example, unless it rejects it. An
+    exception in `on_pass` fails the example.
+    """
+    outer = sys.exception()
+    rejection = sys.modules["hypothesis.errors"].UnsatisfiedAssumption
+
+    def call() -> None:
+        __tracebackhide__ = True
+        error = sys.exception()
+        if error is outer:
+            on_pass()
+        elif isinstance(error, Exception) and not isinstance(error, rejection):
+            on_failure()
+
+    _context().tasks.append(call)
+
+
+def per_test(make: Callable[[], State], on_pass: Callable[[State], object]) -> State:
+    """Return an object that all trials of the running test share. `on_pass` gets it after the last
+    one, if none has failed.
+    """
+    if not is_trial():
+        return make()
+    collector = sys.modules["hypothesis.statistics"].collector
+    test, found = getattr(_context(), "wrapped_test", None), collector.value
+    if not isinstance(found, _EndOfTest) or found.test is not test:
+        # One of another test is left if that test was aborted.
+        previous = found.previous if isinstance(found, _EndOfTest) else found
+        found = collector.value = _EndOfTest(test, make(), on_pass, previous)
+    state: State = found.state
+    return state
+
+
+@dataclass(frozen=True)
+class _EndOfTest:
+    """Receives the statistics of a test: this is the only call that Hypothesis makes at its end."""
+
+    test: object
+    state: Any
+    on_pass: Callable[[Any], object]
+    previous: Callable[[Any], object] | None
+
+    def __call__(self, statistics: dict[str, Any]) -> None:
+        sys.modules["hypothesis.statistics"].collector.value = self.previous
+        if self.previous is not None:
+            self.previous(statistics)
+        phases = (one for name, one in statistics.items() if name.endswith("-phase"))
+        if not any(phase["distinct-failures"] for phase in phases):
+            self.on_pass(self.state)
+
+
+@contextmanager
+def untimed() -> Iterator[None]:
+    """Exclude simulations from the time limits of Hypothesis. By default, a test fails if the first
+    ten examples take a second, or if one takes 0.2 seconds.
+
+    Hypothesis excludes only the time of garbage collections. So other time is added to that.
+    """
+    module: Any = sys.modules.get("hypothesis.internal.conjecture.junkdrawer")
+    before_s, start_s = getattr(module, "_gc_cumulative_time", 0.0), perf_counter()
+    try:
+        yield
+    finally:
+        if module is not None:
+            module._gc_cumulative_time = before_s + perf_counter() - start_s
+
+
+def stop_tracing() -> None:
+    """Stop Hypothesis from finding the lines that only failing examples run, until the next one.
+
+    These would be lines of the simulator, and it takes long to find them.
+    """
+    if type(getattr(sys.gettrace(), "__self__", None)).__module__.startswith("hypothesis."):
+        sys.settrace(None)
+    monitoring: Any = getattr(sys, "monitoring", None)  # from Python 3.12 on
+    for tool in range(6):
+        if monitoring is not None and monitoring.get_tool(tool) == "scrutineer":
+            monitoring.set_events(tool, 0)

@@ -1,0 +1,76 @@
+"""Watches the examples of a Hypothesis test, and says what a test that passes has not tested."""
+
+import warnings
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from time import process_time
+
+from paxos_des.checks.check import Verdict, Violation
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.testing.engine import per_test
+from paxos_des.untested import UntestedWarning, unused_classes, why_skipped
+
+_SAY_NOTHING = ("no-exceptions", "something-chosen", "liveness")
+"""Checks that pass whatever the nodes decide."""
+
+
+@dataclass
+class Tally:
+    """What the runs of one test have shown so far."""
+
+    has_learned: bool = False
+    has_other_results: bool = False
+    """Whether a run without learned values had answers or invariants, and these were judged."""
+    compares_histories: bool = False
+    unused: dict[str, set[str]] = field(default_factory=dict)
+    """By protocol, a sentence for each class that no run has used."""
+    liveness: set[str | None] = field(default_factory=set)
+    """For runs with a deadline: why the check was skipped, or None."""
+    ignored: Counter[str] = field(default_factory=Counter)
+    """By check, the number of violations that the test did not look at."""
+    messages: dict[str, str] = field(default_factory=dict)
+    failed_at_s: float | None = None
+    """The CPU time when the first example failed."""
+
+    def add(
+        self, scenario: Scenario, verdicts: Mapping[str, Verdict], *, has_learned: bool
+    ) -> None:
+        self.has_learned |= has_learned
+        if verdicts.get("agreement") == "not checked":
+            judged = (one for name, one in verdicts.items() if name not in _SAY_NOTHING)
+            is_idle = verdicts.get("something-chosen") == "unknown"
+            self.has_other_results |= "ok" in judged and not is_idle
+        unused = set(unused_classes(scenario))
+        self.unused[scenario.protocol] = self.unused.get(scenario.protocol, unused) & unused
+        if scenario.liveness_deadline_us is not None:
+            is_skipped = verdicts.get("liveness") == "not checked"
+            self.liveness.add(why_skipped("liveness", scenario) if is_skipped else None)
+
+    def add_ignored(self, violation: Violation) -> None:
+        self.ignored[violation.check] += 1
+        self.messages.setdefault(violation.check, violation.message)
+
+    def add_failure(self) -> None:
+        self.failed_at_s = self.failed_at_s or process_time()
+
+    def warn(self) -> None:
+        if not self.unused:  # there was no run
+            return
+        sentences = sorted(set().union(*self.unused.values()))
+        if not self.has_learned and (self.compares_histories or not self.has_other_results):
+            sentences.append("nothing was learned in any run, so no histories were compared")
+        if None not in self.liveness:
+            sentences += [f"liveness was not checked in any run: {why}" for why in self.liveness]
+        sentences += [
+            f"the test passes, but {check} is violated in {pluralize(count, 'run')}, "
+            f"for example: {self.messages[check]}"
+            for check, count in self.ignored.items()
+        ]
+        for sentence in sentences:
+            warnings.warn(sentence, UntestedWarning, stacklevel=1)
+
+
+def current_tally() -> Tally:
+    """Return the tally of the running Hypothesis test. It warns when that test has passed."""
+    return per_test(Tally, Tally.warn)
