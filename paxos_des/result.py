@@ -4,7 +4,7 @@ from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 import msgspec
 
@@ -135,7 +135,13 @@ class HistoryRecorder:
 
     def _on_complete(self, entry: CompleteEvent) -> None:
         del self._open[entry.command]
-        self._add(entry.time_us, "ok", entry.command, entry.slot, entry.result)
+        self._add(
+            entry.time_us,
+            cast("RecordType", entry.outcome),
+            entry.command,
+            entry.slot,
+            entry.result,
+        )
 
     def _add(self, at_us: int, kind: RecordType, it: Command, *outcome: Any) -> None:  # noqa: ANN401
         self._records.append(
@@ -184,6 +190,8 @@ class StatsCollector:
         self._invoked_at_us[entry.command] = entry.time_us
 
     def _on_complete(self, entry: CompleteEvent) -> None:
+        if entry.outcome != "ok":
+            return
         self._reply_us.append(entry.time_us - self._invoked_at_us.pop(entry.command))
         self._leased_reads += entry.slot is None
 

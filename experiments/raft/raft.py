@@ -96,7 +96,13 @@ class Raft(Node):
     model = counter
     operations = (("add", 1), ("read",))
     heartbeat = 0.050
-    election_timeout = 0.150, 0.300
+    params = {"election_timeout": 0.150, "election_timeout_max": None}  # noqa: RUF012 - copied
+
+    @property
+    def election_timeout(self) -> tuple[float, float]:
+        """The range of the timeout, in seconds: by default, up to twice the shortest."""
+        shortest = self.params["election_timeout"]
+        return shortest, self.params["election_timeout_max"] or 2 * shortest
 
     def on_start(self) -> None:
         self.current_term: int = self.storage.get("current_term", 0)

@@ -9,12 +9,13 @@ from typing import Any, ClassVar
 
 from paxos_des.checks.check import Check, Observers, Verdict, drop_below
 from paxos_des.checks.evidence import Evidence
-from paxos_des.checks.values import describe_value, json_equal
+from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import NOOP, Command, Slot
 from paxos_des.runtime.events import InstallEvent, SnapshotEvent
 from paxos_des.sim.events import CompleteEvent, LearnEvent
+from paxos_des.values import same_value
 
 
 class LearnedValues:
@@ -92,7 +93,7 @@ class Agreement(Check):
         if first is None:
             return
         value = self._learned.by[first][entry.slot]
-        if not json_equal(value, entry.value):
+        if not same_value(value, entry.value):
             message = (
                 f"slot {entry.slot}: {first} learned {describe_value(value)}, "
                 f"and {entry.node} learned {describe_value(entry.value)}"
@@ -127,7 +128,7 @@ class NeverUnlearned(Check):
 
     def _on_learn(self, entry: LearnEvent) -> None:
         first = self._learned.by[entry.node].get(entry.slot, entry.value)
-        if not json_equal(first, entry.value):
+        if not same_value(first, entry.value):
             old, new = describe_value(first), describe_value(entry.value)
             message = f"slot {entry.slot}: {entry.node} had learned {old}, and then {new}"
             number = self._evidence.number_of("learn", entry.slot, entry.node)
@@ -150,7 +151,7 @@ class SomethingChosen(Check):
         return {CompleteEvent: self._on_complete}
 
     def _on_complete(self, entry: CompleteEvent) -> None:
-        self._is_answered = self._is_answered or isinstance(entry.command, Command)
+        self._is_answered |= entry.outcome == "ok" and isinstance(entry.command, Command)
 
     @property
     def verdict(self) -> Verdict:

@@ -142,6 +142,8 @@ class Liveness(Check):
     - A leader has caught up when it has learned all slots in which any leader had learned a value
       by the time of the last fault. Of your own protocol, only the requests are judged.
     - Nodes that are down are exempt.
+    - A request that a client gives up may just have been lost. But clients must not give up one
+      after another for longer than the deadline, without any answer in between.
     - If the scenario has a nemesis, the last fault is the one that ends all others ("healed").
     - Nothing is checked under an unbounded nemesis: it may break more than the protocol must
       survive without stopping.
@@ -165,6 +167,8 @@ class Liveness(Check):
         self._fault_us, self._fault_number = 0, -1
         self._open: dict[Command, InvokeEvent] = {}
         self._late: _Missed | None = None
+        self._answered_us = -1
+        self._given_up: InvokeEvent | None = None  # the first request since that answer
         self._learned = {name: LearnedPrefix() for name in leaders}
         self._target: Slot = 0
         self._caught_up_us: dict[NodeId, int] = dict.fromkeys(leaders, 0)
@@ -192,7 +196,9 @@ class Liveness(Check):
     def verdict(self) -> Verdict:
         if self._nemesis == "unbounded":
             return "not checked"
-        return "unknown" if self._is_unknown and self.violation is None else super().verdict
+        is_untested = self._given_up is not None and self._answered_us < self._fault_us
+        is_unknown = self._is_unknown or is_untested
+        return "unknown" if is_unknown and self.violation is None else super().verdict
 
     def finish(self, end_us: int) -> None:
         if self._nemesis == "unbounded":
@@ -280,9 +286,18 @@ class Liveness(Check):
         request = self._open.pop(entry.command, None)
         if request is None or self._late is not None:
             return
+        if entry.outcome != "info":
+            self._answered_us, self._given_up = entry.time_us, None
+        elif request.time_us < self._answered_us:
+            return
+        elif self._given_up is None or self._given_up.time_us < self._fault_us:
+            self._given_up = request
+            return
+        else:
+            request = self._given_up
         due_us = max(self._fault_us, request.time_us) + self._deadline_us
         if entry.time_us > due_us:
-            self._late = self._unanswered(entry.command, due_us, request.index, entry.index)
+            self._late = self._unanswered(request.command, due_us, request.index, entry.index)
 
     def _on_learn(self, entry: LearnEvent) -> None:
         self._livelock.changed_us = entry.time_us

@@ -1,14 +1,11 @@
-"""How checks compare values, and how their messages show them."""
+"""How the messages of checks show values."""
 
 import msgspec
 
 from paxos_des.runtime.commands import Command
-from paxos_des.values.equality import format_recorded, same_value
+from paxos_des.values.equality import format_recorded
 
 _encode = msgspec.json.Encoder().encode
-
-
-json_equal = same_value
 
 
 def describe_value(value: object) -> str:

@@ -64,6 +64,7 @@ class PreparedScenario(NamedTuple):
     topology: Topology
     plan: NetworkPlan
     client_config: ClientConfig
+    params: dict[str, object]
     replacements: tuple[Replacement, ...]  # see `forbidden_calls`
 
 
@@ -75,6 +76,7 @@ def prepare(scenario: Scenario) -> PreparedScenario:
         topology,
         _plan(scenario, topology),
         client_config(scenario),
+        dict(scenario.params),
         replacements_for(scenario.protocol),
     )
 
@@ -126,7 +128,7 @@ class Cluster:
         )
         self.choices = choices
         trace.uses_own_types = bool(protocol.kinds)
-        self.roster = Roster(prepared.topology.servers, scenario.horizon_us)
+        self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:
             self._add(name, partial(self._create, name))
@@ -190,6 +192,8 @@ class Cluster:
             disk = machine.use_disk(model)
             disk.ignores_failures = self._protocol.failed_fsync == "ignore"
             disk.truncates_at_rot = self._protocol.corrupt_disk == "truncate"
+        if scenario.default_random == "same":
+            machine.has_own_default_seed = False
         if scenario.has_clocks:
             machine.timers.use_clock(NodeClock(self.env, *scenario.clock_of(name)))
 

@@ -10,6 +10,7 @@ from paxos_des.failure.trust import admit_code
 from paxos_des.node import Node, Request
 from paxos_des.scenario.own_protocol import class_names
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.values.classes import is_of_package
 
 
 def scenario_with_code(
@@ -17,7 +18,10 @@ def scenario_with_code(
 ) -> Scenario:
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
     admit_code(_checked_protocol(keys, where), where, folder, trust=trust)
-    return Scenario.from_dict(keys, where=where)
+    scenario = Scenario.from_dict(keys, where=where)
+    if "default_random" in keys or all(map(is_of_package, scenario.definition.classes)):
+        return scenario  # the nodes of this package do not use `Node.random`
+    return scenario.replace(default_random="same")  # as it was before the key existed
 
 
 class NotImported(Node):

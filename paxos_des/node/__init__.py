@@ -104,7 +104,8 @@ class Node:
         What clients may see: a function that returns, for a state and an operation, the next state
         and the result. The first state is None.
     operations
-        What clients ask for, each as likely. By default, they write different values.
+        What clients ask for, each as likely; or a function of a `Random`, the client's name and the
+        request's number that draws it. By default, they write different values.
     params
         Settings with their defaults, as a dict. The key `params` of a scenario changes them.
     host
@@ -121,7 +122,7 @@ class Node:
     params: Mapping[str, Any]
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
     model: ClassVar[Callable[[Any, Any], tuple[Any, Any]] | None] = None
-    operations: ClassVar[Sequence[Any]] = ()
+    operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
     timer_loops: Sequence[TimerLoop] = ()
     on_nothing: Any = None
     """A method without parameters that is called when an adversarial pump has no message."""

@@ -24,8 +24,9 @@ def default_params(kind: type) -> dict[str, Any]:
 
 
 def params_of_new_node(kind: type) -> dict[str, Any]:
-    given = GIVEN_PARAMS.get({})
-    return {
-        name: copy_of(given.get(name, default), f"params.{name}")
-        for name, default in default_params(kind).items()
-    }
+    given, params = GIVEN_PARAMS.get({}), {}
+    for name, default in default_params(kind).items():
+        value = copy_of(given.get(name, default), f"params.{name}")
+        # A file has no tuples, and may say 1 for 1.0.
+        params[name] = type(default)(value) if type(default) in (tuple, float) else value
+    return params

@@ -59,6 +59,7 @@ def make_operator(scenario: Scenario, name: NodeId) -> Client:
     habits = replace(
         client_config(scenario),
         max_in_flight=1,
+        retries=True,
         arrivals="open",
         waits_us=tuple(later - one for one, later in pairwise(at_us)),
     )

@@ -138,6 +138,16 @@ class ProtocolDefinition:
         return found or tuple(group for group, kind in kinds if hasattr(kind, "run"))
 
     @property
+    def operations(self) -> list[Any] | Callable[..., object]:
+        """What clients ask for: the lists of all classes, or the function that draws it."""
+        listed: list[Any] = []
+        for kind in self.classes:
+            if callable(kind.operations):
+                return kind.operations
+            listed += kind.operations
+        return listed
+
+    @property
     def client_habits(self) -> ClientHabits:
         return ClientHabits()
 

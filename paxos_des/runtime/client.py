@@ -7,6 +7,9 @@ waits in a queue; its response time counts from when it is sent.
 After a crash, a client with a disk sends again all that is not answered. It uses no sequence number
 twice, because a request is durable before it is sent. It may invoke or complete a command again
 that it had invoked or completed just before the crash; only the first time is in the trace.
+
+Without retries, a client gives a request up after its timeout or a crash: the outcome is unknown.
+It still follows one redirect, which says that the request was not executed.
 """
 
 from collections.abc import Callable
@@ -47,6 +50,7 @@ class ClientConfig:
     max_in_flight: int | None
     request_timeout_us: int
     request_timeout_max_us: int = 0
+    retries: bool = True
     retry_jitter: float = 0.0
     arrivals: Literal["closed", "open"] = "closed"
     think_min_us: int = 0
@@ -66,6 +70,8 @@ class ClientConfig:
 
 RETRY_TIMER = Timer("retry")
 ARRIVAL_TIMER = Timer("arrive")
+GIVE_UP = "give up "
+"""With a sequence number, the name of a timer."""
 COMPACT_AFTER = 1_000
 """The client stores at least so many answered requests before it deletes them."""
 
@@ -119,6 +125,7 @@ class Client(Node):
         # Only with a disk. None: it was answered.
         self.requests: dict[int, Command | None] = self.storage.map("requests")
         self._is_waiting = False
+        self._changes = 0  # of the leader, after a request was given up
 
     def on_start(self) -> None:
         if self.arrived < self.count:
@@ -143,7 +150,13 @@ class Client(Node):
         self.lowest = min(open_requests, default=self.asked)
         self.arrived = max(self.arrived, self.asked)
         for sequence, command in sorted(open_requests.items()):
-            self._ask(command, self.first_leader(sequence))
+            if self.config.retries:
+                self._ask(command, self.first_leader(sequence))
+            else:
+                self.trace(InvokeEvent, command)
+                self.trace(CompleteEvent, command, "info")
+                self.requests[sequence] = None
+                self.lowest = self.asked
         self.on_start()
 
     def on_message(self, sender: NodeId, message: ClientMessage) -> None:
@@ -158,6 +171,9 @@ class Client(Node):
     def on_timer(self, timer: Timer) -> None:
         if timer == RETRY_TIMER:
             self._on_retry()
+            return
+        if timer.name.startswith(GIVE_UP):
+            self._give_up(int(timer.name.removeprefix(GIVE_UP)))
             return
         if timer == ARRIVAL_TIMER:
             self.arrived += 1
@@ -182,7 +198,7 @@ class Client(Node):
             config = self.config
             longest_us = max(config.request_timeout_max_us, config.request_timeout_us)
             self._wait_us = min(2 * self._wait_us, longest_us)
-        self._set_retry()
+        self._set_timeout()
 
     def _on_reply(self, sender: NodeId, reply: Reply) -> None:
         asking = self.asking.pop(reply.sequence, None)
@@ -191,8 +207,24 @@ class Client(Node):
         config = self.config
         self.primary = None if config.asks_any else sender
         self.trace(CompleteEvent, asking.command, "ok", reply.slot, reply.result)
+        if not config.retries:
+            self.cancel_timer(Timer(f"{GIVE_UP}{reply.sequence}"))
+        self._go_on(reply.sequence)
+
+    def _give_up(self, sequence: int) -> None:
+        asking = self.asking.pop(sequence)
+        if not self.config.asks_any and self.primary in (None, asking.leader):
+            # Each leader gets its turn, even if redirects always lead to one that has failed.
+            others = [one for one in self.leaders if one != asking.leader] or self.leaders
+            self.primary = others[self._changes % len(others)]
+            self._changes += 1
+        self.trace(CompleteEvent, asking.command, "info")
+        self._go_on(sequence)
+
+    def _go_on(self, completed: int) -> None:
+        config = self.config
         if config.is_durable:
-            self.requests[reply.sequence] = None
+            self.requests[completed] = None
         if config.is_windowed:
             while self.lowest < self.asked and self.lowest not in self.asking:
                 self.lowest += 1
@@ -207,7 +239,7 @@ class Client(Node):
         if self._wait_us != config.request_timeout_us:
             self._wait_us = config.request_timeout_us
             if self.asking:
-                self._set_retry()
+                self._set_timeout()
 
     def _on_redirect(self, redirect: Redirect) -> None:
         asking = self.asking.get(redirect.sequence)
@@ -229,14 +261,16 @@ class Client(Node):
             primary = self.primary
             self._ask(command, self.first_leader(sequence) if primary is None else primary)
         self.asked = max(self.asked, below)
-        if self.asking and not self._is_waiting:
+        if self.asking and not self._is_waiting and self.config.retries:
             self._is_waiting = True
-            self._set_retry()
+            self._set_timeout()
 
     def _ask(self, command: Command, leader: NodeId) -> None:
         self.asking[command.sequence] = PendingRequest(command, leader)
         self.trace(InvokeEvent, command, waits=True)
         self.send(leader, Request(command))
+        if not self.config.retries:
+            self._set_timeout(Timer(f"{GIVE_UP}{command.sequence}"))
 
     def _ask_below(self) -> int:
         """Return the first sequence number that may not be sent yet."""
@@ -265,10 +299,10 @@ class Client(Node):
             low_us = high_us = self.config.waits_us[self.arrived]
         self.set_timer_us(ARRIVAL_TIMER, low_us, high_us)
 
-    def _set_retry(self) -> None:
+    def _set_timeout(self, timer: Timer = RETRY_TIMER) -> None:
         wait_us = self._wait_us
         numerator, denominator = self.config.retry_jitter.as_integer_ratio()
-        self.set_timer_us(RETRY_TIMER, wait_us, wait_us + wait_us * numerator // denominator)
+        self.set_timer_us(timer, wait_us, wait_us + wait_us * numerator // denominator)
 
     def _forget_answered(self) -> None:
         """Store only unanswered requests, and the last one, which holds the sequence number."""

@@ -19,6 +19,7 @@ from paxos_des.scenario.delay_syntax import AnyDelay
 from paxos_des.scenario.faults import AnyFault
 from paxos_des.scenario.latency_matrix import AnyMatrix, Regions
 from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.scenario.node_params import AnyParams, Params
 from paxos_des.scenario.own_protocol import AnyProtocol, protocol_in
 from paxos_des.scenario.parse import Duration, DurationOrZero, Probability, Text
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
@@ -43,6 +44,12 @@ class CommonKeys:
     """Protocol that the nodes run: `multi-paxos`, a mutant, or your own: `file.py:Class`."""
     nodes: rules.AnyNodes = rules.NodeCounts()
     """Number of nodes of your own protocol, or a table with the number in each of its groups."""
+    params: AnyParams = Params()
+    """Other values for the `params` that the classes of your protocol declare, as a table."""
+    default_random: Literal["per-node", "same"] = "per-node"
+    """Whether `Node.random` differs between nodes and lives where no seed or schedule decides it.
+    Failures that were saved without this key replay with `same`.
+    """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0
@@ -77,6 +84,10 @@ class CommonKeys:
     """Longest time between two requests of a client, with open arrivals."""
     first_contact: Text = "highest"
     """Leader that a client asks first: `highest`, `spread` (each in turn), `own`, or a name."""
+    client_retries: Literal["on", "off"] = "on"
+    """`off`: a client sends a request once. After `request_timeout` its outcome is unknown, and the
+    client goes on.
+    """
     request_timeout_us: Duration = 2_000_000
     """Time after which a client sends an unanswered request to the next leader."""
     request_timeout_max_us: DurationOrZero = 0

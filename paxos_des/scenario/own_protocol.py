@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from functools import reduce
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
-from inspect import isfunction
+from inspect import isfunction, signature
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -197,7 +197,11 @@ def _check_settings(kind: type[Node]) -> None:
     if not isinstance(kind.invariants, list | tuple) or not all(map(isfunction, kind.invariants)):
         reject(f"{kind.__name__}.invariants", kind.invariants, "a list of functions")
     if not isinstance(kind.operations, list | tuple):
-        reject(f"{kind.__name__}.operations", kind.operations, "a list")
+        try:
+            signature(kind.operations).bind("random", "client", "number")  # type: ignore[arg-type]
+        except (TypeError, ValueError):
+            allowed = "a list, or a function of (random, client, number)"
+            reject(f"{kind.__name__}.operations", kind.operations, allowed)
     if kind.model is not None and not callable(kind.model):
         reject(f"{kind.__name__}.model", kind.model, "a function")
 

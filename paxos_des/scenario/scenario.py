@@ -322,6 +322,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             way = self._regions[source], self._regions[target]
             delay = Constant(self._delays_us.get(way, self.intra_region_delay_us))
         found: dict[str, Any] = {"delay": delay, "drop": self.drop, "duplicate": self.duplicate}
+        if self.client_retries == "off" and source in self.client_names:
+            found["duplicate"] = 0.0  # to a node, a duplicate is the same as a retry
         for rule in self.links:
             if fnmatchcase(source, rule.source) and fnmatchcase(target, rule.target):
                 changes = {key: getattr(rule, key) for key in found}

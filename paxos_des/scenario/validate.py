@@ -6,6 +6,7 @@ that are never undone are computed here.
 
 from collections.abc import Callable, Iterable
 from fnmatch import fnmatchcase
+from itertools import product
 from typing import TYPE_CHECKING
 
 from paxos_des.checks.check import VoterSet
@@ -13,6 +14,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import RULES, Fault
 from paxos_des.scenario.latency_matrix import region_of_nodes
+from paxos_des.scenario.node_params import check_params
 from paxos_des.scenario.parse import located, reject, reject_missing, unparse_duration
 from paxos_des.scenario.rules import unparse
 from paxos_des.scenario.topology import check_fault_target, check_message_types, require_known
@@ -29,6 +31,9 @@ def validate(it: "Scenario") -> None:
     check_value("failed_nodes", lambda: it.failed_names)
     _check_contradictions(it)
     _check_operations(it)
+    _check_declared_operations(it)
+    if it.params:
+        check_params(it.params, it.definition.classes)
     _check_names(it)
     _check_faults(it)
 
@@ -74,6 +79,23 @@ def check_rules(
     for is_wrong, key, allowed in rules:
         if is_wrong:
             reject(key.removesuffix("_us"), unparse(key, getattr(it, key)), allowed)
+
+
+def _check_declared_operations(it: "Scenario") -> None:
+    """Refuse operations of a protocol's classes that clients would never ask for."""
+    operations = it.definition.operations
+    if callable(operations):
+        for kind in it.definition.classes:
+            if kind.operations and kind.operations != operations:
+                reject(
+                    f"{kind.__name__}.operations", kind.operations, "none, as a function draws them"
+                )
+        return
+    named = [one for one in operations if hasattr(one, "_fields")]
+    for one, other in product(named, operations):
+        if one == other and type(one) is not type(other):  # a schedule has only their fields
+            allowed = "named tuples that differ in more than their class: add a field with a name"
+            reject("operations", (one, other), allowed)
 
 
 def _check_operations(it: "Scenario") -> None:

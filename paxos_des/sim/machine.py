@@ -50,6 +50,7 @@ class Machine:
     is_up = True
     is_idle = False  # it is failed, paused or down, so its node handles nothing
     refused: str | None = None  # why the node did not restart: what its disk has lost
+    has_own_default_seed = True  # see the key `default_random`
     _has_started = False
     _lives = 0
     pump: AdversarialPump | None = None
@@ -170,7 +171,8 @@ class Machine:
         return self.env._now
 
     def random_seed(self) -> int | str:
-        return self.choices.random_seed(self.name, self._lives)
+        seed = self.choices.random_seed(self.name, self._lives)
+        return f"{self.name}/{self._lives}" if not seed and self.has_own_default_seed else seed
 
     def report_durable(self, write: Write) -> None:
         """Add to the trace that a write is durable."""

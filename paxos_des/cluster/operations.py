@@ -1,0 +1,130 @@
+"""What each request of a client asks for."""
+
+from bisect import bisect_right
+from collections.abc import Callable, Sequence
+from functools import partial
+from itertools import accumulate
+from random import Random
+
+import msgspec
+
+from paxos_des.errors import ScheduleError, mismatch, short_repr
+from paxos_des.names import NodeId, index_of
+from paxos_des.runtime.commands import Operation, freeze
+from paxos_des.scenario.rules import OperationMix
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import ChoiceSource, canonical_json, stream_id
+from paxos_des.values import same_value
+
+
+def operation_of(
+    scenario: Scenario, client: NodeId, chooser: ChoiceSource
+) -> Callable[[int], Operation]:
+    """Return a function that returns a client's operation by its sequence number."""
+    if scenario.operations != OperationMix():
+        return OperationGenerator(scenario, client, chooser).operation_of
+    operations = scenario.definition.operations
+    if callable(operations):
+        return partial(_drawn_operation, operations, client, chooser)
+    if operations:
+        return partial(_own_operation, operations, client, chooser)
+    index, clients = index_of(client), scenario.clients
+    write = {"register": ("write",), "list": ("append",)}.get(scenario.state_machine, ("put", "x"))
+    return lambda sequence: (*write, index + sequence * clients)
+
+
+def _own_operation(
+    operations: Sequence[Operation], client: NodeId, chooser: ChoiceSource, sequence: int
+) -> Operation:
+    """Choose an operation of one's own protocol. One that it names twice is twice as likely."""
+    texts = tuple(map(canonical_json, operations))
+    found = _choose(chooser, client, sequence, texts, lambda bits: texts[bits * len(texts) >> 64])
+    return operations[texts.index(found)]
+
+
+def _drawn_operation(
+    draw: Callable[..., object], client: NodeId, chooser: ChoiceSource, sequence: int
+) -> Operation:
+    """Let a user's function choose an operation. A schedule holds the operation itself, so that a
+    reader sees it.
+    """
+
+    def text_for(seed: int | str) -> str:
+        operation = draw(Random(seed), client, sequence)  # noqa: S311 - it has to be reproducible
+        text = canonical_json(freeze(operation))
+        if not same_value(operation, msgspec.json.decode(text)):
+            raise TypeError(mismatch("operations", "a plain tuple", short_repr(operation)))
+        return text
+
+    place = (client,)
+    drawn = default = text_for(f"{client}/{sequence}")
+    if chooser.operations is not None:
+        drawn = text_for(chooser.operations.bits(stream_id("operation", place), sequence))
+    name = chooser.name_next(place, {"sequence": sequence})
+    found = chooser.answer("operation", place, name, drawn, default)
+    try:
+        return freeze(msgspec.json.decode(found))
+    except (ValueError, msgspec.DecodeError, RecursionError):
+        where = f"schedule, request {sequence} of {client}"
+        raise ScheduleError(mismatch(where, "an operation as JSON", short_repr(found))) from None
+
+
+def _choose(
+    chooser: ChoiceSource,
+    client: NodeId,
+    sequence: int,
+    possible: Sequence[str],
+    pick: Callable[[int], str],
+) -> str:
+    """Choose an operation, by 64 random bits; the default is the first of the possible ones."""
+    place, drawn = (client,), possible[0]
+    if chooser.operations is not None:
+        stream = stream_id("operation", place)
+        drawn = pick(chooser.operations.bits(stream, chooser.count(stream)))
+    name = chooser.name_next(place, {"sequence": sequence})
+    return str(chooser.answer("operation", place, name, drawn, possible[0], among=possible))
+
+
+class OperationGenerator:
+    """Chooses the operations of one client by their weights, and their keys.
+
+    Each written value is unique, so that stale reads are found: it consists of the client's index
+    and the sequence number. A `cas` compares with the last value that the client wrote there.
+    """
+
+    def __init__(self, scenario: Scenario, client: NodeId, chooser: ChoiceSource) -> None:
+        self._client = client
+        self._index = index_of(client)
+        self._chooser = chooser
+        weights = scenario.operations.weights
+        self._names = tuple(name for name, _ in weights)
+        self._ends = tuple(accumulate(weight for _, weight in weights))
+        has_keys = scenario.state_machine == "kv"
+        keys = tuple(f" k{number}" for number in range(scenario.key_count)) if has_keys else ()
+        self._endings = keys or ("",)
+        self.possible = tuple(name + ending for name in self._names for ending in self._endings)
+        self._written: dict[str, Operation] = {}
+
+    def operation_of(self, sequence: int) -> Operation:
+        name, *key = self._draw(sequence).split()
+        place = "".join(key)
+        if name in ("get", "read"):
+            return (name, *key)
+        if name == "delete":
+            self._written.pop(place, None)
+            return (name, *key)
+        value = f"{self._index}:{sequence}"
+        old = self._written.get(place)
+        self._written[place] = value
+        return (name, *key, old, value) if name == "cas" else (name, *key, value)
+
+    def _draw(self, sequence: int) -> str:
+        """Choose an operation, and a key if there are any: "get k1"."""
+        if len(self.possible) == 1:
+            return self.possible[0]
+        return _choose(self._chooser, self._client, sequence, self.possible, self._pick)
+
+    def _pick(self, bits: int) -> str:
+        keys = len(self._endings)
+        place, key = divmod(bits * self._ends[-1] * keys >> 64, keys)
+        return self._names[bisect_right(self._ends, place)] + self._endings[key]

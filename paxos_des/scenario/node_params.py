@@ -1,0 +1,87 @@
+"""The key `params`: other values for the settings that the classes of a protocol declare."""
+
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from paxos_des.names import did_you_mean
+from paxos_des.node.params import default_params
+from paxos_des.scenario.parse import reject, written_as
+
+_KINDS: tuple[tuple[Any, str], ...] = (
+    (bool, "true or false"),
+    (int | float, "a number"),
+    (str, "a text"),
+    (list | tuple, "a list"),
+    (dict, "a table"),
+)
+
+
+class Params(Mapping[str, Any]):
+    """A frozen table. It holds JSON, so a run sees what a replay of its saved scenario sees."""
+
+    def __init__(self, texts: Iterable[tuple[str, str]] = ()) -> None:
+        self._texts = dict(sorted(texts))
+
+    def __getitem__(self, name: str) -> Any:  # noqa: ANN401 - any JSON
+        return json.loads(self._texts[name])
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._texts)
+
+    def __len__(self) -> int:
+        return len(self._texts)
+
+    def __eq__(self, other: object) -> bool:
+        return self._texts == other._texts if isinstance(other, Params) else dict(self) == other
+
+    def __hash__(self) -> int:
+        return hash(tuple(self._texts.items()))
+
+    def __repr__(self) -> str:
+        return repr(dict(self))
+
+    def to_dict(self) -> dict[str, Any]:
+        return dict(self)
+
+
+def _parse(found: object, where: str) -> Params:
+    if not isinstance(found, Mapping):
+        reject(where, found, "a table, such as { timeout = 0.3 }")
+    if not _is_json(found):
+        reject(where, found, "finite numbers, texts, true, false, and lists and tables of these")
+    return Params((name, json.dumps(value, sort_keys=True)) for name, value in found.items())
+
+
+def _is_json(value: object) -> bool:
+    if isinstance(value, Mapping):
+        return all(type(key) is str and _is_json(part) for key, part in value.items())
+    if isinstance(value, list | tuple):
+        return all(map(_is_json, value))
+    if isinstance(value, int | float):
+        return abs(value) < (2**63 if isinstance(value, int) else float("inf"))
+    return value is None or type(value) is str
+
+
+if TYPE_CHECKING:
+    AnyParams = Params
+else:
+    AnyParams = written_as("table", _parse, Params)
+
+
+def check_params(given: Params, classes: Iterable[type]) -> None:
+    """Refuse a name that no class declares, and a value of another kind than the default."""
+    declared = list(map(default_params, classes))
+    known = sorted({name for one in declared for name in one})
+    for name, value in given.items():
+        if name not in known:
+            allowed = f"one of {', '.join(known)}" if known else "none, as the protocol has none"
+            reject("params", name, allowed, did_you_mean(name, known))
+        for default in (one.get(name) for one in declared):
+            if default is not None and _kind_of(value) != _kind_of(default):
+                reject(f"params, {name}", value, f"{_kind_of(default)}, like its default")
+
+
+def _kind_of(value: object) -> str:
+    found = (words for kind, words in _KINDS if isinstance(value, kind))
+    return next(found, f"a {type(value).__name__}")
