@@ -13,8 +13,11 @@ from paxos_des.cli.files import scenario_of
 from paxos_des.errors import ScenarioError
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.protocol.definition import ProtocolDefinition, ProtocolSettings
 from paxos_des.scenario.protocols import registered
+from paxos_des.sweep import sweep
+from tests.shell import in_process
 
 DUEL = Scenario.named("duel")
 
@@ -223,3 +226,35 @@ def test_checks_find_a_bug_in_the_quorums_of_leaders(monkeypatch):
     monkeypatch.setattr("paxos_des.paxos.quorum.Majority.is_phase2", lambda *_: True)
 
     assert simulate(DUEL).verdicts["learned-chosen"] == "violated"
+
+
+def test_a_sweep_counts_the_messages_and_quorums_of_any_protocol():
+    scenario = TELLERS.replace(first_contact="node-2", stop_when="horizon")
+    table = sweep(
+        {"failed_nodes": [0, 1, 2]}, scenario=scenario, replications=1, warm_up="0us", jobs=1
+    )
+
+    assert table["messages"].tolist() == [9, 9, 9]
+    assert table["quorum_up"].tolist() == [1, 1, 0]
+
+
+def nobody_votes(nodes):
+    assert not any(node.votes for node in nodes if isinstance(node, Acceptor))
+
+
+class Guarded(Acceptor):
+    invariants = (nobody_votes,)
+
+
+def test_the_invariant_of_a_role_is_a_check(tmp_path):
+    run = simulate(DUEL.replace(protocol=Guarded))
+    run.trace.save(tmp_path / "trace.jsonl")
+
+    assert run.first_violation.check == "nobody-votes"
+    assert in_process("check", str(tmp_path / "trace.jsonl"))[0] == 1
+    assert simulate(run.scenario, checks=["agreement"]).verdict == "ok"
+
+
+def test_the_invariant_of_a_role_that_a_function_makes_is_not_ignored():
+    with registered(MULTI_PAXOS.replace("made", acceptor=lambda _, it: Guarded(it.leaders))):
+        assert "nobody_votes" in simulate(DUEL.replace(protocol="made")).first_violation.message

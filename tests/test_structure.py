@@ -11,7 +11,16 @@ MODULES = sorted(PACKAGE.rglob("*.py"))
 
 SAME_SUBJECT = {
     **dict.fromkeys(
-        ("coverage", "partitions", "progress", "suite", "topology", "trace_types", "validate"),
+        (
+            "coverage",
+            "partitions",
+            "progress",
+            "reductions",
+            "suite",
+            "topology",
+            "trace_types",
+            "validate",
+        ),
         "what every protocol has, and what Paxos adds to it",
     ),
     "acceptor": "a role, also of the 2009 program",

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from inspect import signature
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 import msgspec
 
@@ -31,13 +31,14 @@ from paxos_des.paxos.messages import KINDS
 from paxos_des.paxos.progress import UnlearnedCommands, UnlearnedSlots
 from paxos_des.paxos.scenario_space import paxos_space
 from paxos_des.paxos.settings import PaxosSettings, settings_of
-from paxos_des.paxos.summary import consensus_rows
+from paxos_des.paxos.summary import PAXOS_COLUMNS, consensus_rows
 from paxos_des.paxos.topology import AcceptorsTalk, RoleTopology
 from paxos_des.paxos.trace_types import TRACE_TYPES
 from paxos_des.paxos.validate import validate_settings
 from paxos_des.protocol.definition import ClientHabits, FaultMix, ProtocolDefinition
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.progress import LearningProgress
+from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space
 from paxos_des.protocol.topology import Names
 from paxos_des.result import Stats
@@ -49,6 +50,10 @@ from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.trace import Trace
+
+if TYPE_CHECKING:
+    from paxos_des.sweep.leadership import Nodes
+    from paxos_des.sweep.metrics import FurtherColumns
 
 
 @dataclass(frozen=True)
@@ -67,6 +72,7 @@ class Paxos(ProtocolDefinition):
     settings_type = PaxosSettings
     fault_mix = FaultMix(swarms=False, crashes_after_send=False, pauses_everyone=False)
     trace_types = TRACE_TYPES
+    sweep_columns = PAXOS_COLUMNS
     counted_messages = tuple(kind.__name__ for kind in KINDS)
 
     @property
@@ -229,6 +235,11 @@ class Paxos(ProtocolDefinition):
     def summary_rows(self, scenario: Scenario, stats: Stats) -> dict[str, str]:
         return consensus_rows(scenario, stats)
 
+    def meter(self, cluster: Cluster, nodes: "Nodes") -> "FurtherColumns":
+        from paxos_des.paxos.latency_parts import PaxosMeter  # noqa: PLC0415 - sweeps need extras
+
+        return PaxosMeter(cluster, nodes).row
+
     # Searching.
 
     def scenario_space(self, fixed: Keys) -> Space:
@@ -244,6 +255,12 @@ class Paxos(ProtocolDefinition):
             )
             raise ScenarioError(message)
         return 3 * settings.acceptors * (3 + settings.leaders)
+
+    @property
+    def reductions(self) -> Reductions:
+        from paxos_des.paxos.reductions import REDUCTIONS  # noqa: PLC0415 - few runs need it
+
+        return REDUCTIONS
 
     def observe_states(self, cluster: Cluster, on_state: Callable[[int, int], object]) -> None:
         StateCoverage(on_state).observe(cluster)

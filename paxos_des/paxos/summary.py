@@ -1,7 +1,22 @@
-"""What `paxos-des run` says about a run of Paxos."""
+"""What `paxos-des run` says about a run of Paxos, and its columns in a sweep."""
 
 from paxos_des.result import Stats, format_counts
 from paxos_des.scenario.scenario import Scenario, pluralize
+
+PARTS = {
+    "client_retry_us": "until the client asked the leader that proposed its command",
+    "election_us": "no leader was up",
+    "phase_1_us": "the leader prepared its ballot, refused ballots included",
+    "queueing_us": "the request waited in the client, or the leader did something else",
+    "resend_us": "until the leader sent the last Accept again that was needed",
+    "phase_2_us": "from there until the leader had a quorum of votes",
+    "network_us": "the way to the leader and back",
+}
+"""The parts of a latency, by column. Their sum is the latency."""
+PAXOS_COLUMNS = {
+    **{name: f"part of each latency: {says}" for name, says in PARTS.items()},
+    "chosen": "number of commands that were chosen in the whole run",
+}
 
 CONSENSUS_MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
 """The messages of the protocol itself, without those of clients and heartbeats."""

@@ -19,6 +19,7 @@ from paxos_des.node import Node
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.message_types import message_types_beside
 from paxos_des.protocol.progress import LearningProgress, UnlearnedIndexes
+from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space, space_of_nodes
 from paxos_des.protocol.topology import Names, Topology
 from paxos_des.protocol.trace_types import TraceTypes
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
     from paxos_des.result import Stats
     from paxos_des.scenario.scenario import Scenario
     from paxos_des.sim.choices import ChoiceSource
+    from paxos_des.sweep.leadership import Nodes
+    from paxos_des.sweep.metrics import FurtherColumns
 
 MAJORITY_FROM = 3
 """With fewer nodes, any of them may be down for a time. Otherwise a majority has to be up."""
@@ -77,6 +80,8 @@ class ProtocolDefinition:
     settings_type: ClassVar[type[ProtocolSettings]] = ProtocolSettings
     fault_mix: ClassVar[FaultMix] = FaultMix()
     trace_types: ClassVar[TraceTypes] = TraceTypes()
+    sweep_columns: ClassVar[Mapping[str, str]] = {}
+    """The columns that `meter` adds, and what each holds."""
     counted_messages: ClassVar[tuple[str, ...]] = ()
     """Types of message that the statistics list even if none was sent."""
 
@@ -246,6 +251,10 @@ class ProtocolDefinition:
         """Return rows that `paxos-des run` prints, by heading. They may replace `messages`."""
         return {}
 
+    def meter(self, cluster: "Cluster", nodes: "Nodes") -> "FurtherColumns":
+        """Observe a run of a sweep. Return the function that gives further columns of its row."""
+        return lambda _, __: {}
+
     # Searching.
 
     def scenario_space(self, fixed: Keys) -> Space:
@@ -264,6 +273,10 @@ class ProtocolDefinition:
             "elections would never end"
         )
         raise ScenarioError(message)
+
+    @property
+    def reductions(self) -> Reductions:
+        return Reductions()
 
     def observe_states(self, cluster: "Cluster", on_state: Callable[[int, int], object]) -> None:
         """Report the hash of each abstract state that a run reaches, and how promising it is.

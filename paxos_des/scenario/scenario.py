@@ -179,16 +179,6 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """
         return self._but(("", keys))
 
-    def count_of(self, name: NodeId) -> str:
-        """Return the key that counts a node and others like it."""
-        if name in self.client_names:
-            return "clients"
-        if self.is_own:
-            return "nodes"
-        if name in self.leader_names:
-            return "leaders"
-        return "acceptors" if name in self.member_names else "standby_acceptors"
-
     def with_settings(self, settings: Iterable[str]) -> "Scenario":
         """Return this scenario with settings as the command line gives them: `KEY=VALUE`."""
         keys = dict(map(parse_setting, settings))
@@ -423,13 +413,6 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             **{name: value for name, value in settings.items() if name in declared}
         )
         fit_groups(values, given, protocol, where)
-
-
-COUNTS = (("clients", "client_names", 1), ("leaders", "leader_names", 1),
-          ("acceptors", "member_names", 3))  # fmt: skip
-"""The keys that count nodes, the properties with their names, and how many there should be at
-least: with fewer than three acceptors, none may fail, as all of them are needed for a quorum.
-"""
 
 
 def pluralize(number: int, noun: str) -> str:

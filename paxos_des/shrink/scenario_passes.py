@@ -3,9 +3,9 @@
 The passes have a fixed order:
 
 1. No nemesis and no random failures. What these did is then done by faults in the schedule.
-2. Fewer nodes of each kind, and fewer reconfigurations; without each single node; earlier
-   reconfigurations; fewer requests.
-3. Default settings for all features that Paxos does not need; then for each of them.
+2. Fewer nodes of each kind; without each single node; the `Reductions` of the protocol; fewer
+   requests.
+3. Default settings for all features that consensus does not need; then for each of them.
 
 When none of these helps, the run ends soon after the violation (`ended_after`), faults become
 simpler, and every other number changes if that makes the run shorter (`other_numbers`).
@@ -18,7 +18,7 @@ overrides still apply to the same messages, and the same leader has the highest 
 """
 
 import re
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from contextlib import suppress
 from functools import reduce
@@ -32,10 +32,10 @@ from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, injection
 from paxos_des.errors import InputError
 from paxos_des.failure import fault_of
 from paxos_des.names import NodeId, group_of, index_of
+from paxos_des.protocol.reductions import Pass, Smaller
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
 from paxos_des.scenario.keys import FIELDS
-from paxos_des.scenario.protocols import protocol_named
-from paxos_des.scenario.scenario import COUNTS, Scenario
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.shrink.choice_passes import (
     fault_complexity,
@@ -67,7 +67,8 @@ def without_node(scenario: Scenario, name: NodeId) -> Scenario:
     for key, value in scenario.to_dict().items():
         with suppress(_RemovedError):
             renamed[key] = _renamed(value, name)
-    count = scenario.count_of(name)
+    count_of = scenario.definition.reductions.count_of
+    count = "clients" if name in scenario.client_names else count_of(scenario, name)
     if count == "nodes":
         renamed[count] = {group: len(names) for group, names in scenario.groups.items()}
         renamed[count][group_of(name)] -= 1
@@ -151,24 +152,18 @@ def _renamed(found: Any, removed: NodeId, field: str = "") -> Any:  # noqa: ANN4
     return items
 
 
-Smaller = tuple[Scenario, Schedule]
-"""A smaller scenario, and the overrides that apply to it."""
-Pass = Callable[[Scenario, Schedule], Iterator[Smaller]]
-
+NO_STATE_MACHINE: dict[str, Any] = {
+    key: FIELDS[key].default for key in ("state_machine", "operations", "key_count")
+}
 SIMPLE: tuple[dict[str, Any], ...] = (
     {"liveness_deadline_us": None},
-    {"reads": "log"},
-    {"snapshot_interval": "never"},
-    {key: FIELDS[key].default for key in ("state_machine", "operations", "key_count")}
-    | {"reads": "log", "snapshot_interval": "never"},
+    NO_STATE_MACHINE,
     {"clocks": ()},
     {key: FIELDS[key].default for key in ("fsync", "disk_faults", "disks")},
     {"pump": "plain"},
-    {"heartbeats": "off"},
     {"arrivals": "closed"},
     {"retry_jitter": 0.0},
-    {"failed_acceptors": 0},
-    {"failed_leaders": 0},
+    {"failed_nodes": 0},
     {"latency_matrix": None, "regions": ()},
 )  # fmt: skip
 """Settings that are simple; those that depend on each other are in one item."""
@@ -178,11 +173,9 @@ def passes() -> tuple[Pass, ...]:
     """Return the scenario passes in order. Each yields the simplest scenario first."""
     return (
         _without_random_faults,
-        *(_fewer_nodes(*count) for count in COUNTS),
+        fewer_nodes("clients", "client_names", 1),
         _fewer_of_a_group,
-        _fewer_standbys,
-        _fewer_reconfigurations,
-        _earlier_reconfigurations,
+        _reductions,
         _fewer_requests,
         _simpler_settings,
     )
@@ -195,19 +188,19 @@ def ended_after(scenario: Scenario, at_us: int) -> Scenario:
     nemesis = scenario.nemesis
     if nemesis is not None and nemesis.from_us < at_us < horizon_us <= nemesis.until_us:
         changes["nemesis"] = replace(nemesis, until_us=at_us)
-    return next((smaller for smaller, _ in _each_change(scenario, (), changes)), scenario)
+    return next((smaller for smaller, _ in each_change(scenario, (), changes)), scenario)
 
 
 def size_of(scenario: Scenario) -> tuple[Any, ...]:
     """Return the size of a scenario, in numbers that can be compared."""
     differences = [
-        sum(getattr(scenario, key) != value for key, value in changes.items()) for changes in SIMPLE
+        sum(getattr(scenario, key) != value for key, value in changes.items())
+        for changes in _simple(scenario)
     ]
     return (
         int(scenario.nemesis is not None) + len(scenario.random_failures),
-        len(scenario.leader_names) + len(scenario.acceptor_names) + scenario.clients,
-        len(scenario.reconfigurations),
-        sum(change.at_us for change in scenario.reconfigurations),
+        len(scenario.roles.servers) + scenario.clients,
+        scenario.definition.reductions.size(scenario),
         scenario.requests,
         sorted(map(fault_complexity, scenario.faults), reverse=True),
         sum(differences),
@@ -215,7 +208,7 @@ def size_of(scenario: Scenario) -> tuple[Any, ...]:
     )
 
 
-def _each_change(
+def each_change(
     scenario: Scenario, schedule: Schedule, *changes: dict[str, Any]
 ) -> Iterator[Smaller]:
     """Yield the scenario with each of some changes, if that is valid and not the same."""
@@ -231,7 +224,7 @@ def _without_random_faults(scenario: Scenario, schedule: Schedule) -> Iterator[S
         if getattr(scenario, key):
             converted = _as_schedule_faults(schedule, of)
             changes = {key: none, **_needed_devices(scenario, converted)}
-            yield from _each_change(scenario, converted, changes)
+            yield from each_change(scenario, converted, changes)
 
 
 def _needed_devices(scenario: Scenario, schedule: Schedule) -> dict[str, Any]:
@@ -266,7 +259,7 @@ def with_simpler_faults(scenario: Scenario, schedule: Schedule) -> Iterator[Smal
     for place, fault in enumerate(faults):
         for simpler in simpler_faults(fault, scenario.roles):
             changes = {"faults": (*faults[:place], simpler, *faults[place + 1 :])}
-            yield from _each_change(scenario, schedule, changes)
+            yield from each_change(scenario, schedule, changes)
 
 
 def without_faults(
@@ -274,17 +267,17 @@ def without_faults(
 ) -> Iterator[Smaller]:
     """Yield the scenario without some faults, if it is valid."""
     left = tuple(fault for fault in scenario.faults if fault not in removed)
-    yield from _each_change(scenario, schedule, {"faults": left})
+    yield from each_change(scenario, schedule, {"faults": left})
 
 
-def _fewer_nodes(count: str, names: str, least: int) -> Pass:
+def fewer_nodes(count: str, names: str, least: int) -> Pass:
     """Return the pass that removes nodes of a role: all but the first few, or any single one."""
 
     def scenario_pass(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
         number = getattr(scenario, count)
-        if number <= least or (scenario.is_own and count != "clients"):
+        if number <= least:
             return
-        yield from _each_change(
+        yield from each_change(
             scenario, schedule, *({count: fewer} for fewer in range(least, number))
         )
         yield from _without_each(scenario, schedule, getattr(scenario, names)[:-1])
@@ -297,7 +290,7 @@ def _fewer_of_a_group(scenario: Scenario, schedule: Schedule) -> Iterator[Smalle
 
     With any other size, the protocol may fail for a reason that is no bug.
     """
-    for group, kind in (protocol_named(scenario.protocol).kinds or {}).items():
+    for group, kind in scenario.definition.kinds.items():
         names, sizes = scenario.groups[group], getattr(kind, "cluster_sizes", ())
         for size in range(1, len(names)):
             if isinstance(sizes, tuple | list | range | AbstractSet) and size in sizes:
@@ -309,11 +302,6 @@ def _fewer_of_a_group(scenario: Scenario, schedule: Schedule) -> Iterator[Smalle
                         )
 
 
-def _fewer_standbys(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    fewer = ({"standby_acceptors": number} for number in range(scenario.standby_acceptors))
-    yield from _each_change(scenario, schedule, *fewer)
-
-
 def _without_each(
     scenario: Scenario, schedule: Schedule, names: Sequence[NodeId]
 ) -> Iterator[Smaller]:
@@ -322,66 +310,48 @@ def _without_each(
             yield without_node(scenario, name), schedule_without(schedule, name)
 
 
-def _fewer_reconfigurations(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    changes = scenario.reconfigurations
-    if not changes:
-        return
-    none = {"reconfigurations": (), "reconfiguration_lag": "never"}
-    each = (
-        {"reconfigurations": changes[:place] + changes[place + 1 :]}
-        for place in reversed(range(len(changes)))
-    )
-    yield from _each_change(scenario, schedule, {**none, "standby_acceptors": 0}, none, *each)
-
-
-def _earlier_reconfigurations(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    """Try all of them at the start, one microsecond after another; then in less time than now.
-
-    Different times stay different, because changes at one time do not know of each other.
-    """
-    changes = scenario.reconfigurations
-    times_us = sorted({change.at_us for change in changes})
-    at_start = {at_us: rank for rank, at_us in enumerate(times_us)}
-    for new_us in (at_start, *({at_us: at_us // by for at_us in times_us} for by in (10, 2))):
-        if len(set(new_us.values())) == len(times_us):
-            earlier = tuple(replace(change, at_us=new_us[change.at_us]) for change in changes)
-            yield from _each_change(scenario, schedule, {"reconfigurations": earlier})
-
-
 def _fewer_requests(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
     """Try 1, 2, 5, 10 … requests, and one less than now."""
     few = [number for number in ROUND_NUMBERS if 0 < number < scenario.requests]
     fewer = dict.fromkeys((*few, max(scenario.requests - 1, 1)))
     earlier = schedule_earlier(schedule)
     for values in fewer:
-        yield from _each_change(scenario, schedule, {"requests": values})
+        yield from each_change(scenario, schedule, {"requests": values})
         if earlier != schedule:
-            yield from _each_change(scenario, earlier, {"requests": values})
+            yield from each_change(scenario, earlier, {"requests": values})
 
 
 def _simpler_settings(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    everything = {key: value for changes in SIMPLE for key, value in changes.items()}
-    yield from _each_change(scenario, schedule, everything, *SIMPLE)
+    everything = {key: value for changes in _simple(scenario) for key, value in changes.items()}
+    yield from each_change(scenario, schedule, everything, *_simple(scenario))
 
 
-SHORTENING: tuple[Pass, ...] = (
-    _without_random_faults,
-    _fewer_requests,
-    _earlier_reconfigurations,
-    _fewer_reconfigurations,
-)
+def _simple(scenario: Scenario) -> tuple[dict[str, Any], ...]:
+    return (*SIMPLE, *scenario.definition.reductions.simple)
+
+
+def _reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    for scenario_pass in scenario.definition.reductions.passes:
+        yield from scenario_pass(scenario, schedule)
+
+
+def _shortening_reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    for scenario_pass in scenario.definition.reductions.shortening:
+        yield from scenario_pass(scenario, schedule)
+
+
+SHORTENING: tuple[Pass, ...] = (_without_random_faults, _fewer_requests, _shortening_reductions)
 """The passes that make runs much shorter, for a search with random seeds."""
 
-_OTHER_PASSES = frozenset(
-    (*(key for key, _, _ in COUNTS), "standby_acceptors", "requests", "failed_acceptors",
-     "failed_leaders", "horizon_us", "liveness_deadline_us")
-)  # fmt: skip
+
+_OTHER_PASSES = ("clients", "requests", "failed_nodes", "horizon_us", "liveness_deadline_us")
 """Numbers that have passes of their own, and the deadline, which defines what a failure is."""
 
 
 def numeric_keys(scenario: Scenario) -> tuple[str, ...]:
     """Return the keys that hold a number, except for those that have passes of their own."""
-    keys = (key for key in scenario.fields if key not in _OTHER_PASSES)
+    others = (*_OTHER_PASSES, *scenario.definition.reductions.numbers)
+    keys = (key for key in scenario.fields if key not in others)
     return tuple(key for key in keys if type(getattr(scenario, key)) in (int, float))
 
 
@@ -418,4 +388,4 @@ def other_numbers(scenario: Scenario, key: str) -> Iterator[Scenario]:
         if key.endswith("_min_us"):
             longest = key.replace("_min_", "_max_")
             changes[longest] = max(other, getattr(scenario, longest))
-        yield from (smaller for smaller, _ in _each_change(scenario, (), changes))
+        yield from (smaller for smaller, _ in each_change(scenario, (), changes))

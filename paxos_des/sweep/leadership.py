@@ -5,6 +5,7 @@ from typing import Any
 
 import numpy as np
 
+from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.sim.events import (
@@ -110,3 +111,28 @@ class Nodes:
             "false_elections": sum(elections),
             "leaderless_us": np.array(lengths_us, dtype=np.int64),
         }
+
+
+class QuorumTime:
+    """Adds up the time after the warm-up in which enough voters are up."""
+
+    def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
+        self._nodes = nodes
+        self._voters = make_check_context(cluster.scenario).voters
+        self._warm_up_us = self._since_us = warm_up_us
+        self._is_up = True
+        self._up_us = 0
+        nodes.on_change.append(self._on_change)
+
+    def row(self, end_us: int) -> dict[str, float]:
+        self._on_change(end_us)
+        length_us = end_us - self._warm_up_us
+        return {"quorum_up": self._up_us / length_us} if length_us > 0 else {}
+
+    def _on_change(self, now_us: int) -> None:
+        if now_us > self._since_us:
+            self._up_us += (now_us - self._since_us) * self._is_up
+            self._since_us = now_us
+        self._is_up = all(
+            one.can_progress([*filter(self._nodes.is_up, one.members)]) for one in self._voters
+        )

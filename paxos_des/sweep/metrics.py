@@ -1,15 +1,19 @@
 """What the runs of a sweep measure: the columns of its table."""
 
+from collections.abc import Callable, Sequence
 from typing import Any
 
+from paxos_des._lazy import lazy_getattr
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.run import Run
-from paxos_des.scenario.protocols import protocol_named
-from paxos_des.sweep.leadership import Nodes
-from paxos_des.sweep.paxos_metrics import PARTS, PAXOS_COLUMNS, PaxosMeter
-from paxos_des.sweep.service import ServiceMeter, Window
+from paxos_des.runtime.messages import Redirect, Reply, Request
+from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
+from paxos_des.sweep.leadership import Nodes, QuorumTime
+from paxos_des.sweep.service import MeasuredRequest, ServiceMeter, Window
 
-__all__ = ["COLUMNS", "PARTS", "Meter", "Row", "Window"]
+__all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
+__getattr__ = lazy_getattr(__name__, {"PARTS": "paxos_des.paxos.summary"})  # released here
+_OF_CLIENTS = (Request, Reply, Redirect)
 
 COLUMNS = {
     "measured_requests": "number of requests that count",
@@ -22,13 +26,17 @@ COLUMNS = {
     "leader_changes": "number of times that a node took the lead",
     "false_elections": "number of those while another leader was up",
     "leaderless_us": "length of each time in which no leader was up",
-    **PAXOS_COLUMNS,
+    "quorum_up": "share of time in which enough of the initial voters were up to make progress",
+    "messages": "number of messages between nodes in the whole run, without those of clients; in "
+    "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
+    **protocol_named(DEFAULT_PROTOCOL).sweep_columns,
     "simulated_us": "simulated time of the whole run",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.
 Elections, leaders and quorums are measured from the warm-up to the end."""
 
 Row = dict[str, Any]
+FurtherColumns = Callable[[Run, Sequence[MeasuredRequest] | None], Row]
 
 
 class Meter:
@@ -36,15 +44,13 @@ class Meter:
 
     def __init__(self, cluster: Cluster, window: Window) -> None:
         self._window = window
+        self._network = cluster.network
         self._nodes = Nodes(cluster)
         scenario = cluster.scenario
-        hears_answers = (
-            protocol_named(scenario.protocol).client_habits.gets_answers and scenario.total_requests
-        )
+        hears_answers = scenario.definition.client_habits.gets_answers and scenario.total_requests
         self._service = ServiceMeter(cluster, window) if hears_answers else None
-        self._paxos = (
-            None if scenario.is_own else PaxosMeter(cluster, self._nodes, window.warm_up_us)
-        )
+        self._quorum = QuorumTime(cluster, self._nodes, window.warm_up_us)
+        self._further = scenario.definition.meter(cluster, self._nodes)
 
     def row(self, run: Run) -> Row:
         """Return what was measured, by column.
@@ -60,6 +66,9 @@ class Meter:
         if self._service is not None:
             requests = self._service.requests(run)
             found |= self._service.row(run, requests)
-        if self._paxos is not None:
-            found |= self._paxos.row(run, requests)
-        return found
+        messages = sum(
+            count for kind, count in self._network.sent_by_type.items() if kind not in _OF_CLIENTS
+        )
+        return (
+            found | self._quorum.row(end_us) | {"messages": messages} | self._further(run, requests)
+        )

@@ -7,8 +7,8 @@ from paxos_des.cluster.fault_injector import NOTHING, injection
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
-from paxos_des.paxos.types import NOOP, Slot, Value
 from paxos_des.run import Run, simulate
+from paxos_des.runtime.commands import Slot, Value
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
@@ -60,9 +60,7 @@ class LiveCluster:
         histories = {}
         for name, learned in self._learned.items():
             values = [learned[slot] for slot in takewhile(learned.__contains__, count())]
-            if not self.scenario.is_own:
-                values = list(dict.fromkeys(value for value in values if value != NOOP))
-            histories[name] = tuple(values)
+            histories[name] = tuple(self.scenario.definition.effective_values(values))
         return histories
 
     @property

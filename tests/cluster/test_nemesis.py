@@ -11,7 +11,6 @@ from paxos_des import Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.nemesis import FaultBudget, FaultTolerance, Nemesis
 from paxos_des.errors import ScheduleError
-from paxos_des.paxos.quorum import Majority
 from paxos_des.run import Run
 from paxos_des.scenario.faults import Fault, fault
 from paxos_des.scenario.nemesis_config import DRAWN
@@ -271,8 +270,8 @@ def test_the_bound_leaves_quorums() -> None:
 
 def test_the_bound_leaves_quorums_of_every_set_of_acceptors_there_will_be() -> None:
     """Of five, two may crash; of the three that two of them leave, one."""
-    three = SCENARIO.acceptor_names[:3]
-    bound = FaultBudget(BOUND._replace(sets=(*BOUND.sets, (three, Majority(3)))))
+    three = SCENARIO.definition.voter_sets(Scenario(acceptors=3))
+    bound = FaultBudget(BOUND._replace(sets=(*BOUND.sets, *three)))
     crash = [Fault(0, "crash", (name,)) for name in SCENARIO.acceptor_names]
     bound.take(crash[0])
 

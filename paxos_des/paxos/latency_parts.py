@@ -1,4 +1,4 @@
-"""The columns that only Paxos has: the parts of a latency, quorums, and messages."""
+"""The columns that only Paxos has: the parts of a latency, and what was chosen at what cost."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -6,11 +6,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from paxos_des.cluster.check_selection import checks_of
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
+from paxos_des.paxos.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.types import NOOP, Ballot, Slot
 from paxos_des.run import Run
 from paxos_des.sim.events import (
@@ -22,51 +22,6 @@ from paxos_des.sim.events import (
 )
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.service import MeasuredRequest, RequestId, request_id
-
-PARTS = {
-    "client_retry_us": "until the client asked the leader that proposed its command",
-    "election_us": "no leader was up",
-    "phase_1_us": "the leader prepared its ballot, refused ballots included",
-    "queueing_us": "the request waited in the client, or the leader did something else",
-    "resend_us": "until the leader sent the last Accept again that was needed",
-    "phase_2_us": "from there until the leader had a quorum of votes",
-    "network_us": "the way to the leader and back",
-}
-"""The parts of a latency, by column. Their sum is the latency."""
-
-PAXOS_COLUMNS = {
-    **{name: f"part of each latency: {says}" for name, says in PARTS.items()},
-    "quorum_up": "share of time in which enough of the initial acceptors for both phases were up",
-    "messages": "number of Prepare, Promise, Accept, Accepted and Nack in the whole run",
-    "chosen": "number of commands that were chosen in the whole run",
-}
-
-PAXOS = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
-
-
-class QuorumTime:
-    """Adds up the time after the warm-up in which enough acceptors for both phases are up."""
-
-    def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
-        self._nodes = nodes
-        self._acceptors = cluster.scenario.member_names
-        self._quorums = cluster.scenario.quorum_system
-        self._warm_up_us = self._since_us = warm_up_us
-        self._is_up = True
-        self._up_us = 0
-        nodes.on_change.append(self._on_change)
-
-    def row(self, end_us: int) -> dict[str, float]:
-        self._on_change(end_us)
-        length_us = end_us - self._warm_up_us
-        return {"quorum_up": self._up_us / length_us} if length_us > 0 else {}
-
-    def _on_change(self, now_us: int) -> None:
-        if now_us > self._since_us:
-            self._up_us += (now_us - self._since_us) * self._is_up
-            self._since_us = now_us
-        up = [*filter(self._nodes.is_up, self._acceptors)]
-        self._is_up = self._quorums.is_phase1(up) and self._quorums.is_phase2(up)
 
 
 class Parts(NamedTuple):
@@ -122,11 +77,10 @@ class Wait:
 
 
 class PaxosMeter:
-    """Follows each request through the phases of Paxos, and whether a quorum is up."""
+    """Follows each request through the phases of Paxos."""
 
-    def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
+    def __init__(self, cluster: Cluster, nodes: Nodes) -> None:
         self._nodes = nodes
-        self._quorum = QuorumTime(cluster, nodes, warm_up_us)
         self._open: dict[RequestId, Wait] = {}
         self._done: dict[RequestId, Parts] = {}
         self._phase_1: dict[tuple[NodeId, Slot | None], tuple[int, int | None]] = {}
@@ -145,14 +99,13 @@ class PaxosMeter:
     def row(self, run: Run, requests: Sequence[MeasuredRequest] | None) -> dict[str, Any]:
         """Return the columns of Paxos, with the parts of the latencies of these requests."""
         stats = run.stats
-        found: dict[str, Any] = self._quorum.row(stats.simulated_us)
+        found: dict[str, Any] = {}
         if requests is not None:
             parts = [self._parts_of(one, stats.simulated_us) for one in requests]
             columns = np.array(parts, dtype=np.int64).reshape(-1, len(PARTS)).T
             found |= zip(PARTS, columns.copy(), strict=True)
-        if "chosen-once" in checks_of(run.scenario):
-            found["messages"] = sum(stats.messages.get(kind, 0) for kind in PAXOS)
-            found["chosen"] = stats.chosen
+        found["messages"] = sum(stats.messages.get(kind, 0) for kind in CONSENSUS_MESSAGES)
+        found["chosen"] = stats.chosen
         return found
 
     def _parts_of(self, request: MeasuredRequest, end_us: int) -> Parts:

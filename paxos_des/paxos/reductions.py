@@ -1,0 +1,78 @@
+"""Smaller scenarios of Paxos, for the shrinker."""
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from paxos_des.names import NodeId
+from paxos_des.paxos.settings import settings_of
+from paxos_des.protocol.reductions import Reductions, Smaller
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.shrink.scenario_passes import NO_STATE_MACHINE, Schedule, each_change, fewer_nodes
+
+
+def _fewer_standbys(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    fewer = (
+        {"standby_acceptors": number} for number in range(settings_of(scenario).standby_acceptors)
+    )
+    yield from each_change(scenario, schedule, *fewer)
+
+
+def _fewer_reconfigurations(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    changes = settings_of(scenario).reconfigurations
+    if not changes:
+        return
+    none = {"reconfigurations": (), "reconfiguration_lag": "never"}
+    each = (
+        {"reconfigurations": changes[:place] + changes[place + 1 :]}
+        for place in reversed(range(len(changes)))
+    )
+    yield from each_change(scenario, schedule, {**none, "standby_acceptors": 0}, none, *each)
+
+
+def _earlier_reconfigurations(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    """Try all of them at the start, one microsecond after another; then in less time than now.
+
+    Different times stay different, because changes at one time do not know of each other.
+    """
+    changes = settings_of(scenario).reconfigurations
+    times_us = sorted({change.at_us for change in changes})
+    at_start = {at_us: rank for rank, at_us in enumerate(times_us)}
+    for new_us in (at_start, *({at_us: at_us // by for at_us in times_us} for by in (10, 2))):
+        if len(set(new_us.values())) == len(times_us):
+            earlier = tuple(replace(change, at_us=new_us[change.at_us]) for change in changes)
+            yield from each_change(scenario, schedule, {"reconfigurations": earlier})
+
+
+def _size(scenario: Scenario) -> tuple[int, int]:
+    changes = settings_of(scenario).reconfigurations
+    return len(changes), sum(change.at_us for change in changes)
+
+
+def _count_of(scenario: Scenario, name: NodeId) -> str:
+    if name in scenario.leader_names:
+        return "leaders"
+    return "acceptors" if name in settings_of(scenario).member_names else "standby_acceptors"
+
+
+REDUCTIONS = Reductions(
+    passes=(
+        fewer_nodes("leaders", "leader_names", 1),
+        fewer_nodes("acceptors", "member_names", 3),  # of fewer, a quorum needs all
+        _fewer_standbys,
+        _fewer_reconfigurations,
+        _earlier_reconfigurations,
+    ),
+    shortening=(_earlier_reconfigurations, _fewer_reconfigurations),
+    size=_size,
+    numbers=("leaders", "acceptors", "standby_acceptors", "failed_acceptors", "failed_leaders"),
+    simple=(
+        {"reads": "log"},
+        {"snapshot_interval": "never"},
+        NO_STATE_MACHINE | {"reads": "log", "snapshot_interval": "never"},
+        {"heartbeats": "off"},
+        {"failed_acceptors": 0},
+        {"failed_leaders": 0},
+    ),
+    count_of=_count_of,
+)
