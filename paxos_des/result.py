@@ -218,6 +218,7 @@ def header_of(
     schedule: Iterable[Choice],
     verdicts: Mapping[str, Verdict],
 ) -> TraceHeader:
+    has_model = callable(scenario.definition.check_context(scenario).replica)
     return TraceHeader(
         TRACE_FORMAT,
         TRACE_VERSION,
@@ -227,6 +228,7 @@ def header_of(
         scenario.protocol,
         tuple(name for name, verdict in verdicts.items() if verdict != "not checked"),
         hashes_of_classes(scenario.protocol),
+        verdicts.get("linearizability") if has_model else None,
     )
 
 

@@ -69,6 +69,7 @@ class Paxos(ProtocolDefinition):
     acceptors_talk: AcceptorsTalk = "to-leaders"
 
     preset = "2009"
+    is_asynchronous = True  # leases read clocks, and do not rely on timers
     settings_type = PaxosSettings
     fault_mix = FaultMix(swarms=False, crashes_after_send=False, pauses_everyone=False)
     trace_types = TRACE_TYPES

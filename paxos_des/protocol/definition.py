@@ -77,6 +77,9 @@ class ProtocolDefinition:
 
     preset: ClassVar[str] = "own"
     """The scenario of a command that names none."""
+    is_asynchronous: ClassVar[bool] = False
+    """Whether it is known to be safe with any timeouts, delays and losses. If not, shrinking keeps
+    them within what the scenario allows."""
     settings_type: ClassVar[type[ProtocolSettings]] = ProtocolSettings
     fault_mix: ClassVar[FaultMix] = FaultMix()
     trace_types: ClassVar[TraceTypes] = TraceTypes()

@@ -222,7 +222,7 @@ def each_change(
 def _without_random_faults(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
     for key, of, none in (("nemesis", "step", None), ("random_failures", "life", ())):
         if getattr(scenario, key):
-            converted = _as_schedule_faults(schedule, of)
+            converted = as_schedule_faults(schedule, of)
             changes = {key: none, **_needed_devices(scenario, converted)}
             yield from each_change(scenario, converted, changes)
 
@@ -239,7 +239,7 @@ def _needed_devices(scenario: Scenario, schedule: Schedule) -> dict[str, Any]:
     return changes
 
 
-def _as_schedule_faults(schedule: Schedule, of: str) -> Schedule:
+def as_schedule_faults(schedule: Schedule, of: str) -> Schedule:
     """Replace faults of the nemesis (`step`) or random failures (`life`) by the schedule's own."""
     found: list[Choice] = []
     number = sum(override.key.kind == "fault" for override in schedule)
