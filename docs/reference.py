@@ -15,8 +15,8 @@ from paxos_des.checks.check import Check
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
 from paxos_des.fuzz.strategies import STRATEGIES
+from paxos_des.paxos.adapter.partitions import ROLE_SHAPES
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
-from paxos_des.paxos.partitions import ROLE_SHAPES
 from paxos_des.protocol.partitions import SHAPES
 from paxos_des.scenario.faults import OPTIONS, RULES, Fault
 from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys

@@ -22,7 +22,7 @@ from paxos_des.cluster.workload import client_config, client_of
 from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node, Write
 from paxos_des.paxos.acceptor import Acceptor
-from paxos_des.paxos.assembly import cluster_config
+from paxos_des.paxos.adapter.assembly import cluster_config
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Message
 from paxos_des.paxos.records import Timer

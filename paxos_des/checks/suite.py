@@ -42,9 +42,8 @@ FINAL_CHECKS = ("liveness", "something-chosen")
 """Checks whose verdict depends on when the run ends."""
 
 
-__getattr__ = lazy_getattr(
-    __name__, {"CheckSuite": "paxos_des.paxos.checks.suite"}
-)  # released here
+# It was released under this path.
+__getattr__ = lazy_getattr(__name__, {"CheckSuite": "paxos_des.paxos.checks.suite"})
 
 
 class Selection(NamedTuple):

@@ -36,9 +36,8 @@ from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.trace import Trace
 
 T = TypeVar("T")
-__getattr__ = lazy_getattr(
-    __name__, {"cluster_config": "paxos_des.paxos.assembly"}
-)  # released here
+# It was released under this path.
+__getattr__ = lazy_getattr(__name__, {"cluster_config": "paxos_des.paxos.adapter.assembly"})
 
 
 def once_per_scenario(function: Callable[[Scenario], T]) -> Callable[[Scenario], T]:

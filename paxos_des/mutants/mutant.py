@@ -10,7 +10,7 @@ from typing import Any, Literal, TypeVar, get_args
 from paxos_des.errors import InputError, ScenarioError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.paxos.acceptor import Acceptor
-from paxos_des.paxos.assembly import make_acceptor
+from paxos_des.paxos.adapter.assembly import make_acceptor
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS, Paxos

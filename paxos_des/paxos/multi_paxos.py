@@ -21,20 +21,20 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, client_name, index_of
 from paxos_des.node import Node
 from paxos_des.paxos.acceptor import Acceptor
-from paxos_des.paxos.assembly import cluster_config, make_acceptor, make_operator
+from paxos_des.paxos.adapter.assembly import cluster_config, make_acceptor, make_operator
+from paxos_des.paxos.adapter.coverage import StateCoverage, observe_ballots
+from paxos_des.paxos.adapter.progress import UnlearnedCommands, UnlearnedSlots
+from paxos_des.paxos.adapter.scenario_space import paxos_space
+from paxos_des.paxos.adapter.summary import PAXOS_COLUMNS, consensus_rows
+from paxos_des.paxos.adapter.topology import AcceptorsTalk, RoleTopology
+from paxos_des.paxos.adapter.trace_types import TRACE_TYPES
+from paxos_des.paxos.adapter.validate import validate_settings
 from paxos_des.paxos.checks.quorum_rule import has_both_quorums
 from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.config import ClusterConfig
-from paxos_des.paxos.coverage import StateCoverage, observe_ballots
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import KINDS
-from paxos_des.paxos.progress import UnlearnedCommands, UnlearnedSlots
-from paxos_des.paxos.scenario_space import paxos_space
 from paxos_des.paxos.settings import PaxosSettings, settings_of
-from paxos_des.paxos.summary import PAXOS_COLUMNS, consensus_rows
-from paxos_des.paxos.topology import AcceptorsTalk, RoleTopology
-from paxos_des.paxos.trace_types import TRACE_TYPES
-from paxos_des.paxos.validate import validate_settings
 from paxos_des.protocol.definition import ClientHabits, FaultMix, ProtocolDefinition
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.progress import LearningProgress
@@ -237,7 +237,7 @@ class Paxos(ProtocolDefinition):
         return consensus_rows(scenario, stats)
 
     def meter(self, cluster: Cluster, nodes: "Nodes") -> "FurtherColumns":
-        from paxos_des.paxos.latency_parts import PaxosMeter  # noqa: PLC0415 - sweeps need extras
+        from paxos_des.paxos.adapter.latency_parts import PaxosMeter  # noqa: PLC0415
 
         return PaxosMeter(cluster, nodes).row
 
@@ -259,7 +259,7 @@ class Paxos(ProtocolDefinition):
 
     @property
     def reductions(self) -> Reductions:
-        from paxos_des.paxos.reductions import REDUCTIONS  # noqa: PLC0415 - few runs need it
+        from paxos_des.paxos.adapter.reductions import REDUCTIONS  # noqa: PLC0415
 
         return REDUCTIONS
 

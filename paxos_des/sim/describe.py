@@ -99,7 +99,7 @@ _PARTITIONS = {
     "constrained-election": "let only one node, not the primary, reach a majority",
     "chained": "let nodes reach only their neighbours in a chain",
 }
-"""What each partition of `scenario.partitions` does."""
+"""What each partition of `protocol.partitions` does."""
 
 
 def _aim(action: str, aim: object, table: Mapping[str, Any]) -> str:

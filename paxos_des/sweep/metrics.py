@@ -12,7 +12,8 @@ from paxos_des.sweep.leadership import Nodes, QuorumTime
 from paxos_des.sweep.service import MeasuredRequest, ServiceMeter, Window
 
 __all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
-__getattr__ = lazy_getattr(__name__, {"PARTS": "paxos_des.paxos.summary"})  # released here
+# It was released under this path.
+__getattr__ = lazy_getattr(__name__, {"PARTS": "paxos_des.paxos.adapter.summary"})
 _OF_CLIENTS = (Request, Reply, Redirect)
 
 COLUMNS = {

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from paxos_des.errors import ScenarioError
-from paxos_des.paxos.topology import RoleTopology
+from paxos_des.paxos.adapter.topology import RoleTopology
 from paxos_des.scenario.faults import RULES, Fault, fault
 
 ROLES = RoleTopology(

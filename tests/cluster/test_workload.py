@@ -8,7 +8,7 @@ import pytest
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.workload import client_config, count_of, operation_of
-from paxos_des.paxos.assembly import cluster_config
+from paxos_des.paxos.adapter.assembly import cluster_config
 from paxos_des.paxos.state_machines import MACHINES
 from paxos_des.paxos.types import Operation
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource

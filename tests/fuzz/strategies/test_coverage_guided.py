@@ -8,7 +8,7 @@ from paxos_des.fuzz.strategies.coverage_guided import (
     mutate,
 )
 from paxos_des.fuzz.strategies.overlapping_rounds import OverlappingRounds
-from paxos_des.paxos.coverage import StateCoverage
+from paxos_des.paxos.adapter.coverage import StateCoverage
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scheduled_run import run_scheduled
 from paxos_des.sim.choices import Random

@@ -8,9 +8,9 @@ import numpy as np
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
+from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
-from paxos_des.paxos.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.types import NOOP, Ballot, Slot
 from paxos_des.run import Run
 from paxos_des.sim.events import (

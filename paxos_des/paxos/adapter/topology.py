@@ -5,7 +5,7 @@ from itertools import permutations
 from typing import Literal
 
 from paxos_des.names import NodeId, group_of
-from paxos_des.paxos.partitions import cut_in_shape
+from paxos_des.paxos.adapter.partitions import cut_in_shape
 from paxos_des.protocol.partitions import Links
 from paxos_des.protocol.topology import PRIMARY, Names, Topology
 
