@@ -9,7 +9,7 @@ restarts. Fuzzing strategies use this to explore orders directly.
 
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from msgspec.structs import replace
@@ -110,6 +110,7 @@ class ScheduledRun:
     behaviour: int  # a hash of what happened: see `TraceSignature`
     operations: tuple[Choice, ...]  # the overrides for what clients requested
     env: ScheduledEnvironment  # knows which events there were
+    verdicts: dict[str, Verdict] = field(default_factory=dict)
 
     @property
     def end_us(self) -> int:
@@ -187,7 +188,9 @@ def run_scheduled(
     suite = simulation.suite
     violation = next(iter(suite.violations), None)
     operations = tuple(choices.remembered)
-    return ScheduledRun(scenario, suite.verdict, violation, signature.digest(), operations, env)
+    return ScheduledRun(
+        scenario, suite.verdict, violation, signature.digest(), operations, env, suite.verdicts
+    )
 
 
 def scheduled_choices(

@@ -2,13 +2,14 @@
 
 import warnings
 
+from paxos_des._text import InputWarning
 from paxos_des.cluster.cluster import once_per_scenario, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 
 
-class UntestedWarning(UserWarning):
+class UntestedWarning(InputWarning):
     """Runs pass without testing something that they were meant to test."""
 
 
@@ -32,12 +33,19 @@ def warn_of_unused_classes(scenario: Scenario) -> None:
         warnings.warn(sentence, UntestedWarning, stacklevel=3)
 
 
-def why_skipped(check: str, scenario: Scenario) -> str:
-    """Return why a check that was selected has the verdict "not checked"."""
+def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str:
+    """Return why a check that was selected has the verdict "not checked". Without `is_timed`, a
+    scheduler may have picked the order of events.
+    """
     if check == "liveness":
         if scenario.liveness_deadline_us is None:
             return "liveness_deadline is not set"
-        return "the faults were not bounded (set nemesis.bounded=yes)"
+        unbounded = "the faults were not bounded (set nemesis.bounded=yes)"
+        scheduled = "a scheduler picked the order of events (use --strategy random-delays)"
+        bounded = "yes" if scenario.nemesis is None else scenario.nemesis.bounded
+        if is_timed or bounded == "no":
+            return unbounded
+        return scheduled if bounded == "yes" else f"{unbounded}, or {scheduled}"
     return {
         "agreement": "no node called learned",
         "stable-history": "no node called learned",

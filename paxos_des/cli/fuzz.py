@@ -25,6 +25,7 @@ from paxos_des.report.failure_text import options_to_open
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import describe
+from paxos_des.untested import why_skipped
 
 OVERRIDES_SHOWN = 12
 """Overrides of a failure that are printed; its file has all."""
@@ -107,6 +108,7 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     if report.unanswered and scenario.is_own and scenario.liveness_deadline_us is None:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
+    yield from _skipped(report)
     now = max(0, done - report.before)  # before, more schedules may have been tried
     speed = f", {rate(now, report.seconds)} schedules/s" if now else ""
     before = f"; {report.before:,} schedules were done before" if report.before else ""
@@ -125,6 +127,22 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         seed, message = report.errors[0]
         runs = pluralize(len(report.errors), "schedule")
         yield "errors", f"an assertion failed in {runs}, first with seed {seed}: {message}"
+
+
+def _skipped(report: FuzzReport) -> Iterator[Row]:
+    """Yield the skipped checks that were asked for, with reasons; then others that never ran."""
+    scenario, others = report.scenario, []
+    has_deadline = scenario.liveness_deadline_us is not None
+    for check, count in report.skipped.items():
+        if check in report.named_checks or (check == "liveness" and has_deadline):
+            why = why_skipped(check, scenario, is_timed=report.strategy == "random-delays")
+            yield "not checked", f"{check} in {pluralize(count, 'schedule')}: {why}"
+        elif count == report.schedules:
+            others.append(check)
+    if others:
+        yield "not checked", ", ".join(others)
+    if has_deadline and report.skipped["liveness"] and report.unanswered:
+        yield "unanswered", f"requests in {pluralize(report.unanswered, 'schedule')}"
 
 
 def _bug(bug: Bug) -> Iterator[Row]:
@@ -178,6 +196,7 @@ def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
         "ok": report.schedules - report.violated - report.unknown,
         "violated": report.violated,
         "unknown": report.unknown,
+        "not_checked": report.skipped,
         "errors": report.errors,
         "behaviours": report.behaviours,
         "behaviours_once": report.once,

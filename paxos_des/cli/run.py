@@ -29,6 +29,7 @@ from paxos_des.run import Run, simulate
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
+from paxos_des.untested import why_skipped
 
 
 def run(
@@ -94,6 +95,8 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from _faults(done)
     yield "ended", _end(done)
     yield from verdict_rows(done.verdicts)
+    if done.scenario.liveness_deadline_us and done.verdicts.get("liveness") == "not checked":
+        yield "", f"liveness: {why_skipped('liveness', done.scenario)}"
     yield "digest", done.digest or "none"
     yield "took", f"{wall_s:.2f} s for {stats.events:,} events"
 

@@ -9,7 +9,7 @@ interrupted and continued. `coverage-guided` is an exception: what it tries depe
 """
 
 import time
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Collection, Generator
 from concurrent.futures import Executor, Future
 from contextlib import ExitStack, closing
@@ -41,6 +41,7 @@ from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
+from paxos_des.untested import warn_of_unused_classes
 from paxos_des.workers.pool import worker_pool
 from paxos_des.workers.shipment import OtherRunError
 
@@ -107,6 +108,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     """
     stop_import()
     _check_arguments(scenario, seeds, checks, jobs)
+    warn_of_unused_classes(scenario)
     config = FuzzConfig(
         scenario=scenario,
         strategy=strategy,
@@ -125,6 +127,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         report = FuzzReport(
             scenario=scenario, strategy=strategy, checks=config.checks, seeds=seeds,
             jobs=min(jobs, len(seeds)), before=min(before, len(seeds)),
+            named_checks=() if tuple(checks) in (CHECKS, checks_of(scenario)) else config.checks,
         )  # fmt: skip
         fuzzer = _Fuzzer(
             config=config, worker=worker, journal=journal, folder=folder, save=save,
@@ -268,6 +271,8 @@ class _Fuzzer:
         self.behaviours.append(chunk.behaviours[: BYTES_PER_BEHAVIOUR * (stop - chunk.start)])
         report.steps = max(report.steps, chunk.steps)
         report.unanswered += chunk.unanswered
+        for check, digits in chunk.skipped.items():
+            report.skipped += Counter({check: digits.count("1", 0, stop - chunk.start)})
         report.schedules = stop - report.seeds.start
         return is_over
 

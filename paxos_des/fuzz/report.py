@@ -66,6 +66,9 @@ class FuzzReport:
     violated: int = 0
     unknown: int = 0
     unanswered: int = 0  # schedules in which some request had no answer at the end
+    named_checks: tuple[str, ...] = ()  # empty if the checks are the default ones
+    skipped: Counter[str] = field(default_factory=Counter)
+    """By check: number of schedules in which its verdict was "not checked"."""
     errors: list[tuple[int, str]] = field(default_factory=list)
     """Seeds under which an assertion failed, each with its message. They count as unknown too."""
     behaviours: int = 0  # distinct ones
@@ -85,11 +88,13 @@ class FuzzReport:
         """One verdict for all schedules.
 
         It is "violated" if a failure could be replayed. It is "unknown" if none could, a schedule
-        is not reproducible, an assertion failed, or all verdicts are unknown. Else, it is "ok".
+        is not reproducible, an assertion failed, all verdicts are unknown, or a check that was
+        selected by name was never checked. Else, it is "ok".
         """
         if self.bugs:
             return "violated"
-        is_unknown = self.violated or self.difference or self.errors
+        is_skipped = any(self.skipped[check] == self.schedules for check in self.named_checks)
+        is_unknown = self.violated or self.difference or self.errors or is_skipped
         return "unknown" if is_unknown or self.unknown == self.schedules else "ok"
 
     @property

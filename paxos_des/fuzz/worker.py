@@ -70,6 +70,8 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     files: Hashes = {}
     """The hashes of the user's files on which the results depend, without those of earlier chunks
     of the same worker."""
+    skipped: dict[str, str] = {}
+    """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
 
     def __post_init__(self) -> None:
         """Reject what this package did not write: msgspec raises a ValidationError."""
@@ -128,6 +130,7 @@ class Worker:
         behaviours = bytearray()
         findings: list[Finding] = []
         steps = unanswered = 0
+        skipped: dict[str, set[int]] = {}
         for seed in seeds:
             try:
                 attempt = self._strategy.attempt(seed)
@@ -139,6 +142,9 @@ class Worker:
             behaviours += attempt.behaviour.to_bytes(BYTES_PER_BEHAVIOUR, "little")
             steps = max(steps, attempt.steps)
             unanswered += isinstance(attempt, Attempt) and attempt.unanswered > 0
+            for check in self._config.checks:
+                if attempt.verdicts.get(check, "not checked") == "not checked":
+                    skipped.setdefault(check, set()).add(seed)
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
         return Chunk(
@@ -149,6 +155,10 @@ class Worker:
             behaviours=bytes(behaviours),
             findings=findings,
             unanswered=unanswered,
+            skipped={
+                check: "".join("01"[seed in found] for seed in seeds)
+                for check, found in skipped.items()
+            },
             files=self._new_files(),
         )
 

@@ -28,7 +28,7 @@ def test_without_a_failure_it_says_how_much_that_proves() -> None:
 
     assert (code, complaint) == (0, "")
     assert printed.startswith("duel · multi-paxos · random-delays, seeds 0:20 · ok\n")
-    assert "schedules   20: 20 ok, 0 violated, 0 unknown" in printed
+    assert "schedules    20: 20 ok, 0 violated, 0 unknown" in printed
     assert "a probability of at most 0.139 (95% confidence; rule of three)" in printed
 
 
@@ -43,7 +43,7 @@ def test_it_says_in_how_many_schedules_requests_have_no_answer(tmp_path: Path) -
         encoding="utf-8",
     )
     arguments = ("fuzz", "--protocol", f"{tmp_path}/silent.py:Silent", "--seeds", "0:3")
-    says = "unanswered  requests in 3 schedules; to check that, set liveness_deadline"
+    says = "unanswered   requests in 3 schedules; to check that, set liveness_deadline"
 
     assert says in in_process(*arguments)[1]
     code, printed, _ = in_process(*arguments, "--set", "liveness_deadline=5s")

@@ -1,7 +1,7 @@
 """The strategy `random-delays`: runs each seed in the timed network."""
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.coverage import TraceSignature
@@ -21,6 +21,7 @@ class Attempt:
     scenario: Scenario
     schedule: Callable[[], tuple[Choice, ...]]
     unanswered: int = 0  # requests
+    verdicts: Mapping[str, Verdict] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,4 +48,5 @@ class RandomDelays:
             self.scenario,
             run.unverified_schedule,
             run.stats.unanswered,
+            run.verdicts,
         )
