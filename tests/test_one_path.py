@@ -258,3 +258,23 @@ def test_the_invariant_of_a_role_is_a_check(tmp_path):
 def test_the_invariant_of_a_role_that_a_function_makes_is_not_ignored():
     with registered(MULTI_PAXOS.replace("made", acceptor=lambda _, it: Guarded(it.leaders))):
         assert "nobody_votes" in simulate(DUEL.replace(protocol="made")).first_violation.message
+
+
+def test_a_role_may_send_messages_of_its_own():
+    @dataclass(frozen=True)
+    class Gossip:
+        names: frozenset
+
+    class Chatty(Leader):
+        def on_start(self):
+            self.send(self.peers, Gossip(frozenset("abcdefgh")))
+
+    first = simulate(DUEL.replace(protocol=Chatty, horizon="1us")).trace[0]
+
+    assert first["message"] == {"type": "Gossip", "names": list("abcdefgh")}
+
+
+def test_roles_without_a_change_keep_the_digest_under_all_faults():
+    scenario = Scenario.named("everything")
+
+    assert simulate(scenario.replace(protocol=SameLeader)).digest == simulate(scenario).digest

@@ -147,7 +147,9 @@ class Suite:
 
     @property
     def verdicts(self) -> dict[str, Verdict]:
-        verdicts: dict[str, Verdict] = dict.fromkeys((*self._usual, *self._names), "not checked")
+        verdicts: dict[str, Verdict] = dict.fromkeys(self._usual, "not checked")
+        if self._names is not self._usual:
+            verdicts |= dict.fromkeys(self._names, "not checked")
         for check in self.checks:
             if check.name in self._names or check.violation is not None:
                 verdicts[check.name] = check.verdict

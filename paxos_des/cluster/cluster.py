@@ -126,7 +126,7 @@ class Cluster:
             scenario, self.env, trace, has_answers=protocol.client_habits.gets_answers
         )
         self.choices = choices
-        trace.uses_own_types = bool(protocol.kinds)
+        trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:

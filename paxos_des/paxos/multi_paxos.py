@@ -6,8 +6,8 @@ A variant replaces a role:
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
-from functools import partial
+from dataclasses import dataclass, field
+from functools import cached_property, partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Self
 
@@ -49,7 +49,7 @@ from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
-from paxos_des.sim.trace import Trace
+from paxos_des.sim.trace import Conversion, Trace
 
 if TYPE_CHECKING:
     from paxos_des.sweep.leadership import Nodes
@@ -67,6 +67,7 @@ class Paxos(ProtocolDefinition):
     """Makes a client that gets no answers, and for which no run waits. None: the usual client."""
     checks: tuple[Callable[[ClusterConfig], Check], ...] = ()
     acceptors_talk: AcceptorsTalk = "to-leaders"
+    conversion: Conversion = field(default="none", kw_only=True)
 
     preset = "2009"
     is_asynchronous = True  # leases read clocks, and do not rely on timers
@@ -75,6 +76,10 @@ class Paxos(ProtocolDefinition):
     trace_types = TRACE_TYPES
     sweep_columns = PAXOS_COLUMNS
     counted_messages = tuple(kind.__name__ for kind in KINDS)
+
+    def __post_init__(self) -> None:
+        # Each run needs these. Caching them later would change the fingerprint of this object.
+        _ = self.classes, self.client_habits
 
     @property
     def home(self) -> str:
@@ -90,11 +95,11 @@ class Paxos(ProtocolDefinition):
                 allowed = "a subclass of Acceptor as 'acceptor', and one of Leader as 'leader'"
                 reject("protocol", f"{group}={kind.__name__}", allowed)
             roles[role] = partial(make_acceptor, kind=kind) if issubclass(kind, Acceptor) else kind
-        return self.replace(name, **roles)
+        return self.replace(name, conversion="added", **roles)
 
     # Nodes and links.
 
-    @property
+    @cached_property
     def classes(self) -> tuple[type[Node], ...]:
         makers = (self.leader, self.acceptor, self.client)
         found = (
@@ -143,7 +148,7 @@ class Paxos(ProtocolDefinition):
     def groups_asked(self) -> tuple[str, ...]:
         return ("leader",)
 
-    @property
+    @cached_property
     def client_habits(self) -> ClientHabits:
         return ClientHabits(asks_any=False, gets_answers=self.client is None)
 

@@ -23,7 +23,7 @@ from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space, space_of_nodes
 from paxos_des.protocol.topology import Names, Topology
 from paxos_des.protocol.trace_types import TraceTypes
-from paxos_des.sim.trace import Trace
+from paxos_des.sim.trace import Conversion, Trace
 
 if TYPE_CHECKING:
     from paxos_des.cluster.cluster import Cluster
@@ -74,6 +74,8 @@ class ProtocolDefinition:
     corrupt_disk: Literal["refuse", "truncate"] = field(default="refuse", kw_only=True)
     """Whether a node refuses to restart if a record is damaged that was acknowledged, or truncates
     its log there."""
+    conversion: Conversion = field(default="all", kw_only=True)
+    """How its messages and stored values are written to the trace."""
 
     preset: ClassVar[str] = "own"
     """The scenario of a command that names none."""
@@ -191,12 +193,9 @@ class ProtocolDefinition:
     # Checks and results.
 
     @property
-    def invariants(self) -> tuple[Callable[..., object], ...]:
-        return tuple(dict.fromkeys(one for kind in self.classes for one in kind.invariants))
-
-    @property
     def invariant_names(self) -> tuple[str, ...]:
-        return tuple(dict.fromkeys(map(invariant_name, self.invariants)))
+        found = [invariant_name(one) for kind in self.classes for one in kind.invariants]
+        return tuple(dict.fromkeys(found))
 
     def invariants_among(self, names: list[str]) -> list[str]:
         """Return which checks of a saved trace are invariants, and no `further_checks`."""

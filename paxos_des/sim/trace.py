@@ -18,12 +18,15 @@ import msgspec
 from paxos_des.names import NodeId
 from paxos_des.node import Write
 from paxos_des.sim.events import DurableEvent, EmitEvent, SendEvent, TraceEvent
-from paxos_des.values.encoding import to_json, to_table
+from paxos_des.values.encoding import encodable, to_json, to_table
 
 TRACE_FORMAT = "paxos-des-trace"
 TRACE_VERSION = 2
 VERSION_WITH_CLASSES = 3
 """The version of a trace with a user's values: those that checks compare are `values.recorded`."""
+Conversion = Literal["all", "added", "none"]
+"""Which data of a protocol is made JSON before msgspec encodes it. Tagged structs need no
+conversion; `added` converts only what is used besides them."""
 Recording = Literal["trace", "digest", "nothing"]
 """`trace` keeps all lines, `digest` only their hash, `nothing` neither."""
 
@@ -69,7 +72,7 @@ class Trace:
         self.block_observers: list[Callable[[list[TraceEvent]], object]] = []  # before encoding
         # Called with the number of events and of bytes; may raise an error if the run is too long.
         self.check_length: Callable[[int, int], object] = lambda _, __: None
-        self.uses_own_types = False  # a user's classes have to be made JSON first
+        self.conversion: Conversion = "none"
         self._bytes = 0
         self._encoder = msgspec.json.Encoder()
         self._hash = sha256()
@@ -127,7 +130,7 @@ class Trace:
     def save(self, path: Path, header: TraceHeader) -> None:
         assert self.recording == "trace", self.recording
         self.flush()
-        if self.uses_own_types:
+        if self.conversion == "all":
             header = msgspec.structs.replace(header, version=VERSION_WITH_CLASSES)
         with path.open("wb") as file:
             file.write(self._encoder.encode(header) + b"\n")
@@ -139,8 +142,9 @@ class Trace:
             return
         for observer in self.block_observers:
             observer(self.block)
-        if self.uses_own_types:
-            self.block[:] = map(_to_json, self.block)
+        if self.conversion != "none":
+            convert = _to_json if self.conversion == "all" else _added_to_json
+            self.block[:] = map(convert, self.block)
         lines = self._encoder.encode_lines(self.block)
         self.block.clear()
         self._hash.update(lines)
@@ -160,6 +164,14 @@ def _to_json(event: TraceEvent) -> TraceEvent:
         for name in _USERS_OWN.intersection(event.__struct_fields__)
     }
     return msgspec.structs.replace(event, **found) if found else event
+
+
+def _added_to_json(event: TraceEvent) -> TraceEvent:
+    found = {
+        name: (to_table if name in ("message", "what") else encodable)(getattr(event, name))
+        for name in _USERS_OWN.intersection(event.__struct_fields__)
+    }
+    return msgspec.structs.replace(event, **found)
 
 
 _USERS_OWN = frozenset(("message", "what", "key", "value", "result"))
