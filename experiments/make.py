@@ -6,6 +6,7 @@ An experiment is a folder with plans (`*.toml`), `figure.py`, and `README.md`. I
 figures are in `results/`, a table for each plan. A plan that was interrupted continues.
 """
 
+import os
 import runpy
 import sys
 from pathlib import Path
@@ -21,7 +22,8 @@ def make(experiment: str, jobs: int = 2) -> None:
     folder = HERE / experiment
     (folder / "results").mkdir(exist_ok=True)
     for plan in sorted(folder.glob("*.toml")):
-        table = sweep(**read_plan(plan), out=UNFINISHED / experiment / plan.stem, jobs=jobs)
+        wanted = read_plan(os.path.relpath(plan))  # a table records the paths in its scenario
+        table = sweep(**wanted, out=UNFINISHED / experiment / plan.stem, jobs=jobs)
         table.to_parquet(folder / "results" / f"{plan.stem}.parquet", compression="zstd")
     runpy.run_path(str(folder / "figure.py"), run_name="__main__")
 

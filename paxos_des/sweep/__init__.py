@@ -3,6 +3,11 @@
 from paxos_des.sweep import sweep
 """
 
+# ruff: noqa: E402 - the packages are checked before they are imported
+from paxos_des._extras import require_packages
+
+require_packages("a sweep", "pandas", "pyarrow", "scipy")
+
 from paxos_des.sweep.plan import read_plan
 from paxos_des.sweep.runner import sweep
 

@@ -28,6 +28,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sweep.metrics import COLUMNS
 
 POINTS_MAX = 1_000_000
+RUNS_MAX = 100_000_000
 DEFAULT = "steady"
 """The scenario that is swept if there is no other."""
 
@@ -90,13 +91,15 @@ REPLACEABLE = ("throughput", "client_wait_us")
 """Plans of earlier releases may give a varied column such a name. It replaces the measured one."""
 
 
-def points_of(vary: Vary, scenario: Scenario) -> tuple[list[Point], list[str]]:
+def points_of(
+    vary: Vary, scenario: Scenario, replications: int = 1
+) -> tuple[list[Point], list[str]]:
     """Return all points, and the combinations that are left out because they are impossible.
 
     Raises
     ------
     ScenarioError
-        If a key or a value is wrong in itself, or no combination is possible.
+        If a key or a value is wrong in itself, or there are no possible combinations or too many.
     """
     if not isinstance(vary, Mapping):
         parse.reject("vary", vary, "a table of values by key")
@@ -104,6 +107,9 @@ def points_of(vary: Vary, scenario: Scenario) -> tuple[list[Point], list[str]]:
     count = prod(map(_length, given.values()))
     if count > POINTS_MAX:
         message = f"vary: expected at most {POINTS_MAX:,} combinations, got {count:,}"
+        raise ScenarioError(message)
+    if count * replications > RUNS_MAX:
+        message = f"sweep: expected at most {RUNS_MAX:,} runs, got {count * replications:,}"
         raise ScenarioError(message)
     columns = {name: _levels(name, values, scenario) for name, values in given.items()}
     _reject_overlaps(columns)

@@ -9,14 +9,13 @@ they were measured. If all runs have the same mean, no interval is drawn. Colour
 colour-blind readers, and markers by everybody.
 """
 
-from paxos_des.errors import InputError
+# ruff: noqa: E402 - the packages are checked before they are imported
+from paxos_des._extras import require_packages
 
-try:
-    import matplotlib as mpl
-    from matplotlib.ticker import PercentFormatter
-except ImportError:
-    MISSING = "figures need Matplotlib: pip install 'paxos_des[sweep]'"
-    raise InputError(MISSING) from None
+require_packages("a figure", "matplotlib")
+
+import matplotlib as mpl
+from matplotlib.ticker import PercentFormatter
 
 from paxos_des.sweep.figures.canvas import COLOURS, MARKERS, STYLE, new_figure, save
 from paxos_des.sweep.figures.overview import plot_service

@@ -10,9 +10,10 @@ from functools import partial
 from hashlib import sha256
 from itertools import groupby
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
+import pandas as pd
 
 from paxos_des._files import format_json
 from paxos_des.cluster.cluster import Cluster
@@ -30,12 +31,8 @@ from paxos_des.sweep.store import ResultStore
 from paxos_des.workers.pool import worker_pool
 from paxos_des.workers.shipment import hashes_in_memory
 
-if TYPE_CHECKING:
-    import pandas as pd
-
 RUNS_PER_TASK = 25
 """Enough to make up for the cost of a task, and few enough to keep all processes busy."""
-RUNS_MAX = 100_000_000
 LISTED = 10
 
 OnProgress = Callable[[int, int, int], object]
@@ -70,7 +67,7 @@ def sweep(
     executor: Executor | None = None,
     on_progress: OnProgress | None = None,
     **settings: object,
-) -> "pd.DataFrame":
+) -> pd.DataFrame:
     """Run every combination of some scenario keys, and return a table with one row for each run.
 
     Parameters
@@ -116,11 +113,8 @@ def sweep(
     if type(jobs) is not int or jobs < 1:
         parse.reject("jobs", jobs, "an integer from 1")
     wanted: Settings = parse.convert(settings, Settings, "sweep")
-    points, left_out = points_of(vary, scenario)
+    points, left_out = points_of(vary, scenario, wanted.replications)
     wanted_runs = len(points) * wanted.replications
-    if wanted_runs > RUNS_MAX:
-        message = f"sweep: expected at most {RUNS_MAX:,} runs in all, got {wanted_runs:,}"
-        raise InputError(message)
     functions = UserFunctions({} if metrics is None else metrics, extend)
     check_metrics(functions.metrics, vary)
     if extend is not None and not callable(extend):

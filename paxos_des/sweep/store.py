@@ -7,18 +7,14 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+import pandas as pd
+import pyarrow as pa
+import pyarrow.parquet as pq
+
 from paxos_des._files import reject_os_errors, short_path, write_bytes, write_text
 from paxos_des.errors import InputError
 from paxos_des.sweep.metrics import Row
 from paxos_des.sweep.provenance import ATTRIBUTE
-
-try:
-    import pandas as pd
-    import pyarrow as pa
-    import pyarrow.parquet as pq
-except ImportError:
-    MISSING = "sweeps need pandas and pyarrow: pip install 'paxos_des[sweep]'"
-    raise InputError(MISSING) from None
 
 TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 FIGURE, EARLIER = "service", "earlier"

@@ -82,6 +82,8 @@ def test_a_violated_check_leaves_a_failure_that_can_be_replayed(
         (("--vary", "drop"), "--vary: expected KEY=VALUES, got 'drop'"),
         (("--vary", "drop=0", "--vary", "drop=0.1"), "expected each key once"),
         (("--vary", "acceptors=0:99999999999"), "at most 1,000,000 values"),
+        (("--vary", "requests=1:100", "--replications", "2000000"), "at most 100,000,000 runs"),
+        (("--vary", "drop=0", "--deadline", "3"), "deadline: expected a duration"),
         (("--vary", "dorp=1"), "unknown key 'dorp' (did you mean 'drop'?)"),
         (("--vary", "drop=0", "--scenario", "lozzy"), "unknown scenario 'lozzy'"),
         (("--vary", "drop=0", "--set", "horizon=1s"), "nothing to measure"),
@@ -103,8 +105,19 @@ def test_without_matplotlib_it_says_so_before_it_runs(
 
     said = in_process("sweep", "--vary", "drop=0", "--plot", "--out", str(tmp_path / "out"))
 
-    assert_refuses("pip install 'paxos_des[sweep]'", said)
+    assert_refuses("pip install matplotlib", said)
     assert not (tmp_path / "out").exists()
+
+
+def test_missing_packages_are_named_in_one_sentence(tmp_path, monkeypatch):
+    for name in [one for one in sys.modules if re.match(r"paxos_des(\.cli)?\.sweep", one)]:
+        monkeypatch.delitem(sys.modules, name)
+    for name in ("pandas", "scipy"):
+        monkeypatch.setitem(sys.modules, name, None)
+
+    said = in_process("sweep", "--vary", "drop=0", "--out", str(tmp_path))
+
+    assert_refuses("pip install pandas scipy", said)
 
 
 def test_an_interrupt_ends_it_in_one_line_and_keeps_what_is_finished(tmp_path: Path) -> None:

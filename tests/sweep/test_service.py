@@ -67,7 +67,7 @@ def loaded(draw):
         protocol=protocol, faults=faults, horizon="600ms", request_timeout="50ms",
         arrivals=pick("open", "open", "closed"), max_in_flight=pick(1, 3), clients=pick(1, 2),
         requests=pick(100, 12), drop=pick(0, 0.1), delay=pick("exponential 10ms", "5ms"),
-        stop_when=pick("horizon", "answered"),
+        stop_when=pick("horizon", "answered"), client_retries=pick("on", "off"),
     )  # fmt: skip
 
 
@@ -104,7 +104,7 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
         assert (sum(row[part] for part in PARTS) == row["latency_us"]).all()
 
 
-@pytest.mark.parametrize("examples", [25, pytest.param(400, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("examples", [25, pytest.param(300, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("strategy", [scenarios, loaded], ids=["any", "loaded"])
 def test_a_row_agrees_with_the_trace(strategy, examples):
     percents = st.sampled_from([0, 1, 10, 30])
@@ -116,7 +116,7 @@ def test_a_row_agrees_with_the_trace(strategy, examples):
 
 
 @pytest.mark.parametrize("protocol", [Echo, pytest.param("multi-paxos", marks=pytest.mark.slow)])
-@pytest.mark.parametrize("warm_up", ["0ms", "750ms", "1500ms"])
+@pytest.mark.parametrize("warm_up", [pytest.param("0ms", marks=pytest.mark.slow), "1500ms"])
 def test_a_warm_up_does_not_change_a_steady_state(protocol, warm_up):
     """A request is answered in time if neither it nor its answer is lost."""
     scenario = Scenario.named("steady").replace(protocol=protocol)

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from math import ceil
+from pathlib import PurePath
 from textwrap import fill
 from typing import Any
 
@@ -284,13 +285,13 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
         scenario, seeds = origin["scenario"], table["seed"]
         facts = [f"Scenario {scenario['name']}"]
         if "protocol" not in _changed_keys(origin):
-            facts.append(short_name(scenario["protocol"]))
+            facts.append(PurePath(short_name(scenario["protocol"])).name)
         fixed = (name for name in varied if len(set(table[name])) == 1)
         facts += [f"{column_title(name)} = {table[name].iloc[0]}" for name in fixed]
         facts += [f"seeds {seeds.min()} to {seeds.max()}", f"paxos_des {origin['version']}"]
         said.append(", ".join(facts) + ".")
     if table.duplicated(list(varied)).any():
-        said.append("Bars: 95% confidence intervals, unless all runs agree.")
+        said.append("Bars: 95% confidence, unless all runs agree.")
     else:
         said.append("One run for each point, so there are no intervals.")
     if "violated" in set(table.get("verdict", ())):
