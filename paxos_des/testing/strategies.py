@@ -63,8 +63,9 @@ def _require_scenario(scenario: object) -> Scenario:
 def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run:
     stop_tracing()
     tally = current_tally()
-    run = _draw_run(draw, scenarios, tally)
-    add_to_tally(run)
+    with untimed():
+        run = _draw_run(draw, scenarios, tally)
+        add_to_tally(run)
     for violation in run._violations:
         if violation.check == "no-exceptions" and not isinstance(run, SmallestRun):
             note(f"The run ended with an exception in {violation.message}")

@@ -95,3 +95,32 @@ def broken_by(
     notes: Any = getattr(found.value, "__notes__", [])
     steps = re.findall(r"^state\.(?!start)(\w+\(.+\))$", "\n".join(notes), re.MULTILINE)
     return found.value, steps
+
+
+def test_another_leader_takes_over_from_a_paused_primary():
+    machine = ClusterMachine()
+    machine.start(ClusterMachine.variations[-1])
+    machine.advance(100)
+    before = machine.cluster.to_run().stats.elections
+
+    machine.replace_primary(200)
+
+    assert machine.cluster.to_run().stats.elections > before
+
+
+@pytest.mark.slow
+def test_a_bug_of_a_new_stable_leader_is_found():
+    class Deaf(ClusterMachine):
+        scenario = ClusterMachine.scenario.replace(
+            protocol="ignores-reported-votes", initial_primaries="highest"
+        )
+
+    with pytest.raises(SafetyViolation):
+        run_state_machine_as_test(Deaf, settings=settings(phases=[Phase.generate]))
+
+
+def test_a_key_that_the_user_has_changed_does_not_vary():
+    class Slow(ClusterMachine):
+        scenario = ClusterMachine.scenario.replace(heartbeat_timeout="3s")
+
+    assert not any("heartbeat_timeout" in one for one in Slow()._variations)

@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 
 from paxos_des.failure import Failure
+from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.testing import SafetyViolation, assert_safe
 
 pytest_plugins = ["pytester"]
 
@@ -96,3 +98,37 @@ def test_importing_the_plugin_imports_nothing_that_takes_time(pytester: pytest.P
 
     for module in ("numpy", "hypothesis", "simpy", "msgspec"):
         assert f"'{module}'" not in done.stdout.str()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [("-o", "cache_dir=blocked/c"), ("-p", "no:cacheprovider"), ()])
+def test_an_unrelated_project_is_left_alone(pytester, options):
+    (pytester.path / "blocked").touch()
+    pytester.makepyfile("""
+        import os, sys
+
+        def test_it():
+            assert "PAXOS_DES_FAILURES" not in os.environ
+            assert not {"numpy", "simpy", "msgspec"} & set(sys.modules)
+    """)
+
+    done = pytester.runpytest_subprocess(*options)
+
+    done.assert_outcomes(passed=1)
+    assert not [*pytester.path.rglob("paxos-failures")]
+
+
+def test_a_failure_is_shown_although_it_cannot_be_saved(tmp_path, monkeypatch):
+    (tmp_path / "blocked").touch()
+    monkeypatch.setenv("PAXOS_DES_FAILURES", str(tmp_path / "blocked" / "found"))
+    run = Failure.load(saved_schedule("accept-below-promise")).replay()
+
+    with pytest.raises(SafetyViolation, match=r"(?s)schedule=\[.*The failure is not saved"):
+        assert_safe(run)
+
+
+def test_a_missing_package_is_named(monkeypatch):
+    monkeypatch.setitem(sys.modules, "hypothesis", None)
+
+    with pytest.raises(ModuleNotFoundError, match=r"install .*hypothesis$"):
+        sys.modules["paxos_des.testing"].__getattr__("runs")

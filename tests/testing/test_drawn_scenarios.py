@@ -1,0 +1,181 @@
+"""`scenarios`: what it reaches, that it keeps fixed keys, and which bugs its runs find."""
+
+import pytest
+from hypothesis import Phase, find, given, seed, settings
+from hypothesis import strategies as st
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.errors import ScenarioError
+from paxos_des.mutants import MUTANTS
+from paxos_des.testing import SafetyViolation, assert_safe, runs, scenarios
+
+GENERATE = settings(phases=[Phase.generate])
+
+
+def examples(strategy, count):
+    found = []
+
+    @seed(0)
+    @settings(GENERATE, max_examples=count)
+    @given(strategy)
+    def collect(one):
+        found.append(one)
+
+    collect()
+    return found
+
+
+class Volatile(Node):
+    """It decides the first request that it gets, but does not store it."""
+
+    cluster_sizes = (1,)
+    decided = None
+
+    def on_request(self, request):
+        self.decided = self.decided or request.operation
+        self.learned(0, self.decided)
+        self.reply(request)
+
+
+class Silent(Node):
+    pass
+
+
+class Odd(Node):
+    cluster_sizes = (3, 5)
+
+
+def test_scenarios_differ_in_every_aspect():
+    found = examples(scenarios(), 60)
+
+    assert len(set(found)) >= 55
+    assert {one.acceptors for one in found} == {3, 4, 5}
+    assert {one.leaders for one in found} == {1, 2, 3}
+    for key in ("phase1", "heartbeats", "pump", "drop", "duplicate", "has_disks", "reads"):
+        assert len({getattr(one, key) for one in found}) > 1, key
+
+
+def test_a_scenario_shrinks_to_a_small_one_without_faults():
+    small = find(scenarios(), lambda one: one.leaders > 1)
+
+    assert (small.acceptors, small.leaders, small.clients, small.requests) == (3, 2, 1, 2)
+    assert (small.nemesis, small.drop, small.duplicate, small.pump) == (None, 0, 0, "plain")
+
+
+def test_a_keyword_may_be_a_strategy():
+    found = examples(scenarios(acceptors=st.sampled_from((1, 7))), 10)
+
+    assert {one.acceptors for one in found} == {1, 7}
+
+
+FIXED = [
+    {"reads": "lease"},
+    {"key_count": 3},
+    {"operations": {"append": 1}},
+    {"snapshot_interval": 3},
+    {"quorums": "grid 2 3"},
+    {"quorums": "flexible 6 2"},
+    {"failed_acceptors": 4, "failed_leaders": 2},
+    {"first_contact": "leader-4", "faults": [{"at": "5s", "crash": "acceptor-8"}]},
+    {"reconfigurations": [{"at": "1s", "add": "acceptor-5"}]},
+    {"horizon_us": 50_000},
+    {"delay": "300ms"},
+    {"backoff_min": "1s", "think_min": "1s", "request_timeout_max": "50ms"},
+    {"heartbeats": "off"},
+    {"heartbeat_interval": "1s"},
+    {"liveness_deadline": "10s"},
+    {"nemesis": {"kinds": ["pause"]}},
+    {"nemesis.bounded": "no"},
+    {"arrivals": "open", "pump": "adversarial"},
+    {"acceptors": 1, "leaders": 1},
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fixed", FIXED, ids=",".join)
+def test_fixed_keys_are_kept_and_the_other_ones_fit_them(fixed):
+    found = examples(scenarios(**fixed), 8)
+    done = [simulate(one, seed=0) for one in found]
+
+    assert all(one.replace(**fixed) == one for one in found)
+    assert len(set(found)) >= 6
+    assert sum(run.stats.answered > 0 for run in done) >= 6
+    assert all(run.verdict != "violated" for run in done)
+
+
+@pytest.mark.parametrize(
+    ("fixed", "message"),
+    [
+        ({"aceptors": 3}, "did you mean 'acceptors'"),
+        ({"protocol": Silent, "leaders": 2}, "only Paxos"),
+        ({"reads": "lease", "phase1": "per-slot"}, "reads: expected log"),
+    ],
+)
+def test_keys_that_no_scenario_can_have_are_refused(fixed, message):
+    with pytest.raises(ScenarioError, match=message):
+        examples(scenarios(**fixed), 1)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "key", "values"),
+    [
+        ("ignores-accepted-values", "phase1", {"per-slot"}),
+        ("leased-read-of-old-state", "reads", {"lease"}),
+        ("retry-applied-twice", "state_machine", {"kv", "register", "list"}),
+    ],
+)
+def test_every_scenario_uses_the_replaced_class(protocol, key, values):
+    assert {getattr(one, key) for one in examples(scenarios(protocol=protocol), 10)} <= values
+
+
+def test_a_group_has_only_the_sizes_that_its_class_allows():
+    found = examples(scenarios(protocol={"odd": Odd, "plain": Silent}), 15)
+
+    assert {tuple(map(len, one.groups.values())) for one in found} == {(3, 3), (5, 3)}
+
+
+def test_a_drawn_scenario_is_repeated_by_its_code():
+    for one in examples(scenarios(), 10):
+        assert eval(repr(one), {"Scenario": Scenario}) == one  # noqa: S307 - our own code
+
+
+def is_found(protocol, count=100):
+    found = []
+
+    @seed(0)
+    @settings(GENERATE, max_examples=count)
+    @given(runs(scenarios(protocol=protocol)))
+    def is_safe(run):
+        try:
+            assert_safe(run)
+        except SafetyViolation:
+            found.append(run)
+            raise LookupError from None  # its message costs no shrinking
+
+    try:
+        is_safe()
+    except LookupError:
+        assert found
+    return bool(found)
+
+
+@pytest.mark.parametrize("protocol", [Volatile, "volatile-vote", "ignores-reported-votes"])
+def test_bugs_that_need_a_crash_or_a_takeover_are_found(protocol):
+    assert is_found(protocol)
+
+
+@pytest.mark.deep
+@pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning")
+@settings(GENERATE, max_examples=5_000)
+@given(runs(scenarios()))
+def test_correct_paxos_is_safe(run):
+    assert_safe(run)
+
+
+@pytest.mark.deep
+def test_most_mutants_are_found():
+    """With `-s`, print those that 100 examples miss."""
+    missed = [name for name in MUTANTS if not is_found(name)]
+    print(f"{len(missed)} of {len(MUTANTS)} are missed:", *missed)  # noqa: T201 - see above
+
+    assert len(missed) <= len(MUTANTS) // 4
