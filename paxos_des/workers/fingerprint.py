@@ -83,12 +83,12 @@ class Fingerprint:
         elif isinstance(one, type):
             yield one.__qualname__
             if self._is_users(one.__module__):
-                yield from (type(one), one.__bases__, names_of(one))
+                yield from (type(one), one.__bases__, namespace_of(one))
         elif isinstance(one, ModuleType):
             yield one.__name__
             if self._is_users(one.__name__):
                 self.whole.add(one.__name__)
-                yield names_of(one)
+                yield namespace_of(one)
         else:
             yield from _parts_of_instance(one)
 
@@ -130,7 +130,7 @@ class Fingerprint:
         return False
 
 
-def names_of(owner: type | ModuleType) -> dict[str, Any]:
+def namespace_of(owner: type | ModuleType) -> dict[str, Any]:
     """Return the attributes of a class or module, without those that Python keeps for itself."""
     return {name: value for name, value in vars(owner).items() if name not in _CACHES}
 

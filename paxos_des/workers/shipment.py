@@ -23,7 +23,7 @@ from paxos_des.run import simulate
 from paxos_des.scenario.protocols import defining_module, protocol_named, standing_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, homes_of, is_installed, package_hash
-from paxos_des.workers.fingerprint import Fingerprint, hashes_of_packages, names_of
+from paxos_des.workers.fingerprint import Fingerprint, hashes_of_packages, namespace_of
 
 Function = Callable[[Any], Any]
 
@@ -100,7 +100,7 @@ def _pack(key: str, function: Function, scenarios: Collection[Scenario]) -> Ship
     files = filter(None, (getattr(one, "__file__", None) for one in found.modules.values()))
     code = _Code(
         found.modules,
-        {name: names_of(found.modules[name]) for name in found.whole},
+        {name: namespace_of(found.modules[name]) for name in found.whole},
         {name: linecache.getlines(name) for name in files},
         [(protocol_named(name), defining_module(name)) for name in protocols if homes_of(name)],
         probes,
