@@ -130,7 +130,7 @@ class Node:
     def __new__(cls, *_: Any, **__: Any) -> Self:  # noqa: ANN401 - those of the subclass
         node = super().__new__(cls)
         node.storage = Storage(node)
-        if has_params(cls):
+        if has_params(cls):  # type: ignore[arg-type] # a class is hashable
             node.params = params_of_new_node(cls)
         return node
 

@@ -29,6 +29,7 @@ from paxos_des.runtime.roster import Roster
 from paxos_des.runtime.stored_values import WatchedValues
 from paxos_des.runtime.timers import Timer, TimerNames
 from paxos_des.values import copy_of, fields_of, recorded
+from paxos_des.values.classes import SIMPLE
 from paxos_des.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
 
 INDEX_END = 1_000_000
@@ -202,9 +203,10 @@ class Runtime:
         self._post((request.client,), messages.Redirect(request.number, node))
 
     def write(self, write: Write) -> None:
-        _, key, value, _ = write[0]
-        is_constant = type(value) in CONSTANT_STRUCTS and type(key) is int and len(write) == 1
-        if self.watched or not is_constant:
+        item, key, value, _ = write[0]
+        is_constant = type(value) in CONSTANT_STRUCTS or type(value) in SIMPLE
+        is_simple = is_constant and type(item) is str and type(key) in SIMPLE and len(write) == 1
+        if self.watched or not is_simple:
             write = self.watched.copy_write(write, self.node.storage)
         if self.roster.on_write is not None and self.name in self.roster.names:
             for change in write:

@@ -27,7 +27,8 @@ class WatchedValues(dict[tuple[str, Any], Any]):
                 raise TypeError(mismatch("storage", "a name that is a str", short_repr(item)))
             where = f"storage[{item!r}]" if key is None else f"storage, {item!r}, {key!r}"
             copied = copy_of(value, where)
-            changes.append(type(change)((item, copy_of(key, where), copied, is_deleted)))
+            kind: Any = type(change)  # it may be a `LogChange`
+            changes.append(kind((item, copy_of(key, where), copied, is_deleted)))
             if key is None or (item, None) in self:  # the latter has become a map or a log
                 self.watch_item(item, storage)
             else:
