@@ -153,7 +153,7 @@ GROWTH = (
     (
         "paxos/messages.py",
         "class Gossip(Message, frozen=True, gc=False):\n    about: str\n\n\n",
-        "ClientMessage = Reply | Redirect",
+        "AcceptorMessage = ",
     ),
     ("paxos/messages.py", "Gossip | ", "AcceptorMessage | LeaderMessage"),
     ("sim/choices.py", '"vane", ', '"drop", "duplicate", "delay"'),
