@@ -6,7 +6,7 @@ points (Herlihy and Wing, "Linearizability", 1990). An operation whose outcome i
 executed at any time after its invocation, or never.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar, NamedTuple
 
@@ -15,7 +15,7 @@ from paxos_des.checks.linearizability.counterexample import (
     describe_counterexample,
     find_counterexample,
 )
-from paxos_des.checks.linearizability.models import Model, parse_operation
+from paxos_des.checks.linearizability.models import Action, Model, ObjectModel, parse_operation
 from paxos_des.checks.linearizability.search import ClientOperation, Search
 from paxos_des.checks.linearizability.witness import LinearizationWitness
 from paxos_des.names import NodeId
@@ -56,14 +56,25 @@ def check_linearizability(
     steps_max
         Maximum number of search steps. If it is reached, the verdict is `unknown`.
     """
+    parsed = (parse_operation(model, it.operation) for it in operations)
+    return check_objects(operations, parsed, lambda _: ObjectModel(model), steps_max)
+
+
+def check_objects(
+    operations: Sequence[ClientOperation],
+    parsed: Iterable[tuple[str, Action]],
+    model_of: Callable[[str], ObjectModel],
+    steps_max: int,
+) -> LinearizabilityResult:
+    """Check a history, given the key and the action of each operation, and each key's model."""
     by_key: dict[str, list[int]] = {}
     actions = []
-    for index, it in enumerate(operations):
-        key, action = parse_operation(model, it.operation)
+    for index, (key, action) in enumerate(parsed):
         actions.append(action)
         by_key.setdefault(key, []).append(index)
     steps, is_unknown = 0, False
-    for _, indices in sorted(by_key.items()):
+    for key, indices in sorted(by_key.items()):
+        model = model_of(key)
         own = [operations[index] for index in indices]
         own_actions = [actions[index] for index in indices]
         found = Search(model, own_actions, own).run(steps_max - steps)

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from paxos_des.checks.linearizability.models import Action, Model
+from paxos_des.checks.linearizability.models import Action, ObjectModel
 from paxos_des.checks.linearizability.search import ClientOperation, Search, SearchResult
 from paxos_des.values import value_key
 
@@ -39,7 +39,7 @@ class Counterexample(NamedTuple):
 
 
 def find_counterexample(
-    model: Model,
+    model: ObjectModel,
     actions: Sequence[Action],
     operations: Sequence[ClientOperation],
     found: SearchResult,
@@ -88,7 +88,8 @@ def find_counterexample(
         others = others[start + 1 :]
     if left <= 0:
         needed += others
-    return Counterexample([index for index in order if index in needed], is_minimal)
+    kept = set(needed)
+    return Counterexample([index for index in order if index in kept], is_minimal)
 
 
 def describe_counterexample(

@@ -8,7 +8,7 @@ part on each object is (Herlihy and Wing 1990, *locality*).
 """
 
 from collections.abc import Callable
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 from paxos_des.values import same_value
 
@@ -19,6 +19,15 @@ next state and the result. Its first state is None.
 
 Action = Any
 """What an operation does to one object: see `parse_operation`."""
+
+
+class ObjectModel(NamedTuple):
+    """One object, and its first state. An `appendable` one is a register that holds a text or a
+    list, to which `append` adds another one.
+    """
+
+    kind: Model | Literal["appendable"]
+    initial: Any = None
 
 
 def parse_operation(model: Model, operation: Any) -> tuple[str, Action]:  # noqa: ANN401 - of any trace

@@ -16,13 +16,14 @@ no solution:
   outcome.
 """
 
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 
 import msgspec
 
-from paxos_des.checks.linearizability.models import Action, Model, apply, changes_nothing
+from paxos_des.checks.linearizability.models import Action, ObjectModel, apply, changes_nothing
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Operation
@@ -130,16 +131,22 @@ class _Object:
 
 
 def _object_of(
-    model: Model, actions: Sequence[Action], operations: Sequence[ClientOperation]
+    model: ObjectModel, actions: Sequence[Action], operations: Sequence[ClientOperation]
 ) -> _Object:
-    if callable(model):
-        return _Object(None, _checked(model), actions, operations)
+    if callable(model.kind):
+        return _Object(model.initial, _checked(model.kind), actions, operations)
     seen = [it.result for it, one in zip(operations, actions, strict=True)
             if one == ("read",) and it.has_result]  # fmt: skip
-    if model == "list":
+    if model.kind == "appendable":
+        seen += [one[1] for one in actions if one[0] == "cas"]
+        return _Object(model.initial, _appendable(seen), actions, operations)
+    if model.kind == "list":
         lists = [one for one in seen if isinstance(one, tuple | list)]
         longest = max(lists, key=len, default=())
-        return _Object(0, _list_like(longest), actions, operations)
+        first = model.initial or ()
+        return _Object(
+            len(first), _list_like((*first, *longest[len(first) :])), actions, operations
+        )
     observed, size = set(map(value_key, seen)), -1
     while len(observed) > size:
         size = len(observed)
@@ -155,7 +162,7 @@ def _object_of(
         one and (one[0], *(it if value_key(it) in observed else _UNOBSERVED for it in one[1:]))
         for one in actions
     ]
-    return _Object(None, apply, actions, operations)
+    return _Object(model.initial, apply, actions, operations)
 
 
 def _checked(model: Callable[[Any, Any], tuple[Any, Any]]) -> Callable[[Any, Any], tuple[Any, Any]]:
@@ -197,6 +204,28 @@ def _list_like(longest: Sequence[object]) -> Callable[[int, Any], tuple[int, Any
     return apply
 
 
+def _appendable(seen: Sequence[Any]) -> Callable[[Any, Any], tuple[Any, Any]]:
+    """Return the model of a register with `append`. If no observed value begins with its value,
+    nobody observes it until the next write. All such values are one state.
+    """
+
+    def start_of(value: object) -> bytes:
+        return value_key(value)[:-1]  # without the closing quote or bracket
+
+    starts = sorted(set(map(start_of, seen)))
+
+    def apply_to_start(state: Any, action: Action) -> tuple[Any, Any]:  # noqa: ANN401 - any value
+        if action[0] != "append":
+            return apply(state, action)
+        if state is _UNOBSERVED:
+            return state, None
+        after = action[1] if state is None else state + action[1]
+        at = bisect_left(starts, start := start_of(after))
+        return after if at < len(starts) and starts[at].startswith(start) else _UNOBSERVED, None
+
+    return apply_to_start
+
+
 class _Configuration(NamedTuple):
     """A point of the search."""
 
@@ -218,7 +247,7 @@ class Search:
     """
 
     def __init__(
-        self, model: Model, actions: Sequence[Action], operations: Sequence[ClientOperation]
+        self, model: ObjectModel, actions: Sequence[Action], operations: Sequence[ClientOperation]
     ) -> None:
         found = _object_of(model, actions, operations)
         self._after = found.after
@@ -233,7 +262,7 @@ class Search:
         self._unknown: dict[int, list[int]] = defaultdict(list)
         self._failed: dict[tuple[int, frozenset[int], int], list[frozenset[int]]] = {}
 
-        quiet = found.kinds_of_reads() if callable(model) else set()
+        quiet = found.kinds_of_reads() if callable(model.kind) else set()
         reads: dict[int, None] = {}
         changes: dict[int, None] = {}
         # An operation that is invoked at the same moment as another completes overlaps it.
@@ -247,7 +276,7 @@ class Search:
         completions = {index: place for place, (_, ends, index) in enumerate(moments) if ends}
         for _, is_completion, index in moments:
             it, action = operations[index], actions[index]
-            if callable(model):
+            if callable(model.kind):
                 is_read = found.kinds[index] in quiet
             else:
                 is_read = changes_nothing(action) or (it.has_result and it.result is False)

@@ -1,0 +1,200 @@
+"""What the operations of a history mean: under a built-in model, or under a user's function."""
+
+# ruff: noqa: ANN401 - values of any history
+
+from collections.abc import Callable, Sequence
+from functools import wraps
+from typing import Any, NamedTuple
+
+from paxos_des.checks.histories.calls import ARGUMENTS, VERBS, HistoryCall
+from paxos_des.checks.histories.formats import ABSENT, refuse_line
+from paxos_des.checks.linearizability.models import Action, ObjectModel
+from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.values import same_value, to_json, value_key
+
+MODELS = {
+    "register": ("read", "write", "cas", "delete", "append"),
+    "kv": ("read", "write", "cas", "delete", "append"),
+    "list": ("read", "append"),
+    "mutex": ("acquire", "release"),
+}
+"""The built-in models, and what their operations do."""
+_ADVICE = "--model names another model, or your own as file.py:function"
+
+
+class Meaning(NamedTuple):
+    """An operation as it is shown, and as the search needs it."""
+
+    operation: Any
+    key: str
+    action: Action
+    result: Any
+
+
+def guess_model(calls: Sequence[HistoryCall], *, is_keyed: bool) -> str:
+    verbs = {call.verb for call in calls}
+    if calls and calls[0].verb in MODELS["mutex"]:
+        return "mutex"
+    if is_keyed:
+        return "kv"
+    is_list = "append" in verbs and verbs <= {*MODELS["list"]} and _empty_value(calls) == ()
+    return "list" if is_list else "register"
+
+
+def _reads(calls: Sequence[HistoryCall]) -> list[Any]:
+    return [call.result for call in calls if call.verb == "read" and call.result is not ABSENT]
+
+
+def _written(calls: Sequence[HistoryCall]) -> list[Any]:
+    return [it for call in calls if call.verb in ("write", "cas") for it in call.arguments[-1:]]
+
+
+def _empty_value(calls: Sequence[HistoryCall], *initial: Any) -> Any:
+    """Return what `append` adds to: the empty text, or the empty list."""
+    seen = (*initial, *_written(calls), *_reads(calls))
+    return next((value[:0] for value in seen if isinstance(value, str | tuple)), ())
+
+
+def _is_success(result: object) -> bool:
+    return result is None or result is True or result in ("ok", "OK")
+
+
+class BuiltInModel:
+    """Registers, lists or mutexes: one for each key. `initial` is the first value of all of them or,
+    with keys, may be a table of first values.
+    """
+
+    def __init__(
+        self, name: str, calls: Sequence[HistoryCall], initial: Any, *, is_keyed: bool
+    ) -> None:
+        for call in calls:
+            _require_known(name, call, is_keyed=is_keyed)
+        self._name = name
+        self._verbs = {call.verb for call in calls}
+        is_table = is_keyed and isinstance(initial, dict) and bool(initial)
+        self._by_key = (
+            {value_key(key).decode(): initial[key] for key in initial} if is_table else {}
+        )
+        self._initial = None if is_table or initial is ABSENT else initial
+        firsts = (self._initial, *self._by_key.values())
+        self._has_appends = name == "list" or "append" in self._verbs
+        self._empty = () if name == "list" else _empty_value(calls, *firsts)
+        self._is_list = self._has_appends and self._empty == () and self._verbs <= {*MODELS["list"]}
+        self._missing = self._missing_value(calls, initial)
+        for first in firsts:
+            expected = "true or false" if name == "mutex" else "a text or a list, as in the history"
+            if not self._can_hold(first):
+                raise InputError(mismatch("--initial", expected, short_repr(first)))
+        # In the runs of this package a write returns null. If one does, other results are wrong.
+        self._writes_return_null = any(
+            call.verb == "write" and call.result is None and call.pair.invoke.arguments
+            for call in calls
+        )
+        self.initial = initial if is_table else self.of_key("").initial
+
+    def _missing_value(self, calls: Sequence[HistoryCall], initial: Any) -> Any:
+        """Return the value of an object that was never written, or was deleted."""
+        if self._name == "mutex":
+            return False
+        reads, written = _reads(calls), _written(calls)
+        if self._has_appends:
+            return None if self._empty in written and None in reads else self._empty
+        # Porcupine's key-value store answers "" for such a key.
+        is_porcupine = all(it.pair.invoke.key is not ABSENT for it in calls) and "" not in written
+        is_empty = is_porcupine and "" in reads if initial is ABSENT else initial == ""
+        return "" if is_empty and None not in reads else None
+
+    def _can_hold(self, value: object) -> bool:
+        if self._name == "mutex":
+            return value is None or isinstance(value, bool)
+        return value is None or not self._has_appends or type(value) is type(self._empty)
+
+    def of_key(self, key: str) -> ObjectModel:
+        # In JSON, the keys of a table are texts.
+        first = self._value(self._by_key.get(key, self._by_key.get(f'"{key}"', self._initial)))
+        if self._is_list:
+            return ObjectModel("list", first)
+        return ObjectModel("appendable" if self._has_appends else "register", first)
+
+    def meaning_of(self, call: HistoryCall) -> Meaning:
+        function = call.pair.invoke.function
+        if self._name == "kv":
+            function = {"read": "get", "write": "put"}.get(function, function)
+        key = value_key(call.key[0]).decode() if call.key else ""
+        operation = (function, *call.key, *call.arguments)
+        return Meaning(operation, key, self._action(call), self._result(call))
+
+    def _value(self, value: Any) -> Any:
+        return self._missing if value is None else value
+
+    def _action(self, call: HistoryCall) -> Action:
+        if self._name == "mutex":
+            return ("cas", call.verb == "release", call.verb == "acquire")
+        if call.verb == "delete":
+            return ("write", self._missing)
+        if call.verb == "append" and self._empty == ():
+            return ("append", call.arguments[0] if self._is_list else call.arguments)
+        for value in call.arguments:
+            if not self._can_hold(value) or (call.verb == "append" and value is None):
+                kind = "list" if self._empty == () else "text"
+                refuse_line(call.pair.invoke.line, f"a {kind}, as append needs: {_ADVICE}", value)
+        return (call.verb, *map(self._value, call.arguments))
+
+    def _result(self, call: HistoryCall) -> Any:
+        result, answer = call.result, call.pair.answer
+        if answer is None or result is ABSENT or call.verb == "read":
+            return self._value(result)
+        is_own = answer.arguments is not None
+        if is_own and call.verb == "append" and self._is_list and type(result) is int:
+            return result  # the new length
+        if is_own and self._writes_return_null and call.verb in ("write", "delete", "cas"):
+            return result
+        can_fail = call.verb in ("cas", "acquire", "release")
+        if call.is_echo or _is_success(result) or same_value((result,), call.arguments):
+            return True if can_fail else ABSENT if call.verb == "append" else None
+        if not can_fail or result is not False:
+            expected = f"no result, or the value of line {call.pair.invoke.line}: {_ADVICE}"
+            refuse_line(answer.line, expected, result)
+        return False
+
+
+def _require_known(model: str, call: HistoryCall, *, is_keyed: bool) -> None:
+    invoke = call.pair.invoke
+    if call.verb is None or call.verb not in MODELS[model]:
+        names = ", ".join(name for name, verb in VERBS.items() if verb in MODELS[model])
+        expected = f"an operation of the model {model} ({names}): {_ADVICE}"
+        refuse_line(invoke.line, expected, invoke.function or call.arguments)
+    count = ARGUMENTS[call.verb]
+    if len(call.arguments) != count or len(call.key) != is_keyed:
+        values = ("no value", "one value", "an old and a new value")[count]
+        key = "a key" if is_keyed else "no key"
+        expected = f"{key} and {values} for {invoke.function} in the model {model}: {_ADVICE}"
+        refuse_line(invoke.line, expected, [*call.key, *call.arguments])
+
+
+class UserModel:
+    """A function like `Node.model`. It has one state for all keys."""
+
+    def __init__(self, function: Callable[[Any, Any], tuple[Any, Any]], initial: Any) -> None:
+        @wraps(function)
+        def apply(state: object, action: Action) -> tuple[Any, Any]:
+            operation, seen, is_echo = action
+            after, result = function(state, operation)
+            # A file names no classes, so a result also counts in the form of JSON.
+            fits = (is_echo and _is_success(result)) or same_value(to_json(result), seen)
+            return after, seen if fits else result
+
+        self.initial = None if initial is ABSENT else initial
+        self._model = ObjectModel(apply, self.initial)
+
+    def of_key(self, _: str) -> ObjectModel:
+        return self._model
+
+    def meaning_of(self, call: HistoryCall) -> Meaning:
+        invoke = call.pair.invoke
+        is_whole = not invoke.function and invoke.arguments
+        operation = (
+            invoke.arguments[0] if is_whole else (invoke.function, *call.key, *call.arguments)
+        )
+        seen = None if call.result is ABSENT else call.result
+        return Meaning(operation, "", (operation, seen, call.is_echo), call.result)
