@@ -7,10 +7,10 @@ NEEDS := pyproject.toml constraints.txt
 AXE := .cache/axe-core/4.14.1.stamp
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test suite lint slow platforms deep browser picture sweeps notebook docs nightly bench compare clean
+.PHONY: help demo test suite lint slow platforms deep browser picture sweeps notebook docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
-	@sed -n 's/^\([a-z]*\):.*  ## /  make \1\t/p' Makefile
+	@sed -n 's/^\([a-z-]*\):.*  ## /  make \1\t/p' Makefile
 
 demo: .venv/core.stamp  ## install the package in .venv and run a first simulation
 	@echo "demo: running the 2009 scenario"
@@ -77,6 +77,9 @@ nightly: .venv/core.stamp  ## try millions of schedules, for hours; continues wh
 
 bench: .venv/core.stamp  ## measure the speed and compare it with bare SimPy
 	@$(BIN)/python -m experiments.bench.run
+
+fuzz-parsers: .venv/core.stamp  ## give damaged files to each parser, for CPU_SECONDS=60 each
+	@$(BIN)/python -m tests.parser_fuzzing --cpu-seconds $(or $(CPU_SECONDS),60) $(ARGS)
 
 compare: .venv/core.stamp  ## compare the results with those of an earlier commit
 	@$(BIN)/python -m tests.reference.compare $(ARGS)

@@ -37,6 +37,7 @@ from paxos_des.checks.linearizability.models import Action
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.values import recorded
 
 STEPS_PER_OPERATION = 20
 """A long history gets more steps than `STEPS_MAX`: each operation needs at least one."""
@@ -77,6 +78,13 @@ class ClientHistory:
         self.keys.append(key)
         self.calls.append(call)
         self.actions.append(action)
+
+    def recorded(self, index: int) -> ClientOperation:
+        """Return an operation with values that JSON can hold."""
+        one = self.operations[index]
+        return msgspec.structs.replace(
+            one, operation=recorded(one.operation), result=recorded(one.result)
+        )
 
     def check(self) -> LinearizabilityResult:
         """Return whether the history is linearizable. The message also explains `unknown`."""

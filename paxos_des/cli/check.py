@@ -5,9 +5,9 @@ from pathlib import Path
 import msgspec
 
 from paxos_des.checks.check import Verdict
-from paxos_des.checks.history_reader import is_history, read_history
-from paxos_des.checks.linearizability.checker import check_linearizability
+from paxos_des.checks.history_reader import is_history
 from paxos_des.checks.trace_reader import check_lines, read_known_entries, read_trace
+from paxos_des.cli.check_history import check_history
 from paxos_des.cli.console import (
     EXIT_CODES,
     print_json,
@@ -18,41 +18,26 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import scenario_of_trace, suite_without_code
 from paxos_des.cluster.check_selection import make_saved_suite
+from paxos_des.errors import InputError
 from paxos_des.report.tla import write_specification
 
 
-def check(*, file: Path, tla: Path | None, trust: bool, as_json: bool) -> int:
+def check(
+    *,
+    file: Path,
+    model: str | None,
+    initial: str | None,
+    tla: Path | None,
+    trust: bool,
+    as_json: bool,
+) -> int:
     if tla is None and is_history(file):
-        return _check_history(file, as_json=as_json)
+        return check_history(file, model, initial, as_json=as_json)
+    if model is not None or initial is not None:
+        read_trace(file)
+        message = f"{file}: --model and --initial are for client histories, and this is a trace"
+        raise InputError(message)
     return _check_trace(file, tla, trust=trust, as_json=as_json)
-
-
-def _check_history(file: Path, *, as_json: bool) -> int:
-    history = read_history(file)
-    result = check_linearizability(history.operations, history.model)
-    unknown = sum(one.completed is None for one in history.operations)
-    if as_json:
-        print_json(
-            {
-                "history": str(file),
-                "model": history.model,
-                "operations": len(history.operations),
-                "unknown_outcomes": unknown,
-                "verdict": result.verdict,
-                "message": result.message,
-                "counterexample": [history.operations[at] for at in result.counterexample],
-            }
-        )
-        return EXIT_CODES[result.verdict]
-    names = {"register": "a register", "kv": "a key-value store", "list": "a list"}
-    print_text(f"{file}: history of {names[history.model]}: {result.verdict}", "")
-    count = f"{len(history.operations):,}, {unknown:,} with unknown outcome"
-    print_table([("operations", count), (result.verdict, "linearizability")])
-    if result.verdict == "violated":
-        print_text("", f"The history is not linearizable: {result.message}")
-    elif result.verdict == "unknown":
-        print_text("", "The search for an order of the operations took too long.")
-    return EXIT_CODES[result.verdict]
 
 
 def _check_trace(trace: Path, tla: Path | None, *, trust: bool, as_json: bool) -> int:

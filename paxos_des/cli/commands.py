@@ -190,11 +190,18 @@ SHOW = LazyCommand(
 )
 
 _TLA = "Folder to which the trace is also written, for TLC, the model checker of TLA+."
+_MODEL = (
+    "What a client history is about: register, kv, list, mutex, or your own file.py:function. "
+    "By default, its operations tell."
+)
+_INITIAL = "First value of the register, of each key, or of your model's state, in JSON or EDN."
 CHECK = LazyCommand(
     "check",
     "Check a saved trace, or whether a client history is linearizable.",
     [
         options.file("Trace that `run --trace` saved, or a history: Jepsen's log, EDN or JSON."),
+        Option(["--model"], metavar="NAME", help=_MODEL),
+        Option(["--initial"], metavar="VALUE", help=_INITIAL),
         Option(["--tla"], type=options.folder, metavar="DIR", help=_TLA),
         options.TRUST,
     ],

@@ -5,8 +5,10 @@ import logging
 import os
 import re
 import signal
+import threading
+from _thread import interrupt_main
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from textwrap import shorten
 
@@ -119,13 +121,17 @@ def limited_time() -> Iterator[None]:
         message = f"replay: expected a run of at most {CPU_SECONDS_MAX} s of CPU time"
         raise FailureError(message)
 
-    before = signal.signal(signal.SIGVTALRM, stop)
-    signal.setitimer(signal.ITIMER_VIRTUAL, CPU_SECONDS_MAX)
-    try:
+    number = getattr(signal, "SIGVTALRM", signal.SIGABRT)
+    with ExitStack() as undo:
+        undo.callback(signal.signal, number, signal.signal(number, stop))
+        if hasattr(signal, "setitimer"):
+            signal.setitimer(signal.ITIMER_VIRTUAL, CPU_SECONDS_MAX)
+            undo.callback(signal.setitimer, signal.ITIMER_VIRTUAL, 0)
+        else:  # Windows has no timer for CPU time, so all time counts
+            timer = threading.Timer(CPU_SECONDS_MAX, interrupt_main, (number,))
+            timer.start()
+            undo.callback(timer.cancel)
         yield
-    finally:
-        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
-        signal.signal(signal.SIGVTALRM, before)
 
 
 def changed_rows(failure: Failure) -> list[tuple[str, str]]:

@@ -167,7 +167,8 @@ def _class_named(name: str) -> type[Node]:
     if place.endswith(".py"):
         here = (os.getcwd(), name)  # noqa: PTH109 - it is asked for several times in each run
         if here not in _IN_FILES:
-            _IN_FILES[here] = _class_in(_load_file(file_named(place), place), place, path)
+            _require_protocol(place, file_named(place))
+            _IN_FILES[here] = _class_in(load_file(file_named(place), place), place, path)
         return _IN_FILES[here]
     _KINDS[name] = kind = _class_in(_import(place), place, path)
     return kind
@@ -219,9 +220,8 @@ def stop_import() -> None:
         raise _StopImportError
 
 
-def _load_file(path: Path, given: str) -> ModuleType:
+def load_file(path: Path, given: str, where: str = "protocol") -> ModuleType:
     """Import a file as a module, whose neighbours it may import."""
-    _require_protocol(given, path)
     name = f"{path.stem} ({path.resolve()})"
     if name in sys.modules:
         return sys.modules[name]
@@ -238,7 +238,7 @@ def _load_file(path: Path, given: str) -> ModuleType:
         pass
     except (Exception, SystemExit) as error:
         del sys.modules[name]
-        raise not_imported(given, error) from error
+        raise not_imported(given, error, where) from error
     finally:
         _BEING_IMPORTED.pop()
     return module

@@ -40,7 +40,9 @@ def has_keys(pairs: Sequence[EventPair]) -> bool:
     known = [pair.invoke for pair in pairs if pair.invoke.function in VERBS]
     if any(map(_shows_key, known)):
         return True
-    return all(_is_pair(it.value) for it in known) and any(map(_suggests_key, known))
+    with_values = [it for it in known if it.value is None or ARGUMENTS[VERBS[it.function]]]
+    are_pairs = all(_is_pair(it.value) for it in with_values or known)
+    return are_pairs and any(map(_suggests_key, known))
 
 
 def _shows_key(invoke: HistoryEvent) -> bool:
@@ -77,8 +79,6 @@ def call_of(pair: EventPair, *, is_keyed: bool) -> HistoryCall:
         arguments = value
     elif verb in ("write", "append"):
         arguments = (value,)
-    elif verb == "read" and (key or answer is None or same_value(value, result)):
-        arguments = ()  # some tools copy the result into the invocation
     else:
         arguments = () if value is None else (value,)
     return HistoryCall(pair, verb, key, arguments, result, is_echo)

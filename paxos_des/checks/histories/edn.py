@@ -77,7 +77,7 @@ def parse_edn(text: str, start: int = 0) -> tuple[Any, int]:
 def _close(stack: list[tuple[str, list[Any]]], bracket: str) -> list[Any]:
     opened, items = stack.pop() if stack else ("", [])
     if _CLOSED_BY.get(opened) != bracket:
-        message = "the text ends too early" if bracket in '"' else f"unexpected {bracket!r}"
+        message = "the text ends too early" if bracket in ("", '"') else f"unexpected {bracket!r}"
         raise ValueError(message)
     if opened == "{" and len(items) % 2:
         message = f"a key has no value in the map {short_repr(items)}"

@@ -26,7 +26,7 @@ _COMMON = {"client", "process", "type", "sequence", "index", "error", "exception
 _JEPSEN_FIELDS = {*_COMMON, "f", "key", "value"}
 _OWN_FIELDS = {*_COMMON, "operation", "result", "slot"}
 _MEANINGFUL = {"k", "key", "keys", "register", "object", "value", "result", "output", "return"}
-"""Fields that would probably change the verdict. Where they are not understood, they are refused."""
+"""Fields that would probably change the verdict. They are understood or refused."""
 
 
 class HistoryEvent(msgspec.Struct, gc=False):

@@ -60,15 +60,15 @@ def _is_success(result: object) -> bool:
 
 
 class BuiltInModel:
-    """Registers, lists or mutexes: one for each key. `initial` is the first value of all of them or,
-    with keys, may be a table of first values.
+    """Registers, lists or mutexes: one for each key. `initial` is the first value of all of them
+    or, with keys, may be a table of first values.
     """
 
     def __init__(
         self, name: str, calls: Sequence[HistoryCall], initial: Any, *, is_keyed: bool
     ) -> None:
         for call in calls:
-            _require_known(name, call, is_keyed=is_keyed)
+            _fit_to_model(name, call, is_keyed=is_keyed)
         self._name = name
         self._verbs = {call.verb for call in calls}
         is_table = is_keyed and isinstance(initial, dict) and bool(initial)
@@ -158,13 +158,23 @@ class BuiltInModel:
         return False
 
 
-def _require_known(model: str, call: HistoryCall, *, is_keyed: bool) -> None:
+def _has_placeholder(read: HistoryCall) -> bool:
+    """Whether the value with which a read was invoked says nothing. Some tools copy the result."""
+    if read.key or read.result is ABSENT:
+        return True
+    return all(value in (read.result, 0, -1, "", "?", "_", ()) for value in read.arguments)
+
+
+def _fit_to_model(model: str, call: HistoryCall, *, is_keyed: bool) -> None:
+    """Drop the placeholder of a read, and refuse an operation that the model does not know."""
     invoke = call.pair.invoke
     if call.verb is None or call.verb not in MODELS[model]:
         names = ", ".join(name for name, verb in VERBS.items() if verb in MODELS[model])
         expected = f"an operation of the model {model} ({names}): {_ADVICE}"
         refuse_line(invoke.line, expected, invoke.function or call.arguments)
     count = ARGUMENTS[call.verb]
+    if call.verb == "read" and invoke.arguments is None and _has_placeholder(call):
+        call.arguments = ()
     if len(call.arguments) != count or len(call.key) != is_keyed:
         values = ("no value", "one value", "an old and a new value")[count]
         key = "a key" if is_keyed else "no key"

@@ -1,0 +1,77 @@
+"""`paxos-des check` for a client history."""
+
+from functools import reduce
+from pathlib import Path
+
+from paxos_des.checks.history_reader import ClientHistory, ModelChoice, read_history
+from paxos_des.checks.linearizability.checker import LinearizabilityResult
+from paxos_des.cli.console import EXIT_CODES, print_json, print_table, print_text
+from paxos_des.errors import InputError, mismatch, printable, short_repr
+from paxos_des.names import did_you_mean
+from paxos_des.scenario.own_protocol import load_file
+from paxos_des.values import recorded, value_key
+
+_NOUNS = {"register": "a register", "kv": "a key-value store", "list": "a list", "mutex": "a mutex"}
+_LISTED_MAX = 10
+
+
+def check_history(file: Path, model: str | None, initial: str | None, *, as_json: bool) -> int:
+    history = read_history(file, _model_named(model), initial)
+    result = history.check()
+    name = model or history.model
+    unknown = sum(one.completed is None for one in history.operations)
+    if as_json:
+        print_json(
+            {
+                "history": str(file),
+                "model": name,
+                "initial": recorded(history.semantics.initial),
+                "operations": len(history.operations),
+                "unknown_outcomes": unknown,
+                "failed": history.failed,
+                "sorted_by": history.sorted_by,
+                "unused_fields": list(map(printable, history.unused_fields)),
+                "verdict": result.verdict,
+                "message": result.message,
+                "counterexample": [history.recorded(at) for at in result.counterexample],
+                "lines": [history.calls[at].pair.invoke.line for at in result.counterexample],
+            }
+        )
+        return EXIT_CODES[result.verdict]
+    print_text(f"{file}: history of {_NOUNS.get(name, name)}: {result.verdict}", "")
+    first = value_key(history.semantics.initial).decode()
+    count = f"{len(history.operations):,}, {unknown:,} with unknown outcome"
+    rows = [
+        ("model", model or f"{name}, judging by the operations (--model names another)"),
+        ("first value", first + (" (--initial sets another)" if initial is None else "")),
+        ("operations", count + (f"; {history.failed:,} more failed" if history.failed else "")),
+        ("order", f"by {history.sorted_by}: the file is out of order" if history.sorted_by else ""),
+        ("unused fields", ", ".join(map(short_repr, history.unused_fields[:_LISTED_MAX]))),
+        (result.verdict, "linearizability"),
+    ]
+    print_table([row for row in rows if row[1]])
+    _explain(history, result)
+    return EXIT_CODES[result.verdict]
+
+
+def _explain(history: ClientHistory, result: LinearizabilityResult) -> None:
+    if result.verdict == "violated":
+        lines = sorted({history.calls[at].pair.invoke.line for at in result.counterexample})
+        listed = ("…, " if lines[_LISTED_MAX:] else "") + ", ".join(map(str, lines[-_LISTED_MAX:]))
+        print_text("", f"The history is not linearizable: {result.message}")
+        print_text(f"See {'lines' if lines[1:] else 'line'} {listed}.")
+    elif result.verdict == "unknown":
+        print_text("", f"The verdict is unknown: {result.message}.")
+
+
+def _model_named(name: str | None) -> ModelChoice:
+    """Return the function that `file.py:function` names, or else the name."""
+    file, _, path = (name or "").rpartition(":")
+    if not file.endswith(".py"):
+        return name
+    module = load_file(Path(file), file, "--model")
+    function: object = reduce(lambda it, part: getattr(it, part, None), path.split("."), module)
+    if not callable(function):
+        hint = did_you_mean(path, vars(module))
+        raise InputError(mismatch("--model", f"a function of {file}", short_repr(path), hint))
+    return function
