@@ -205,6 +205,8 @@ def message_counts(sent: Mapping[type, int], listed: Iterable[str] = ()) -> dict
     """
     counts = dict.fromkeys(listed, 0)
     names = [kind.__name__ for kind in sent]
+    if len(set(names)) == len(names):
+        return counts | dict(zip(names, sent.values(), strict=True))
     for name, (kind, count) in zip(names, sent.items(), strict=True):
         is_taken = kind in (Request, Reply, Redirect) and names.count(name) > 1
         key = f"{name} (client)" if is_taken else name

@@ -105,7 +105,11 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     yield "schedules", f"{done:,}{early}: {verdicts}"
     yield "behaviours", f"{report.behaviours:,} distinct, {report.once:,} seen once"
     scenario = report.scenario
-    if report.unanswered and scenario.is_own and scenario.liveness_deadline_us is None:
+    protocol = scenario.definition
+    expects_answers = (
+        protocol.client_habits.gets_answers and protocol.awaited(scenario) == "request"
+    )
+    if report.unanswered and expects_answers and scenario.liveness_deadline_us is None:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
     yield from _skipped(report)

@@ -62,10 +62,8 @@ def count_of(scenario: Scenario, client: NodeId) -> int:
 def first_leader_of(scenario: Scenario, client: NodeId) -> Callable[[int], NodeId]:
     """Return a function that returns, by sequence number, whom a client asks first."""
     leaders = scenario.names_asked
-    if scenario.definition.client_habits.asks_any and scenario.first_contact in (
-        "highest",
-        "spread",
-    ):
+    is_free = scenario.first_contact in ("highest", "spread")
+    if is_free and scenario.definition.client_habits.asks_any:
         index = index_of(client)
         return lambda sequence: leaders[(index + sequence) % len(leaders)]
     match scenario.first_contact:

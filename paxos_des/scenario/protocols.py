@@ -84,7 +84,7 @@ def standing_in(protocol: ProtocolDefinition, home: str) -> Iterator[None]:
 
 def protocol_named(name: str) -> ProtocolDefinition:
     """Return a protocol by name. Mutants are registered when the first one is asked for."""
-    found = _find(name)
+    found = _PROTOCOLS.get(name) or _load(name)
     if found is None:
         hint = did_you_mean(name[:100], _PROTOCOLS)
         known = sorted(_PROTOCOLS)
@@ -98,7 +98,7 @@ def definition_of(name: str) -> ProtocolDefinition:
     """Return the protocol that gives a scenario its keys and nodes. An unknown name may be
     registered later, as a variant of the default protocol.
     """
-    return _find(name) or protocol_named(DEFAULT_PROTOCOL)
+    return _PROTOCOLS.get(name) or _load(name) or protocol_named(DEFAULT_PROTOCOL)
 
 
 def definition_without_code(name: str, keys: Collection[str]) -> ProtocolDefinition:
@@ -108,9 +108,8 @@ def definition_without_code(name: str, keys: Collection[str]) -> ProtocolDefinit
     return ProtocolDefinition(name) if "nodes" in keys else protocol_named(DEFAULT_PROTOCOL)
 
 
-def _find(name: str) -> ProtocolDefinition | None:
-    if name in _PROTOCOLS:
-        return _PROTOCOLS[name]
+def _load(name: str) -> ProtocolDefinition | None:
+    """Import what defines a protocol that is not registered."""
     if kinds := kinds_of(name):
         return _of_classes(name, tuple(kinds.items()))
     for module in _SHIPPED:

@@ -22,7 +22,7 @@ from paxos_des.failure import Failure
 from paxos_des.run import simulate
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.scenario.user_code import Hashes, hashes_of
+from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
 from paxos_des.sweep.plan import DEFAULT, Cell, Point, Settings, Vary, points_of
@@ -157,7 +157,7 @@ def _code_of(points: list[Point], functions: UserFunctions) -> dict[str, Hashes]
     """Return the hashes of the package and of the user's modules, by protocol."""
     protocols = {point.scenario.protocol: point.scenario for point in points}
     for scenario in protocols.values():
-        if scenario.is_own:  # handlers may import further modules
+        if homes_of(scenario.protocol):  # handlers may import further modules
             simulate(scenario.replace(), seed=0, record="nothing")  # a copy: it keeps objects
     return {
         protocol: hashes_in_memory(protocol, *functions) | hashes_of(protocol)
