@@ -19,7 +19,7 @@ from paxos_des.cli.console import (
 from paxos_des.cli.files import scenario_of_trace, suite_without_code
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import InputError
-from paxos_des.report.tla import write_specification
+from paxos_des.report.view import view_of
 
 
 def check(
@@ -49,7 +49,9 @@ def _check_trace(trace: Path, tla: Path | None, *, trust: bool, as_json: bool) -
         scenario, suite = suite_without_code(trace, header)
     count, digest = check_lines(suite, lines)
     if tla is not None:
-        write_specification(scenario, (entry for _, entry in read_trace(trace)[1]), tla)
+        view_of(scenario).write_specification(
+            scenario, (entry for _, entry in read_trace(trace)[1]), tla
+        )
     wanted = {number for one in suite.violations for number in one.evidence}
     entries = read_known_entries(trace) if wanted else ()
     found = {entry["index"]: entry for entry in entries if entry["index"] in wanted}

@@ -23,11 +23,13 @@ from paxos_des.report.failure_text import failure_page, variation
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.shiviz import shiviz_of
+from paxos_des.report.view import view_of
 from paxos_des.run import Run, simulate
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TRACE_FORMAT
 
-Shown = tuple[str, Violation | None, Iterable[dict[str, Any]]]
-"""What a file holds: the lines above the diagram, the violation, and the events of the trace."""
+Shown = tuple[str, Violation | None, Iterable[dict[str, Any]], Scenario]
+"""What a file holds: the lines above the diagram, the violation, the trace, and the scenario."""
 
 
 def show(
@@ -51,16 +53,19 @@ def show(
         else:
             print_text(f"Saved {html}: open it in a browser.")
         return 0
-    heading, violation, events = (_trace if _is_trace(file) else _failure)(file, trust=trust)
+    heading, violation, events, scenario = (_trace if _is_trace(file) else _failure)(
+        file, trust=trust
+    )
+    wording = view_of(scenario).wording
     match form:
         case "mermaid":
-            picture = mermaid_of(events, violation)
+            picture = mermaid_of(events, violation, wording)
         case "shiviz":
-            picture = "".join(shiviz_of(events))
+            picture = "".join(shiviz_of(events, wording))
         case "perfetto":
-            picture = perfetto_of(events)
+            picture = perfetto_of(events, wording)
         case None:
-            picture = diagram_of(events, violation)
+            picture = diagram_of(events, violation, wording)
     if as_json:
         text = picture if form else f"{heading}\n{picture}"
         print_json({"file": printable(str(file)), "violation": violation, form or "text": text})
@@ -122,7 +127,7 @@ def _failure(path: Path, *, trust: bool) -> Shown:
     heading = failure_page(failure, str(path))
     if run.first_violation is None:
         heading += f"\n{failure.check} is no longer violated. This is what happens now:\n"
-    return heading, run.first_violation, run.trace
+    return heading, run.first_violation, run.trace, run.scenario
 
 
 def _trace(path: Path, *, trust: bool) -> Shown:
@@ -140,4 +145,4 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     heading = [f"{path}: {named}, seed {header.seed}"]
     if violation is not None:
         heading += ["", f"{violation.check} is violated: {violation.message}"]
-    return "\n".join(map(printable, heading)) + "\n", violation, read_known_entries(path)
+    return "\n".join(map(printable, heading)) + "\n", violation, read_known_entries(path), scenario

@@ -68,6 +68,7 @@ class Paxos(ProtocolDefinition):
     checks: tuple[Callable[[ClusterConfig], Check], ...] = ()
     acceptors_talk: AcceptorsTalk = "to-leaders"
     conversion: Conversion = field(default="none", kw_only=True)
+    view: str = field(default="paxos_des.paxos.view.paxos_view:PAXOS_VIEW", kw_only=True)
 
     preset = "2009"
     is_asynchronous = True  # leases read clocks, and do not rely on timers

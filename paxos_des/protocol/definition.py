@@ -74,6 +74,8 @@ class ProtocolDefinition:
     corrupt_disk: Literal["refuse", "truncate"] = field(default="refuse", kw_only=True)
     """Whether a node refuses to restart if a record is damaged that was acknowledged, or truncates
     its log there."""
+    view: str = field(default="paxos_des.report.view:PLAIN_VIEW", kw_only=True)
+    """Where its `report.view.View` is. Only pages and diagrams import that."""
     conversion: Conversion = field(default="all", kw_only=True)
     """How its messages and stored values are written to the trace."""
 

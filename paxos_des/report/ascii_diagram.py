@@ -10,26 +10,33 @@ from collections.abc import Iterable, Sequence
 from paxos_des.checks.check import Violation
 from paxos_des.errors import printable
 from paxos_des.names import NodeId, group_of
-from paxos_des.report.timeline import Entry, TimelineEvent, explain_signs, timeline
+from paxos_des.report.timeline import TimelineEvent, signs_of, timeline
+from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import format_duration
 
 LINES_MAX = 60
 AFTER = 2
 """Lines that follow the last one that proves a violation."""
 
-_COLUMN, _TIME, _TEXT_MAX = 11, 12, 70
+_COLUMN, _TIME, _TEXT_MAX = 11, 12, 160
 
 
 def diagram_of(
-    entries: Iterable[Entry], violation: Violation | None, *, lines_max: int = LINES_MAX
+    entries: Iterable[Entry],
+    violation: Violation | None,
+    wording: Wording,
+    *,
+    lines_max: int = LINES_MAX,
 ) -> str:
     """Return a trace as an ASCII diagram: see `select_events`. The events that prove the violation
     are marked.
     """
-    return draw(select_events(entries, violation, lines_max), violation)
+    return draw(select_events(entries, violation, wording, lines_max), wording, violation)
 
 
-def draw(selected: Sequence[TimelineEvent | int], violation: Violation | None = None) -> str:
+def draw(
+    selected: Sequence[TimelineEvent | int], wording: Wording, violation: Violation | None = None
+) -> str:
     """Return a diagram of events. A number stands for so many events that are left out."""
     events = [one for one in selected if not isinstance(one, int)]
     nodes = nodes_of(events)
@@ -39,19 +46,23 @@ def draw(selected: Sequence[TimelineEvent | int], violation: Violation | None = 
             lines.append(f"{'':{_TIME}}… {one:,} left out")
         else:
             lines.append(_line(one, nodes, violation))
-    lines += ["", explain_signs(events, has_proof=violation is not None)]
+    signs = signs_of(events, wording) | ({">": "proves the violation"} if violation else {})
+    lines += ["", "  ".join(f"{sign} {text}" for sign, text in signs.items())]
     return "".join(f"{printable(line.rstrip())}\n" for line in lines)
 
 
 def select_events(
-    entries: Iterable[Entry], violation: Violation | None, lines_max: int = LINES_MAX
+    entries: Iterable[Entry],
+    violation: Violation | None,
+    wording: Wording,
+    lines_max: int = LINES_MAX,
 ) -> list[TimelineEvent | int]:
     """Return the events to show. A number stands for so many events that are left out.
 
     Shown are the events that prove the violation, those before the last of them, and a few more.
     Without a violation, the first events are shown.
     """
-    events = list(timeline(entries))
+    events = list(timeline(entries, wording))
     proof = [number for number, one in enumerate(events) if proves(one, violation)]
     end = min(proof[-1] + 1 + AFTER if proof else lines_max, len(events))
     selected: list[TimelineEvent | int] = []
@@ -81,6 +92,8 @@ def sort_nodes(found: Iterable[NodeId]) -> list[NodeId]:
 
 def _line(event: TimelineEvent, nodes: Sequence[NodeId], violation: Violation | None) -> str:
     text = event.text
+    if event.peer == event.node:  # there is no arrow for its type
+        text = f"{event.label} to itself: {text}".removesuffix(": ")
     if len(text) > _TEXT_MAX:
         text = f"{text[:_TEXT_MAX]}…"
     sign = " "

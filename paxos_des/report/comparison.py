@@ -6,6 +6,7 @@ from itertools import takewhile
 from paxos_des.failure import Failure, limit_trace
 from paxos_des.report.ascii_diagram import draw
 from paxos_des.report.timeline import TimelineEvent, timeline
+from paxos_des.report.view import view_of
 from paxos_des.run import simulate
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe, format_duration
@@ -22,7 +23,8 @@ def comparison(failure: Failure) -> str:
     The nearest one is the run without one of the overrides that is the same for the longest time.
     If the schedule has none, it is a run with random choices.
     """
-    failing = list(timeline(failure.replay("trace").trace))
+    wording = view_of(failure.scenario).wording
+    failing = list(timeline(failure.replay("trace").trace, wording))
     others = [(_common(failing, one), name, one) for name, one in _passing(failure)]
     if not others:
         return "No similar run passes: the check is violated without any override.\n"
@@ -33,7 +35,8 @@ def comparison(failure: Failure) -> str:
         f"{name}, {failure.check} is not violated.\n"
         f"Both runs are the same until {format_duration(at)}. "
         f"The failing run goes on like this:\n\n"
-        f"{draw(failing[shown])}\nThe passing run goes on like this:\n\n{draw(passing[shown])}"
+        f"{draw(failing[shown], wording)}\n"
+        f"The passing run goes on like this:\n\n{draw(passing[shown], wording)}"
     )
 
 
@@ -52,7 +55,7 @@ def _passing(failure: Failure) -> Iterator[tuple[str, list[TimelineEvent]]]:
             record="trace", extend=limit_trace,
         )  # fmt: skip
         if run.first_violation is None:
-            yield name, list(timeline(run.trace))
+            yield name, list(timeline(run.trace, view_of(run.scenario).wording))
 
 
 def _common(one: list[TimelineEvent], other: list[TimelineEvent]) -> int:

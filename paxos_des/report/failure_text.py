@@ -10,8 +10,9 @@ from paxos_des.errors import printable, short_repr
 from paxos_des.failure import Failure
 from paxos_des.failure.trust import needs_trust
 from paxos_des.names import index_of
-from paxos_des.report.page.page import ballot_order, names_of, tell
-from paxos_des.report.page.story import Story
+from paxos_des.report.charts.operations_chart import chart_of_violation
+from paxos_des.report.page.page import round_order, tell, value_names
+from paxos_des.report.story.story import Story
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.protocols import module_to_import
 from paxos_des.scenario.scenario import Scenario, pluralize
@@ -21,7 +22,7 @@ WIDTH = 88
 ITEMS_MAX = 9
 """Overrides of the schedule, and events of the causal core, that are shown."""
 _LABEL = 11
-_CELL_MAX, _BALLOTS_MAX = 14, 8
+_CELL_MAX, _ROUNDS_MAX = 14, 8
 _LINES_MAX = 6
 """Lines of a text, which a file may have of any length."""
 
@@ -30,13 +31,13 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     """Return a description of a failure, mostly on one screen: lines with their newlines. The
     commands on it name this file.
     """
-    cause, ballots = _explanation(failure)
+    cause, rounds = _explanation(failure)
     violation = f"{failure.check} is violated at {format_duration(failure.time_us)}: "
     overrides = pluralize(len(failure.schedule), "override")
     lines = [
         *cause,
         *_hanging("", violation + failure.message),
-        *ballots,
+        *rounds,
         "",
         *labelled("scenario", variation(failure.scenario)),
         *labelled("", failure.scenario.summary),
@@ -107,27 +108,29 @@ def _explanation(failure: Failure) -> tuple[list[str], list[str]]:
         if step.kind == "first-broken":
             at = format_duration(story.rows[step.row].at_us)
             cause = _hanging("", f"First broken rule, at {at}: {''.join(step.text)}")
-    return cause, _ballots(story)
+    chart = chart_of_violation(story.overview.exchanges, story.run.first_violation, run.scenario)
+    operations = [] if chart is None else ["", *chart.lines()]
+    return cause, [*operations, *_rounds(story)]
 
 
-def _ballots(story: Story) -> list[str]:
-    """Return what the acceptors did in the slot: a line for each ballot."""
+def _rounds(story: Story) -> list[str]:
+    """Return what the voters did in the slot: a line for each round."""
     table = story.tables.get(story.focus)
     if story.focus is None or table is None or not table.cells:
         return []
-    acceptors = sorted({node for _, _, node, _, _ in table.cells}, key=index_of)
+    voters = sorted({node for _, _, node, _, _ in table.cells}, key=index_of)
     values = {repr(value): value for _, _, _, _, value in table.cells if value is not None}
-    names = dict(zip(values, names_of(tuple(values.values())), strict=True))
+    names = dict(zip(values, value_names(tuple(values.values())), strict=True))
     cells = {
-        (ballot, node): names[repr(value)][0] if what == "vote" else what
-        for _, ballot, node, what, value in table.cells
+        (label, node): names[repr(value)][0] if what == "vote" else what
+        for _, label, node, what, value in table.cells
     }
-    chosen = {ballot for _, ballot, _ in table.chosen}
-    width = min(_CELL_MAX, (WIDTH - 2 * _LABEL) // len(acceptors))
-    rows = [(f"slot {story.focus}", *acceptors, "")]
-    for ballot in sorted({ballot for ballot, _ in cells}, key=ballot_order)[-_BALLOTS_MAX:]:
-        row = (cells.get((ballot, node), "") for node in acceptors)
-        rows.append((ballot, *row, "chosen" if ballot in chosen else ""))
+    chosen = {label for _, label, _ in table.chosen}
+    width = min(_CELL_MAX, (WIDTH - 2 * _LABEL) // len(voters))
+    rows = [(f"slot {story.focus}", *voters, "")]
+    for label in sorted({label for label, _ in cells}, key=round_order)[-_ROUNDS_MAX:]:
+        row = (cells.get((label, node), "") for node in voters)
+        rows.append((label, *row, "chosen" if label in chosen else ""))
     lines = (
         f"{first:{_LABEL}}{''.join(f'{cell[: width - 1]:{width}}' for cell in others)}{last}"
         for first, *others, last in rows

@@ -10,13 +10,14 @@ from collections.abc import Iterable
 from paxos_des.checks.check import Violation
 from paxos_des.names import NodeId
 from paxos_des.report.ascii_diagram import nodes_of, proves, select_events
-from paxos_des.report.timeline import Entry, TimelineEvent
+from paxos_des.report.timeline import TimelineEvent
+from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import format_duration
 
 
-def mermaid_of(entries: Iterable[Entry], violation: Violation | None) -> str:
+def mermaid_of(entries: Iterable[Entry], violation: Violation | None, wording: Wording) -> str:
     """Return the diagram, with the same events as `diagram_of` shows."""
-    selected = select_events(entries, violation)
+    selected = select_events(entries, violation, wording)
     nodes = nodes_of(one for one in selected if not isinstance(one, int))
     names = {name: f"n{place}" for place, name in enumerate(nodes)}
     all_nodes = ",".join(dict.fromkeys(("n0", f"n{len(nodes) - 1}")))

@@ -17,7 +17,9 @@ import msgspec
 from paxos_des.names import NodeId
 from paxos_des.report import timeline
 from paxos_des.report.ascii_diagram import sort_nodes
-from paxos_des.report.timeline import Entry, describe_entry, format_value, message_type, truncate
+from paxos_des.report.timeline import describe_entry
+from paxos_des.report.value_text import message_type, truncate
+from paxos_des.report.wording import Entry, Wording
 
 LENGTH_US = 100
 """Length of a slice, unless the node does something else before, or a message from it arrives. What
@@ -32,11 +34,10 @@ _BEGINNINGS = {"fail": "failed", "crash": "down", "pause": "paused"}
 _ENDS = {"heal": "failed", "restart": "down", "resume": "paused", "crash": "paused"}
 _CAUSES = (*_BEGINNINGS, *_ENDS, "timer", "invoke", "nemesis", "error")
 _OF_REQUESTS = {"invoke": ("b", "command"), "complete": ("e", "outcome", "slot", "result")}
-_FORMATS = {"ballot": timeline.format_ballot, "value": format_value, "command": format_value}
 
 
-def perfetto_of(entries: Iterable[Entry]) -> str:
-    converter = _Converter()
+def perfetto_of(entries: Iterable[Entry], wording: Wording) -> str:
+    converter = _Converter(wording)
     for entry in timeline.with_deliveries(entries):
         if entry.get("event") != "end" and entry.get("reason") != "end":
             converter.add_entry(entry)
@@ -55,7 +56,8 @@ class _Stack:
 
 
 class _Converter:
-    def __init__(self) -> None:
+    def __init__(self, wording: Wording) -> None:
+        self._wording = wording
         self.events: list[bytes] = []
         self._stacks: defaultdict[NodeId, _Stack] = defaultdict(_Stack)
         self._rows: dict[tuple[NodeId, str], int] = {}
@@ -69,9 +71,9 @@ class _Converter:
         if event in ("deliver", "drop"):
             self._add_message(entry, node, at_us)
         elif event in _CAUSES or self._stacks[node].at_us != at_us:
-            self._begin_slice(node, at_us, describe_entry(entry))
+            self._begin_slice(node, at_us, describe_entry(entry, self._wording))
         elif event not in timeline.SENDS:
-            self._stacks[node].details[-1].append(describe_entry(entry))
+            self._stacks[node].details[-1].append(describe_entry(entry, self._wording))
         for receiver in entry.get("to", ()):
             self._sent += 1
             self._arrows[entry.get("index"), receiver] = self._sent
@@ -79,7 +81,7 @@ class _Converter:
         self._add_fault(entry, event, node, at_us)
         if event in _OF_REQUESTS:
             phase, *names = _OF_REQUESTS[event]
-            about = _arguments({name: entry.get(name) for name in names})
+            about = _arguments(self._wording, {name: entry.get(name) for name in names})
             name, command = f"request of {node}", str(entry.get("command"))
             self._add(phase, at_us, node, "requests", name=name, id=command, args=about)
 
@@ -87,13 +89,19 @@ class _Converter:
         """Add the end of an arrow; or for a lost message, an instant at its sender. Arrows may not
         begin there, so the instant is after those of the same microsecond.
         """
-        message, peer, details = entry.get("message"), str(entry.get("peer")), describe_entry(entry)
+        message, peer, details = (
+            entry.get("message"),
+            str(entry.get("peer")),
+            describe_entry(entry, self._wording),
+        )
         kind, arrow = message_type(message), self._arrows.pop((entry.get("message_id"), node), None)
         if entry.get("reason") in ("loss", "partition"):
             about: Entry = {"to": node, "details": details}
             self._add("i", at_us + 0.999, peer, name=f"{kind} lost", s="t", args=about)
             return
-        about = {"from": peer} | _arguments(message if isinstance(message, Mapping) else {})
+        about = {"from": peer} | _arguments(
+            self._wording, message if isinstance(message, Mapping) else {}
+        )
         self._begin_slice(node, at_us, kind, about, details)
         if arrow is not None:
             self._add("f", self._stacks[node].start_us, node, name="message", id=arrow, bp="e")
@@ -150,10 +158,10 @@ class _Converter:
                 self._add("M", 0, *row, name=f"thread_{key}", args={key: value})
 
 
-def _arguments(fields: Entry) -> dict[str, object]:
+def _arguments(wording: Wording, fields: Entry) -> dict[str, object]:
     """Return fields with short texts as values, but numbers as they are."""
     return {
-        name: value if isinstance(value, int) else truncate(str(_FORMATS.get(name, str)(value)))
+        name: value if isinstance(value, int) else truncate(str(wording.field(name, value)))
         for name, value in fields.items()
         if name != "type" and value is not None
     }

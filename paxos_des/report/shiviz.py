@@ -19,18 +19,17 @@ from paxos_des.errors import printable
 from paxos_des.names import NodeId
 from paxos_des.report.timeline import (
     SENDS,
-    Entry,
-    ballot_and_slot,
     describe_entry,
-    message_type,
     with_deliveries,
 )
+from paxos_des.report.value_text import message_type
+from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import format_duration
 
 Clock = defaultdict[NodeId, int]
 
 
-def shiviz_of(entries: Iterable[Entry]) -> Iterator[str]:
+def shiviz_of(entries: Iterable[Entry], wording: Wording) -> Iterator[str]:
     """Yield the lines of the log, each with its newline.
 
     A lost message is no event of its receiver, because it never arrives.
@@ -48,14 +47,15 @@ def shiviz_of(entries: Iterable[Entry]) -> Iterator[str]:
         clock[node] += 1
         if event in SENDS:
             sent[entry["index"]] = clock.copy()
-        yield f"{node} {msgspec.json.encode(clock).decode()}\n{printable(_describe(entry))}\n"
+        text = printable(_describe(entry, wording))
+        yield f"{node} {msgspec.json.encode(clock).decode()}\n{text}\n"
 
 
-def _describe(entry: Entry) -> str:
+def _describe(entry: Entry, wording: Wording) -> str:
     event, at = entry["event"], format_duration(entry["time_us"])
     if "message" not in entry:
-        return f"{event}: {describe_entry(entry)} at {at}"
+        return f"{event}: {describe_entry(entry, wording)} at {at}"
     message = entry["message"]
     ends = f"to {', '.join(entry['to'])}" if event in SENDS else f"from {entry['peer']}"
-    words = (event, message_type(message), ballot_and_slot(message), ends, "at", at)
+    words = (event, message_type(message), wording.fields(message), ends, "at", at)
     return " ".join(filter(None, words))

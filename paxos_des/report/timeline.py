@@ -6,23 +6,20 @@ Each is a delivery, a loss, a timer or a fault, together with what the node did 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
-from itertools import islice
-from typing import Any
 
-from msgspec.structs import fields
-
-from paxos_des.errors import printable, short_repr
+from paxos_des.errors import short_repr
 from paxos_des.names import NodeId
-from paxos_des.node import Request
-from paxos_des.paxos.messages import KINDS
-from paxos_des.paxos.types import NOOP
-from paxos_des.sim.describe import describe_fault, describe_message, format_duration, stored_item
-from paxos_des.values import fields_of
-
-Entry = Mapping[str, Any]
-
-ITEMS_SHOWN, DEPTH_MAX, DATA_MAX = 3, 3, 80
-"""Of a value of your own protocol: items of a list, nested values, and characters."""
+from paxos_des.report.links import describe_links
+from paxos_des.report.value_text import (
+    DATA_MAX,
+    Text,
+    describe_data,
+    format_value,
+    message_type,
+    truncate,
+)
+from paxos_des.report.wording import Entry, Wording
+from paxos_des.sim.describe import describe_fault, describe_message, format_duration
 
 SENDS = ("send", "duplicate")
 _FAULTS = {
@@ -30,48 +27,27 @@ _FAULTS = {
     "restart": "restarts", "pause": "is paused", "resume": "resumes",
 }  # fmt: skip
 FAULTS = (*_FAULTS, "nemesis")
-_EFFECTS = (
-    "durable", "phase1-complete", "learn", "apply", "complete", "snapshot", "install", "truncate",
-    "emit",
-)  # fmt: skip
+_EFFECTS = ("learn", "apply", "complete", "snapshot", "install", "truncate", "emit")
 """What a node does because of the event before."""
 _OTHER_EFFECTS = {
     "apply": "applies the command", "snapshot": "takes a snapshot",
     "install": "installs a snapshot", "truncate": "truncates the log",
     "recover": "has read its disk",
 }  # fmt: skip
-_BOOKKEEPING = ("reserved_round", "requests")
-"""What leaders and clients store without any effect until they restart."""
 _OUTCOMES = {
     "loss": "lost", "partition": "lost: the link is cut",
     "down": "not received: the node is down", "stopped": "ignored: the node has failed",
 }  # fmt: skip
-_MARKS = {"Promised": "P", "Voted": "V"}
 _LEGEND = {
-    "o": "sent", "*": "arrived", "x": "lost", "P": "promised", "V": "voted", "L": "learned",
-    "A": "phase 1 done", "!": "fault", "t": "timer", "?": "request", ":": "note", "E": "error",
+    "o": "sent", "*": "arrived", "x": "lost", "L": "learned", "!": "fault", "t": "timer",
+    "?": "request", ":": "note", "E": "error",
 }  # fmt: skip
 
 
-def explain_signs(events: Iterable["TimelineEvent"], *, has_proof: bool) -> str:
+def signs_of(events: Iterable["TimelineEvent"], wording: Wording) -> dict[str, str]:
     """Return what the signs of a diagram mean, without those that do not occur."""
     found = {"o"} | {sign for one in events for sign in (one.mark, "x" if one.is_lost else "*")}
-    signs = [f"{sign} {text}" for sign, text in _LEGEND.items() if sign in found]
-    return "  ".join([*signs, "> proves the violation"] if has_proof else signs)
-
-
-class ValueText(str):
-    """A value that the protocol decides about, as a text. It is a part of a `Text` of its own, so
-    that a page can mark it.
-    """
-
-    __slots__ = ("value",)
-
-    value: object
-
-
-Text = tuple[str, ...]
-"""A text in parts: plain strings and `ValueText`."""
+    return {sign: text for sign, text in {**_LEGEND, **wording.signs}.items() if sign in found}
 
 
 @dataclass(slots=True)
@@ -80,6 +56,7 @@ class TimelineEvent:
 
     entries: list[Entry]
     node: NodeId
+    wording: Wording
     peer: NodeId | None = None
     """The node at the other end of a message."""
     label: str = ""
@@ -112,7 +89,7 @@ class TimelineEvent:
     def text(self) -> str:
         """All that happened, as one text. It begins with the fields of the message."""
         after = f"after {format_duration(self.took_us)}" if self.took_us else ""
-        about = filter(None, (ballot_and_slot(self.message), after, self.outcome))
+        about = filter(None, (self.wording.fields(self.message), after, self.outcome))
         return "; ".join(filter(None, (" ".join(about), *map("".join, self.details))))
 
     @property
@@ -121,16 +98,18 @@ class TimelineEvent:
         return self.entries[0].get("message")
 
 
-def timeline(entries: Iterable[Entry], *, has_heartbeats: bool = False) -> Iterator[TimelineEvent]:
+def timeline(
+    entries: Iterable[Entry], wording: Wording, *, has_heartbeats: bool = False
+) -> Iterator[TimelineEvent]:
     """Yield the events of a trace in order; those of heartbeats only with `has_heartbeats`."""
     last: TimelineEvent | None = None
     for entry in with_deliveries(entries):
         event = entry["event"]
         if event == "end" or entry.get("reason") == "end":
             continue
-        if not has_heartbeats and _is_heartbeat(entry):
+        if not has_heartbeats and wording.is_heartbeat(entry):
             continue
-        is_effect = event in _EFFECTS
+        is_effect = event in _EFFECTS or event in wording.effects
         if (
             (is_effect or event in SENDS)
             and last is not None
@@ -143,11 +122,38 @@ def timeline(entries: Iterable[Entry], *, has_heartbeats: bool = False) -> Itera
             continue
         if event in SENDS:  # the message is shown where it arrives
             continue
+        if last is not None and _is_same_fault(last, entry):
+            last.entries.append(entry)
+            continue
         if last is not None:
-            yield last
-        last = _new_event(entry)
+            yield _with_links(last)
+        last = _new_event(entry, wording)
     if last is not None:
-        yield last
+        yield _with_links(last)
+
+
+def _is_same_fault(event: TimelineEvent, entry: Entry) -> bool:
+    """Whether an entry is one more link of a partition, or of another fault of several links."""
+    last = event.entries[-1]
+    if not (entry["event"] == last["event"] == "nemesis" and entry.get("peer")):
+        return False
+    is_alike = all(last.get(key) == entry.get(key) for key in ("action", "detail"))
+    is_part = (last["action"], entry["action"]) == ("partition", "cut")
+    return event.at_us == entry["time_us"] and (is_alike or is_part)
+
+
+def _with_links(event: TimelineEvent) -> TimelineEvent:
+    """Let a fault of links name all their nodes."""
+    last = event.entries[-1]
+    if last["event"] == "nemesis" and last.get("peer"):
+        links = [(one["node"], one["peer"]) for one in event.entries if one.get("peer")]
+        detail = last.get("detail")
+        amount = format_duration(detail) if isinstance(detail, int) else describe_data(detail)
+        fault = last["action"] if detail is None else f"{last['action']} {amount} on"
+        whole = [] if event.entries[0].get("peer") else event.details
+        event.node = links[0][0]
+        event.details = [*whole, (f"{fault} {describe_links(links)}",)]
+    return event
 
 
 def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
@@ -190,142 +196,13 @@ def _with_message(entry: Entry, sent: Mapping[int, Entry]) -> Entry:
     return {**entry, "peer": sending["node"], "message": message, "sent_us": sent_us}
 
 
-def describe_entry(entry: Entry) -> str:
+def describe_entry(entry: Entry, wording: Wording) -> str:
     """Return what an entry says that is not about a message."""
-    return _new_event(entry).text
+    return _new_event(entry, wording).text
 
 
-def format_value(value: object) -> ValueText:
-    """Return a value in a few words; for a command, its client and operation."""
-    asked = command_of(value)
-    if value == NOOP:
-        words = "a no-op"
-    elif asked is not None:
-        client, _, operation = asked
-        command = " ".join(map(str, operation)) if isinstance(operation, list) else operation
-        words = truncate(f"{client}'s {command}")
-    else:
-        words = truncate(str(value))
-    text = ValueText(words)
-    text.value = value
-    return text
-
-
-def command_of(value: object) -> tuple[str, int, Any] | None:
-    """Return client, number and operation, if a client has asked for this value: it is a command of
-    Paxos, or a `Request` to your own protocol.
-    """
-    if isinstance(value, dict) and tuple(value) == Request._fields:
-        value = list(value.values())
-    match value:
-        case [str(client), int(number), operation] if client[-1:].isdecimal():
-            return client, number, operation
-    return None
-
-
-def format_ballot(ballot: object) -> str:
-    if isinstance(ballot, list):
-        return f"({', '.join(map(str, ballot))})"
-    return str(ballot)
-
-
-def ballot_and_slot(message: object) -> str:
-    """Return the ballot and the slot of a message; of one that Paxos does not have, all fields."""
-    if not isinstance(message, dict):
-        return ""
-    if not is_of_paxos(message):
-        fields = (f"{name} {describe_data(one)}" for name, one in message.items() if name != "type")
-        return ", ".join(fields)
-    ballot = format_ballot(message["ballot"]) if "ballot" in message else ""
-    places = {"slot": "slot", "from_slot": "from slot"}
-    named = (f"{words} {message[key]}" for key, words in places.items() if key in message)
-    return " ".join(filter(None, (ballot, *named)))
-
-
-def describe_data(value: object, depth: int = DEPTH_MAX) -> str:
-    """Return a value of a user's protocol in a few words, whatever it is."""
-    try:
-        text = printable(_describe(value, depth))
-    except Exception as error:  # noqa: BLE001 - of the user's class
-        text = f"<{type(value).__name__}: {type(error).__name__}>"
-    return text if len(text) <= DATA_MAX else f"{text[: DATA_MAX - 1]}…"
-
-
-def _describe(value: Any, depth: int) -> str:  # noqa: ANN401 - any protocol's
-    """Describe a value. Of a long list, the end is shown, where it grows. Of a large set only the
-    size, because its order means nothing.
-    """
-
-    def inner(one: object) -> str:
-        return describe_data(one, depth - 1)
-
-    kind: Any = type(value)
-    names, _ = fields_of(kind)
-    asked = value._asdict() if kind is Request else value
-    if isinstance(asked, dict) and command_of(asked) is not None:
-        return str(format_value(asked))
-    if isinstance(value, str):
-        return value[: 2 * DATA_MAX]
-    if not (names or isinstance(value, dict | set | frozenset | list | tuple)):
-        return repr(value)
-    if not depth:
-        return "…"
-    if names:
-        fields = (inner(getattr(value, name)) for name in names)
-        return f"{kind.__name__}({', '.join(fields)})"
-    size = f"{len(value):,} items" if len(value) > ITEMS_SHOWN else ""
-    if isinstance(value, dict):
-        some = islice(value.items(), ITEMS_SHOWN)
-        items = ", ".join(f"{inner(key)}: {inner(one)}" for key, one in some)
-        text = f"{{{items}{size and f', {size}'}}}"
-    elif isinstance(value, set | frozenset):
-        text = f"{{{size or ', '.join(sorted(map(inner, value)))}}}"
-    else:
-        last = ", ".join(map(inner, value[-ITEMS_SHOWN:]))
-        text = f"[{size and f'{size}, the last: '}{last}]"
-    return text
-
-
-def is_of_paxos(message: dict[str, Any]) -> bool:
-    """Whether a message is one of Paxos. Your own protocol may have messages of the same names."""
-    kind, ballot = message.get("type"), message.get("ballot")
-    if kind not in _FIELDS or not isinstance(ballot, list | None):
-        return False
-    return _FIELDS[kind][0] <= message.keys() <= _FIELDS[kind][1]
-
-
-_FIELDS = {
-    kind.__name__: (
-        frozenset(one.encode_name for one in fields(kind) if one.required),
-        frozenset(("type", *kind.__struct_encode_fields__)),
-    )
-    for kind in KINDS
-}
-"""By type of message: the fields that it always has, and all that it may have."""
-
-
-def message_type(message: object) -> str:
-    kind = message.get("type", "message") if isinstance(message, dict) else "message"
-    return truncate(str(kind))
-
-
-def truncate(text: str) -> str:
-    return text if len(text) <= _TEXT_MAX else text[: _TEXT_MAX - 1] + "…"
-
-
-_TEXT_MAX = 60
-
-
-def _is_heartbeat(entry: Entry) -> bool:
-    if "message" in entry:
-        message = entry["message"]
-        return message_type(message) == "Heartbeat" and is_of_paxos(message)
-    timer = entry.get("timer")
-    return isinstance(timer, dict) and timer.get("name") in ("beat", "silence")
-
-
-def _new_event(entry: Entry) -> TimelineEvent:
-    event = TimelineEvent([entry], entry["node"])
+def _new_event(entry: Entry, wording: Wording) -> TimelineEvent:
+    event = TimelineEvent([entry], entry["node"], wording)
     match entry["event"]:
         case "deliver" | "drop":
             _add_message(event, entry)
@@ -343,7 +220,7 @@ def _new_event(entry: Entry) -> TimelineEvent:
             event.mark = ":"
             event.details = [(f"considers {truncate(entry['primary'])} the primary",)]
         case "error":
-            event.mark, event.details = "E", [(truncate(entry["error"]),)]
+            event.mark, event.details = "E", [(describe_data(entry["error"]),)]
         case _:
             _add_effect(event, entry)
     return event
@@ -369,21 +246,18 @@ def _describe_nemesis(entry: Entry) -> str:
     elif detail is not None:
         fault = f"{fault} {short_repr(detail)}"
     who = "" if entry["node"] == "nemesis" else "nemesis: "
-    return truncate(f"{who}{fault}" + (f", to {peer}" if peer else ""))
+    return describe_data(f"{who}{fault}" + (f", to {peer}" if peer else ""))
 
 
 def _add_effect(event: TimelineEvent, entry: Entry) -> None:
     """Add what the node did: what it made durable, learned, answered and so on."""
     match entry["event"]:
-        case "durable" if entry["item"] in _BOOKKEEPING and len(event.entries) > 1:
+        case "durable" if entry["item"] in event.wording.bookkeeping and len(event.entries) > 1:
             pass
-        case "durable":
-            kind = message_type(entry.get("value"))
-            event.mark = _MARKS.get(kind, event.mark)
-            event.details.append(_describe_write(kind, entry))
-        case "phase1-complete":
-            event.mark = "A"
-            event.details.append((f"completes phase 1 of {format_ballot(entry['ballot'])}",))
+        case name if name in event.wording.effects:
+            mark, text = event.wording.effect(entry)
+            event.mark = mark or event.mark
+            event.details.append(text)
         case "learn":
             event.mark = "L"
             event.details.append(
@@ -392,7 +266,9 @@ def _add_effect(event: TimelineEvent, entry: Entry) -> None:
         case "emit":
             what = entry["what"]
             noted = describe_message(what) if isinstance(what, dict) else short_repr(what)
-            event.details.append((truncate(f"emits {noted}"),))
+            event.details.append((f"emits {noted}"[:DATA_MAX],))
+        case "complete" if entry["outcome"] != "ok":
+            event.details.append(("gives up ", format_value(entry["command"])))
         case "complete":
             result = f": {short_repr(entry['result'])}" if "result" in entry else ""
             event.details.append(("gets the reply to ", format_value(entry["command"]), result))
@@ -400,16 +276,3 @@ def _add_effect(event: TimelineEvent, entry: Entry) -> None:
             effect = (_OTHER_EFFECTS.get(other, truncate(other)),)
             if effect not in event.details:
                 event.details.append(effect)
-
-
-def _describe_write(kind: str, entry: Entry) -> Text:
-    value = entry.get("value")
-    if kind == "Voted" and isinstance(value, dict):
-        return "votes for ", format_value(value.get("value"))
-    if kind == "Promised":
-        return ("promises",)
-    named = {name: entry[name] for name in ("item", "key") if name in entry}
-    if entry.get("deleted"):
-        return (truncate(f"deletes {stored_item(named)}"),)
-    is_short = isinstance(value, str | int | None)
-    return (truncate(f"stores {stored_item(named)}" + (f" = {value}" if is_short else "")),)

@@ -12,6 +12,7 @@ from paxos_des.failure.reproducibility import why_not_reproducible
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import save_page
+from paxos_des.report.view import view_of
 from paxos_des.run import Run, simulate
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.shrink import shrink
@@ -69,7 +70,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         is_saved = save_page(failure, page)
         more = f"\nTo follow it step by step, open {page} in a browser.\n" if is_saved else ""
         run = failure.replay("trace")
-        diagram = diagram_of(run.trace, run.first_violation)
+        diagram = diagram_of(run.trace, run.first_violation, view_of(run.scenario).wording)
         request = RunRequest.of(run.scenario, schedule=run.overrides, checks=run.checks)
         with closing(FreshProcess(run.scenario.protocol)) as process:
             difference = why_not_reproducible(request, process)

@@ -10,10 +10,11 @@ from simpy.core import EmptySchedule, StopSimulation
 from paxos_des import simulate
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import group_of
-from paxos_des.report.page.node_state import Line, state_of
-from paxos_des.report.page.recorder import STATUS
-from paxos_des.report.page.story import as_json
-from paxos_des.report.timeline import format_ballot, format_value, timeline
+from paxos_des.paxos.view.paxos_wording import format_ballot
+from paxos_des.report.story.recorder import STATUS, Line
+from paxos_des.report.timeline import timeline
+from paxos_des.report.value_text import as_json, format_value
+from paxos_des.report.view import view_of
 from paxos_des.run import Run
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.machine import Machine
@@ -45,6 +46,7 @@ class Moments:
     def __init__(
         self, run: Run, slots: Iterable[int], schedule: Sequence[Choice] | None = None
     ) -> None:
+        self._view = view_of(run.scenario)
         self._extend = run.extend
         self._slots = (None, *slots)
         self._answers: dict[int, Answers] = {}  # by the number of trace events up to then
@@ -57,12 +59,12 @@ class Moments:
             extend=self._watch,
         )
         self._trace = list(again.trace)
-        self.rows = list(timeline(self._trace, has_heartbeats=True))
+        self.rows = list(timeline(self._trace, self._view.wording, has_heartbeats=True))
         self._asked = list(self._answers)
         self._ends = [*(row.entries[0]["index"] for row in self.rows[1:]), max(self._answers)]
-        self._is_own = run.scenario.is_own
+        self._is_own = bool(run.scenario.definition.kinds)
         self._constant = self._constant_lines() if self._is_own else frozenset()
-        self._quorums = run.scenario.quorum_system
+        self._quorums = None if self._is_own else run.scenario.quorum_system
 
     def _watch(self, cluster: Cluster) -> None:
         if self._extend is not None:
@@ -87,7 +89,7 @@ class Moments:
             (name, slot): lines
             for name, machine in cluster.machines.items()
             for slot in self._slots
-            if (lines := _lines_of(machine, slot))
+            if (lines := _lines_of(machine, slot, self._view))
         }
 
     def _constant_lines(self) -> frozenset[str]:
@@ -156,7 +158,8 @@ class Moments:
         return table
 
 
-def _lines_of(machine: Machine, slot: int | None) -> tuple[Line, ...]:
+def _lines_of(machine: Machine, slot: int | None, view) -> tuple[Line, ...]:
     status = STATUS[machine.state]
     lines: tuple[Line, ...] = ((status, None),) if status and slot is None else ()
-    return lines + state_of(machine.node, slot) if machine.is_up else lines
+    recorder = view.recorder(has_all_checks=False)  # a new one knows nothing of earlier moments
+    return lines + recorder.state_of(machine.node, slot) if machine.is_up else lines

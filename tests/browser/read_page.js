@@ -12,6 +12,7 @@
     const said = (content.title || content.textContent).replace(/^(vote|learned|lost): /, "");
     return (content.classList.contains("lost") ? "lost: " : "") + said;
   };
+  document.querySelector("#diagram").scrollIntoView({ block: "end" });
   const top = document.querySelector("#lanes").getBoundingClientRect().bottom;
   const bottom = document.querySelector("#diagram").getBoundingClientRect().bottom;
   return JSON.stringify({
@@ -19,7 +20,7 @@
     last: run.size - 1,
     slot: focus,
     lanes: all("#lanes > div").map((lane) => ({
-      node: lane.querySelector("b").textContent,
+      node: lane.title,
       lines: all(".line", lane).map(inFull),
       changed: all(".line.new", lane).map(inFull),
     })),

@@ -20,7 +20,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.failure import Failure
 from paxos_des.mutants.mutant import schedule_path
 from paxos_des.report.page.page import page_of, tell
-from paxos_des.report.page.story import Story
+from paxos_des.report.story.story import Story
 
 PAGE_OF_A_MUTANT = """
 import sys
@@ -141,7 +141,7 @@ def test_any_attribute_of_a_node_can_be_shown() -> None:
     assert run.verdict == "violated"
     assert page_of(run)
     assert "count = 500" in state
-    assert "chain = Link(Link(Link(…)))" in state
+    assert f"chain = {'Link(before=' * 8}…{')' * 8}" in state
     assert "stubborn = <Stubborn: ValueError>" not in state  # it never changes
     assert any("seen = {500 items}" in part for part in state)
 

@@ -18,6 +18,7 @@ from experiments.primary_backup import Register
 from paxos_des import Scenario, simulate
 from paxos_des.report.perfetto import DEPTH, LENGTH_US, perfetto_of
 from paxos_des.report.timeline import Entry, with_deliveries
+from paxos_des.report.view import view_of
 
 SCENARIOS = {
     "2009": Scenario.named("2009").replace(requests=20),
@@ -91,7 +92,9 @@ def read(text: str) -> Picture:
 def draw(name: str) -> tuple[tuple[Entry, ...], Picture]:
     """Return the events of a run, and its picture."""
     run = simulate(SCENARIOS[name], seed=1, record="trace")
-    return tuple(with_deliveries(run.trace)), read(perfetto_of(run.trace))
+    return tuple(with_deliveries(run.trace)), read(
+        perfetto_of(run.trace, view_of(run.scenario).wording)
+    )
 
 
 @in_every_run

@@ -12,6 +12,7 @@ from shell import assert_refuses, in_process
 from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
 from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.paxos.view.paxos_wording import PaxosWording
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.shiviz import shiviz_of
@@ -48,7 +49,7 @@ WORDS = (
 
 
 def test_a_diagram_shows_messages_losses_votes_and_the_proof_of_the_violation(run: Run) -> None:
-    lines = diagram_of(run.trace, run.first_violation).splitlines()
+    lines = diagram_of(run.trace, run.first_violation, PaxosWording()).splitlines()
 
     assert len(lines) < 50
     assert lines[0].split() == [
@@ -61,7 +62,7 @@ def test_a_diagram_shows_messages_losses_votes_and_the_proof_of_the_violation(ru
 
 
 def test_a_long_diagram_shows_the_proof_of_the_violation_only(run: Run) -> None:
-    lines = diagram_of(run.trace, run.first_violation, lines_max=2).splitlines()
+    lines = diagram_of(run.trace, run.first_violation, PaxosWording(), lines_max=2).splitlines()
 
     assert [line[0] for line in lines[1:6]] == [" ", ">", " ", " ", ">"]
     assert [line.strip() for line in lines if "left out" in line] == [
@@ -72,7 +73,7 @@ def test_a_long_diagram_shows_the_proof_of_the_violation_only(run: Run) -> None:
 def test_a_wrong_message_is_marked_where_it_is_sent() -> None:
     run = Failure.load(saved_schedule("duplicate-leader-id")).replay("trace")
 
-    lines = diagram_of(run.trace, run.first_violation).splitlines()
+    lines = diagram_of(run.trace, run.first_violation, PaxosWording()).splitlines()
     (marked,) = (line for line in lines if line.startswith(">"))
     assert "considers leader-0 the primary  <== violates ballots" in marked
 
@@ -80,7 +81,9 @@ def test_a_wrong_message_is_marked_where_it_is_sent() -> None:
 def test_a_diagram_without_a_violation_shows_the_first_events(
     everything: Run,
 ) -> None:
-    short, whole = (diagram_of(everything.trace, None, lines_max=lines) for lines in (30, 10**6))
+    short, whole = (
+        diagram_of(everything.trace, None, PaxosWording(), lines_max=lines) for lines in (30, 10**6)
+    )
 
     assert len(short.splitlines()) == 34
     assert re.search(r"… [\d,]+ left out", short)
@@ -89,7 +92,7 @@ def test_a_diagram_without_a_violation_shows_the_first_events(
 
 
 def test_mermaid_names_each_node_and_draws_each_message(run: Run) -> None:
-    lines = mermaid_of(run.trace, run.first_violation).splitlines()
+    lines = mermaid_of(run.trace, run.first_violation, PaxosWording()).splitlines()
 
     assert lines[0] == "sequenceDiagram"
     assert "    participant n2 as leader-0" in lines
@@ -103,7 +106,7 @@ def test_mermaid_names_each_node_and_draws_each_message(run: Run) -> None:
 def test_the_clocks_of_shiviz_are_vector_clocks(run: Run, everything: Run) -> None:
     """A node counts its own events, and takes over the counts of the senders."""
     for trace in (run.trace, everything.trace):
-        found = list(re.finditer(PARSER, "".join(shiviz_of(trace))))
+        found = list(re.finditer(PARSER, "".join(shiviz_of(trace, PaxosWording()))))
         clocks: dict[str, dict[str, int]] = {}
         sent: dict[int, dict[str, int]] = {}
         arrived = [event for event in with_deliveries(trace)

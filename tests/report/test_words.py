@@ -7,6 +7,7 @@ from failures import DUEL, duel_failure, supposed_failures
 from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
 from paxos_des.mutants.mutant import schedule_path
+from paxos_des.paxos.view.paxos_wording import PaxosWording
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import WIDTH, failure_page, variation
 from paxos_des.sim.choices import KINDS, NODE_CHOICE_KINDS, Choice, ChoiceKey
@@ -133,4 +134,6 @@ def test_a_diagram_shows_the_result_of_a_request() -> None:
     scenario = Scenario(state_machine="list", operations={"append": 1}, requests=1)
     run = simulate(scenario, seed=0)
 
-    assert "gets the reply to client-0's append 0:0: 1" in diagram_of(run.trace, None)
+    assert "gets the reply to client-0's append 0:0: 1" in diagram_of(
+        run.trace, None, PaxosWording()
+    )

@@ -76,6 +76,7 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
         leader=_role_with(chosen, Leader2009, BuggyLeader),
         client=Client2009,
         checks=(PumpsRun, OneSlotEach),
+        view="paxos_des.mutants.paxos_2009.role_states:VIEW_2009",
     )
 
 

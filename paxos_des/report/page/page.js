@@ -8,7 +8,8 @@ const byId = (id) => document.getElementById(id);
 const VALUE_COLOURS = 6;
 const PLAY_MS = 700;
 const TABLE_ROWS = 12;
-const STEPS_SHOWN = 1000;
+const MANY_STEPS = 30; // from here on, the list can be shortened
+const STEPS_SHOWN = 600;
 const PARTS_IN_ROW = 12; // of a text; the line above the diagram has all of it
 const NARROW_TABLE = 3; // columns; with more, their names are short
 const DIRECTIONS = /[\u202a-\u202e\u2066-\u2069]/g; // they would reorder text after a value: show their codes
@@ -55,31 +56,27 @@ function lastUpTo(numbers, limit) {
 }
 
 const key = (slot) => (slot === null ? "" : String(slot));
-const table = () => run.tables[key(focus)] || { ballots: [], columns: [], cells: [], chosen: [] };
+const table = () => run.tables[key(focus)] || { rounds: [], columns: [], cells: [], chosen: [] };
 
 /** Return the events that the diagram can show, by its mode. */
 function eventsOf(mode) {
   if (mode === "led") return run.led;
   if (mode === "all") return Array.from({ length: run.size }, (_, i) => i);
   const found = new Set(run.slots[key(focus)] || []);
-  for (const ballot of table().ballots) {
-    for (const row of run.elections[ballot] || []) found.add(row);
+  for (const round of table().rounds) {
+    for (const row of run.elections[round] || []) found.add(row);
   }
   for (const [row, , , slot] of stepsShown()) if (slot === focus) found.add(row);
   return [...found].sort((a, b) => a - b);
 }
 
-/** Return the steps about the slot, and those about all slots; of a run that is ok, only those that
- * happen while the slot is open. */
+const isMain = ([, kind]) => !["change", "event", "chosen"].includes(kind);
+
+/** Return the steps about the slot, and those about all slots. */
 function stepsShown() {
-  const rows = run.slots[key(focus)];
-  if (!rows || Object.keys(run.slots).length < 2) return run.steps;
-  const ballots = table().ballots.flatMap((ballot) => run.elections[ballot] || []);
-  const first = ballots.reduce((least, row) => Math.min(least, row), rows[0]);
-  const last = rows[rows.length - 1];
-  return run.steps.filter(([row, kind, , slot]) =>
-    slot === focus || kind.endsWith("broken") || kind === "waiting" ||
-    (slot === null && (run.violated || (row >= first && row <= last))));
+  if (byId("only-main").checked) return run.steps.filter(isMain);
+  if (!run.slots[key(focus)] || Object.keys(run.slots).length < 2) return run.steps;
+  return run.steps.filter(([, , , slot]) => slot === focus || slot === null);
 }
 
 // Text.
@@ -107,7 +104,7 @@ function valueLabel(value) {
 
 /** Return a part of a text as a node: a number stands for a value. */
 const shown = (part) => (typeof part === "number" ? valueLabel(part) : element("bdi", "", onOneLine(part)));
-const onOneLine = (text) => text.replace(/\((\d+), (\d+)\)/g, "($1,\u00a0$2)"); // ballots
+const onOneLine = (text) => text.replace(/\((\d+), (\d+)\)/g, "($1,\u00a0$2)"); // rounds
 const words = (text) => page.texts[text].map(shown);
 
 function duration(us) {
@@ -120,42 +117,43 @@ const plain = (text) => page.texts[text].map((part) =>
   (typeof part === "number" ? page.values[part][0] : part)).join("");
 const nodeName = (node) => page.nodes[node][0];
 const laneName = (node) => page.nodes[node][1];
+const shortName = (node) => laneName(node).replace(/^(.).* /, "$1").replace(/^nemesis$/, "!");
 
 // The parts of the page.
 
 function showTable() {
-  const { ballots, columns, cells, chosen } = table();
-  const isPaxos = focus !== null;
-  byId("table").hidden = !ballots.length;
+  const { rounds, columns, cells, chosen } = table();
+  const isOfSlot = focus !== null;
+  byId("table").hidden = !rounds.length;
   byId("table").caption.textContent =
-    isPaxos ? `Slot ${focus}, ballot by ballot, up to now` : "What the nodes have learned up to now";
-  const isNarrow = isPaxos && columns.length > NARROW_TABLE;
-  if (isPaxos) {
-    const help = ["A ballot is (round, leader): the higher round wins."];
+    isOfSlot ? `Slot ${focus}, ${page.round[0]} by ${page.round[0]}, up to now` : "What the nodes have learned up to now";
+  const isNarrow = isOfSlot && columns.length > NARROW_TABLE;
+  if (isOfSlot) {
+    const help = [page.round[1]];
     if (isNarrow) help.push("P: promised. V: voted.");
     if (page.disks) help.push("Only what is on disk is shown.");
     byId("table").caption.append(element("small", "", help.join(" ")));
   }
-  const head = element("tr", "", element("th", "", isPaxos ? "ballot" : "index"));
+  const head = element("tr", "", element("th", "", isOfSlot ? page.round[0] : "index"));
   const isShort = isNarrow || byId("table").clientWidth / (columns.length + 2) < 4.6 * rem;
   for (const node of columns) {
-    const name = element("th", "", isShort ? laneName(node).replace(/^(.).* /, "$1") : laneName(node));
+    const name = element("th", "", isShort ? shortName(node) : laneName(node));
     name.title = nodeName(node);
     head.append(name);
   }
-  if (isPaxos) head.append(element("th", "", "outcome"));
+  if (isOfSlot) head.append(element("th", "", "outcome"));
   byId("table").tHead.replaceChildren(head);
-  const rows = ballots.map((ballot) => {
-    const row = element("tr", "", element("th", "", ballot), ...columns.map(() => element("td")));
+  const rows = rounds.map((round) => {
+    const row = element("tr", "", element("th", "", round), ...columns.map(() => element("td")));
     row.firstChild.scope = "row";
-    if (isPaxos) row.append(element("td"));
+    if (isOfSlot) row.append(element("td"));
     return row;
   });
   let last = 0;
-  const learned = ballots.map(() => []); // by index, the values of one's own protocol
-  for (const [at, ballot, node, kind, value] of cells) {
+  const learned = rounds.map(() => []); // by index, the values of one's own protocol
+  for (const [at, round, node, kind, value] of cells) {
     if (at > cursor) break;
-    last = Math.max(last, ballot);
+    last = Math.max(last, round);
     const content = value === null ? element("span", "", isNarrow ? "P" : kind) : valueLabel(value);
     if (isNarrow) {
       content.title = value === null ? kind : `${kind}: ${page.values[value][1]}`;
@@ -163,38 +161,43 @@ function showTable() {
       content.setAttribute("role", "img");
       content.setAttribute("aria-label", content.title);
     }
-    if (!isPaxos) {
-      if (!learned[ballot].includes(value)) learned[ballot].push(value);
-      content.className = `value v${learned[ballot].indexOf(value) % VALUE_COLOURS}`;
+    if (!isOfSlot) {
+      if (!learned[round].includes(value)) learned[round].push(value);
+      content.className = `value v${learned[round].indexOf(value) % VALUE_COLOURS}`;
     }
     if (kind === "lost") content.classList.add("lost");
     if (at === cursor) content.classList.add("new");
-    rows[ballot].cells[columns.indexOf(node) + 1].replaceChildren(content);
+    rows[round].cells[columns.indexOf(node) + 1].replaceChildren(content);
   }
-  for (const [at, ballot, value] of chosen) {
+  for (const [at, round, value] of chosen) {
     if (at > cursor) break;
-    const cell = rows[ballot].lastChild;
+    const cell = rows[round].lastChild;
     cell.className = "chosen";
     cell.replaceChildren(element("span", at === cursor ? "new" : "", "chosen"));
     cell.title = page.values[value][1];
   }
-  const size = isPaxos ? TABLE_ROWS : TABLE_ROWS / 2;
-  const start = ballots.length > size ? Math.max(0, last - size + 1) : 0;
-  const end = isPaxos ? start + size : last + 1;
+  const size = isOfSlot ? TABLE_ROWS : TABLE_ROWS / 2;
+  const start = rounds.length > size ? Math.max(0, last - size + 1) : 0;
+  const end = isOfSlot ? start + size : last + 1;
   const isShown = (row) => (row >= start && row < end) || learned[row].length > 1; // a disagreement
   byId("table").tBodies[0].replaceChildren(...rows.filter((_, row) => isShown(row)).slice(-TABLE_ROWS));
 }
 
-/** List the steps of the slot. */
+/** List the steps of the slot; of very many, those around the cursor. */
 function showSteps() {
-  steps = stepsShown();
-  if (steps.length > STEPS_SHOWN) { // those in the middle matter least: a violation is at the end
-    steps = [...steps.slice(0, STEPS_SHOWN / 2), ...steps.slice(-STEPS_SHOWN / 2)];
-  }
+  const all = stepsShown();
+  const here = lastUpTo(all.map(([row]) => row), cursor);
+  const start = Math.max(0, Math.min(here - STEPS_SHOWN / 2, all.length - STEPS_SHOWN));
+  steps = all.slice(start, start + STEPS_SHOWN);
+  listed = [start ? steps[0][0] : -1, start + STEPS_SHOWN < all.length ? steps.at(-1)[0] : Infinity];
+  byId("step-by-step").textContent = "Step by step" +
+    (steps.length < all.length ? `: ${start + 1} to ${start + steps.length} of ${all.length}` : "");
   byId("steps").replaceChildren(...steps.map(([row, kind, text, , alternative], place) => {
-    const button = element("button", "step", element("span", "words", ...words(text)));
-    button.onclick = () => moveTo(row);
-    const item = element("li", kind, element("span", "number", String(place + 1)), button);
+    const [first = [], ...more] = linesOf(text);
+    const button = element("button", "step", element("span", "when", `at ${duration(run.time[row] || 0)}`), " ",
+      element("span", "words", ...first.map(shown)), ...more.map((line) => element("span", "detail", ...line.map(shown))));
+    button.onclick = () => reveal(row);
+    const item = element("li", kind, element("span", "number", String(start + place + 1)), button);
     if (alternative !== null) {
       const other = element("button", "link", "what if not?");
       other.id = `without-${alternative}`;
@@ -205,9 +208,11 @@ function showSteps() {
   }));
 }
 let steps = [];
+let listed = []; // the steps between these two events are in the list
 
 /** Mark the step that tells of the last event (of several, the broken rule), and the later ones. */
 function markSteps() {
+  if (cursor <= listed[0] || cursor >= listed[1]) showSteps();
   const isBroken = ([row, kind]) => row === cursor && kind.endsWith("broken");
   const last = lastUpTo(steps.map(([row]) => row), cursor);
   const here = steps.some(isBroken) ? steps.findLastIndex(isBroken) : last;
@@ -254,20 +259,28 @@ function linesOf(text) {
 
 function showLanes() {
   byId("lanes").replaceChildren(...lanes.map((node) => {
-    const lane = element("div", "", element("b", "", laneName(node)));
+    const lane = element("div", isSlim(node) ? "slim" : "", element("b", "", isSlim(node) ? shortName(node) : laneName(node)));
+    lane.title = nodeName(node);
+    lane.style.width = `${widthOf(node)}px`;
     for (const [line, isNew] of stateOf(node)) {
       const text = element("span", isNew ? "line new" : "line", ...line.map(shown));
-      text.title = text.textContent; // a long one is cut off
       lane.append(text);
     }
     return lane;
   }));
+  byId("lanes").tabIndex = byId("lanes").scrollHeight > byId("lanes").clientHeight ? 0 : -1;
   const change = byId("lanes").querySelector(".new");
   if (change) byId("lanes").scrollTop = change.offsetTop - byId("lanes").clientHeight / 2;
 }
 
 let lanes = [];
 let laneWidth = 0;
+let lanesWidth = 0;
+let centres = new Map(); // of the lanes, by node
+let isStacked = false; // there is no room beside the arrows, so the words are below them
+const isClient = (node) => nodeName(node).startsWith("client-") || nodeName(node) === "nemesis"; // little state
+const isSlim = (node) => isStacked && isClient(node);
+const widthOf = (node) => (isSlim(node) ? 1.6 * rem : isClient(node) ? Math.min(laneWidth, 5.5 * rem) : laneWidth);
 
 /** Find the lanes: of nodes that take part in what is shown. */
 function findLanes() {
@@ -279,17 +292,27 @@ function findLanes() {
   }
   lanes = [...found].sort((a, b) => a - b);
   const room = byId("diagram").clientWidth;
-  const isWide = room > 45 * rem;
-  const width = (room - (isWide ? 21 : 16) * rem) / lanes.length;
-  laneWidth = Math.min(11 * rem, Math.max((isWide ? 6.2 : 5.2) * rem, width));
-  byId("lanes").style.setProperty("--lane", `${laneWidth}px`);
+  const clients = lanes.filter(isClient).length;
+  const others = Math.max(1, lanes.length - clients);
+  const beside = room - (focus === null ? 26 : 20) * rem; // without the time and the words
+  isStacked = beside < (clients * 5 + others * (focus === null ? 13 : 5)) * rem;
+  const width = isStacked ? (room - 1 - clients * 1.6 * rem) / others
+    : Math.max(beside / lanes.length, (beside - clients * 5.5 * rem) / others);
+  laneWidth = Math.max(2.2 * rem, Math.min((isStacked ? 20 : 13) * rem, width));
+  lanesWidth = 0;
+  centres = new Map(lanes.map((node) => [node, (lanesWidth += widthOf(node)) - widthOf(node) / 2]));
+  byId("diagram").style.setProperty("--lanes", `${lanesWidth}px`);
+  byId("diagram").classList.toggle("stacked", isStacked);
+  byId("diagram").classList.toggle("tight", laneWidth < 5.5 * rem);
 }
 
 // The diagram: one line for each event, of which only those in view are drawn.
 
 const SVG = "http://www.w3.org/2000/svg";
 const rem = parseFloat(getComputedStyle(document.documentElement).fontSize);
-const ROW = 1.75 * rem;
+const ROW = 1.75 * rem; // the least height of a row
+const HALF_LETTER = 3.3; // pixels, in a label
+const isLetter = (mark) => /[A-Z!?]/.test(mark);
 
 function shape(name, attributes, text) {
   const made = document.createElementNS(SVG, name);
@@ -299,37 +322,41 @@ function shape(name, attributes, text) {
 }
 
 function drawing() {
-  const svg = shape("svg", { width: lanes.length * laneWidth, height: ROW });
-  lanes.forEach((_, place) => {
-    const x = (place + 0.5) * laneWidth;
-    svg.append(shape("line", { class: "lane", x1: x, x2: x, y1: 0, y2: ROW }));
-  });
+  const svg = shape("svg", { width: lanesWidth, height: ROW });
+  for (const x of centres.values()) svg.append(shape("line", { class: "lane", x1: x, x2: x, y1: 0, y2: "100%" }));
   return svg;
 }
 
 function drawEvent(row) {
   const svg = drawing();
   const y = ROW / 2 + 2;
-  const at = (node) => (lanes.indexOf(node) + 0.5) * laneWidth;
+  const at = (node) => centres.get(node);
   const here = at(run.node[row]);
   const isLost = run.lost.has(row);
   const colour = colourOf(run.value[row]);
+  const label = (middle, text, base = y - 4) => {
+    const half = text.length * HALF_LETTER;
+    svg.append(shape("text", { class: "label", x: Math.max(half, Math.min(lanesWidth - half, middle)), y: base }, text));
+  };
   if (run.peer[row] >= 0 && run.peer[row] !== run.node[row]) {
     const other = at(run.peer[row]);
     const [from, to] = isLost ? [here, other] : [other, here];
     const side = Math.sign(to - from);
-    const end = to - side * (isLost ? laneWidth / 3 : 11);
+    const end = to - side * (isLost ? widthOf(run.peer[row]) / 3 : 11);
     svg.append(shape("path", {
       class: `arrow ${colour} ${isLost ? "lost" : ""}`,
       d: `M${from} ${y}H${end}` + (isLost
         ? `m-4 -4l8 8m0 -8l-8 8` : `m${-5 * side} -4l${5 * side} 4l${-5 * side} 4`),
     }));
-    const label = plain(run.label[row]);
-    svg.append(shape("text", { class: "label", x: (from + end) / 2, y: y - 4 }, label));
+    label((from + end) / 2, plain(run.label[row]));
+  } else if (run.peer[row] >= 0) {
+    const text = `${plain(run.label[row])} ↺`;
+    const shift = 12 + text.length * HALF_LETTER;
+    label(here + (here > 2 * shift ? -shift : shift), text, y + 4);
   }
   if (!isLost) {
     const mark = run.mark[row];
-    const isBig = "PVLA!E?".includes(mark);
+    const isBig = isLetter(mark);
     svg.append(shape("circle", {
       class: `mark ${colour} ${isBig ? "big" : ""} ${"!E".includes(mark) ? "fault" : ""}`,
       cx: here, cy: y, r: isBig ? 9 : 4,
@@ -350,7 +377,7 @@ function drawItem(place) {
   if (typeof item !== "number") {
     const [first, last] = item;
     const svg = drawing();
-    svg.append(shape("rect", { class: "fold", x: 0, y: ROW / 3, width: lanes.length * laneWidth, height: ROW / 3 }));
+    svg.append(shape("rect", { class: "fold", x: 0, y: ROW / 3, width: lanesWidth, height: ROW / 3 }));
     const more = element("button", "link", `… ${(last - first + 1).toLocaleString("en")} more`);
     const row = element("div", "row fold", element("span", "time"), svg, element("span", "words", more));
     row.onclick = () => unfold(first);
@@ -361,7 +388,8 @@ function drawItem(place) {
   const time = run.time[item] === before ? "" : duration(run.time[item]);
   const parts = page.texts[run.text[item]];
   const row = element("div", "row event", element("span", "time", time), drawEvent(item),
-    element("span", "words", aboutSlot(item, focus), ...parts.slice(0, PARTS_IN_ROW).map(shown),
+    element("span", "words", aboutSlot(item, focus), run.peer[item] === run.node[item] ? "to itself: " : "",
+      ...parts.slice(0, PARTS_IN_ROW).map(shown),
       parts.length > PARTS_IN_ROW ? "…" : ""));
   row.classList.toggle("broken", broken.has(item));
   row.ariaHidden = "true"; // the steps say the same
@@ -381,11 +409,31 @@ let broken = new Set();
 let drawn = new Map(); // by place: the rows that are drawn
 let drawnWidth = 0; // of the window
 
+let heights = []; // of the rows; one that was never drawn counts as a single line
+let tops = [];
+
+/** Place the rows by their real heights; the row at `anchor` stays where it is on the screen. */
+function measure(anchor) {
+  const changed = [...drawn].filter(([place, row]) => Math.abs(row.offsetHeight - heights[place]) >= 1);
+  const view = byId("diagram");
+  const offset = view.scrollTop - tops[anchor];
+  for (const [place, row] of changed) heights[place] = row.offsetHeight;
+  if (!changed.length) return;
+  addUpHeights();
+  for (const [place, row] of drawn) row.style.top = `${tops[place]}px`;
+  view.scrollTop = tops[anchor] + offset;
+}
+
+function addUpHeights() {
+  heights.forEach((height, place) => { tops[place + 1] = tops[place] + height; });
+  byId("rows").style.height = `${tops[items.length] + ROW}px`;
+}
+
 /** Draw what is in view, or all of it. */
 function layOut(all = false) {
   const view = byId("diagram");
-  const top = byId("lanes").offsetHeight;
-  const first = all ? 0 : Math.max(0, Math.floor((view.scrollTop - top) / ROW) - 5);
+  const anchor = Math.max(0, lastUpTo(tops, view.scrollTop));
+  const first = all ? 0 : Math.max(0, anchor - 8);
   const last = all ? items.length : Math.min(items.length, first + Math.ceil(view.clientHeight / ROW) + 15);
   for (const [place, row] of drawn) {
     if (place >= first && place < last) continue;
@@ -395,13 +443,14 @@ function layOut(all = false) {
   for (let place = first; place < last; place++) {
     if (!drawn.has(place)) {
       drawn.set(place, drawItem(place));
-      drawn.get(place).style.top = `${place * ROW}px`;
+      drawn.get(place).style.top = `${tops[place]}px`;
       byId("rows").insertBefore(drawn.get(place), byId("rows").children[place - first]);
     }
     const row = drawn.get(place);
     row.classList.toggle("here", items[place] === cursor);
     row.classList.toggle("later", items[place] > cursor);
   }
+  if (!all) measure(anchor);
 }
 
 /** Decide which events the diagram shows, and which it leaves out. */
@@ -425,7 +474,10 @@ function redraw() {
   drawnWidth = innerWidth;
   drawn.clear();
   byId("rows").replaceChildren();
-  byId("rows").style.height = `${items.length * ROW + ROW}px`;
+  heights = new Float64Array(items.length).fill(ROW);
+  tops = new Float64Array(items.length + 1);
+  addUpHeights();
+  showCharts();
   findLanes();
   showNow();
 }
@@ -452,12 +504,22 @@ function showNow() {
   markSteps();
   const place = items.findIndex((item) => (typeof item === "number" ? item : item[1]) >= cursor);
   const view = byId("diagram");
-  const top = place * ROW;
   const height = view.clientHeight - byId("lanes").offsetHeight;
-  if (top < view.scrollTop || top + 2 * ROW > view.scrollTop + height) {
-    view.scrollTop = Math.max(0, top - height / 2);
+  for (let pass = 0; pass < 2; pass++) { // the first one finds out how high the rows there are
+    if (tops[place] < view.scrollTop || tops[place + 1] + ROW > view.scrollTop + height) {
+      view.scrollTop = tops[place] - Math.max(0, height - heights[place]) / 2;
+    }
+    layOut();
   }
-  layOut();
+  markMoment();
+}
+
+/** Move to an event. If the diagram leaves it out, show all events. */
+function reveal(row) {
+  if (items.includes(row)) return moveTo(row);
+  cursor = row;
+  byId("mode").value = "all";
+  showItems();
 }
 
 function moveTo(row) {
@@ -513,10 +575,10 @@ function chooseSlot(slot) {
 /** Return the values that get colours: those of the slot; for one's own protocol, those of an index
  * about which the nodes disagree. */
 function coloured() {
-  const { ballots, cells } = table();
+  const { rounds, cells } = table();
   const valuesOf = (some) => [...new Set(some.map((cell) => cell[4]))].filter((value) => value !== null);
   if (focus !== null) return valuesOf(cells);
-  const byIndex = ballots.map(() => []);
+  const byIndex = rounds.map(() => []);
   for (const cell of cells) byIndex[cell[1]].push(cell);
   return byIndex.map(valuesOf).find((values) => values.length > 1) || [];
 }
@@ -548,7 +610,7 @@ function drawMap() {
   const slots = Object.keys(run.slots).map(Number);
   if (slots.length < 2) return;
   const canvas = byId("map");
-  const size = slots.length > 2000 ? 5 : 12;
+  const size = slots.length > 2000 ? 5 : slots.length > 100 ? 8 : 12;
   const columns = Math.max(1, Math.floor((canvas.clientWidth || 300) / size));
   canvas.width = columns * size;
   canvas.height = Math.ceil((slots[slots.length - 1] + 1) / columns) * size;
@@ -584,7 +646,7 @@ function onKey(event) {
     ArrowRight: () => step(1), ArrowDown: () => step(1), ArrowLeft: () => step(-1),
     ArrowUp: () => step(-1), Home: () => moveTo(0), End: () => moveTo(run.size - 1), " ": play,
   };
-  if (event.key === " " && target.matches("button")) return;
+  if (event.key === " " && target.matches("button, summary")) return;
   if (actions[event.key]) {
     event.preventDefault();
     actions[event.key]();
@@ -601,6 +663,12 @@ load().then(() => {
     showRun(0);
     byId(`without-${number}`)?.focus();
   };
+  byId("only-main").onchange = () => { showSteps(); markSteps(); };
+  byId("choose-steps").hidden = page.runs[0].steps.length < MANY_STEPS;
+  byId("whole").ontoggle = () => layOut();
+  byId("legend").textContent =
+    Object.entries(page.signs).filter(([sign]) => isLetter(sign)).map((one) => one.join(" ")).join(" · ");
+  document.body.classList.toggle("without-slots", page.runs[0].focus === null);
   byId("mode").onchange = showItems;
   byId("slot").onchange = () => chooseSlot(Number(byId("slot").value));
   byId("diagram").onscroll = () => layOut();

@@ -6,6 +6,7 @@ can be taken for markup.
 """
 
 import gc
+import re
 from base64 import b64encode
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -27,26 +28,26 @@ from paxos_des.errors import InputError
 from paxos_des.failure import Failure, limit_trace
 from paxos_des.names import NodeId
 from paxos_des.protocol.history import FORGOTTEN
-from paxos_des.report.page.reader import Ballots, Step
-from paxos_des.report.page.recorder import Recorder
-from paxos_des.report.page.story import Story, as_json
-from paxos_des.report.timeline import (
-    Text,
-    TimelineEvent,
-    ValueText,
-    ballot_and_slot,
-    command_of,
-    format_ballot,
-    format_value,
-    is_of_paxos,
-)
+from paxos_des.report.charts.drawing import Drawing
+from paxos_des.report.charts.operations_chart import chart_of_violation
+from paxos_des.report.charts.run_chart import draw_overview
+from paxos_des.report.page.still import image_of, still_of
+from paxos_des.report.picture import picture_of, title_of
+from paxos_des.report.story.reader import Decisions, Step
+from paxos_des.report.story.story import Story
+from paxos_des.report.timeline import TimelineEvent, signs_of
+from paxos_des.report.value_text import Text, ValueText, as_json, command_of, format_value
+from paxos_des.report.view import view_of
 from paxos_des.run import Run, simulate
-from paxos_des.scenario.own_protocol import short_name
 from paxos_des.sim.describe import describe
 
 COMPRESSION = 4
 ALTERNATIVES_MAX = 40
 EVENTS_IN_NOTEBOOK = 5_000
+EVENTS_IN_PICTURE = 300_000
+"""A notebook shows the page of a run up to the first size, and its picture up to the second."""
+CHART_WIDTHS = (364, 620, 1240)
+"""Charts are drawn in each of these widths, so that their text has its size on any screen."""
 ROWS_WITH_ALTERNATIVES = 3_000
 """Of a longer run, the page has no alternatives."""
 
@@ -73,14 +74,15 @@ def save_page(failure: Failure, path: Path) -> bool:
 
 def page_of(run: Run, title: str | None = None) -> str:
     """Return the page of a run as HTML. The run is simulated again."""
-    if title is None:
-        seed = "" if run.seed is None else f", seed {run.seed}"
-        protocol = short_name(run.scenario.protocol).rpartition("/")[2]
-        title = f"{run.scenario.name}, protocol {protocol}{seed}"
+    return _page_and_still(run, title_of(run) if title is None else title)[0]
+
+
+def _page_and_still(run: Run, title: str) -> tuple[str, str]:
     is_collecting = gc.isenabled()
     gc.disable()  # it would look at a million objects that all stay in use
     try:
-        data = msgspec.json.encode(_Encoder().document(title, run))
+        story = tell(run)
+        data = msgspec.json.encode(_Encoder().document(title, run, story))
     finally:
         if is_collecting:
             gc.enable()
@@ -89,26 +91,33 @@ def page_of(run: Run, title: str | None = None) -> str:
     parts = {
         "style": (here / "page.css").read_text("utf-8"),
         "data": encoded,
-        "script": (here / "page.js").read_text("utf-8"),
-        "title": escape(title),  # the last one, because it may contain anything
+        "script": "\n".join((here / name).read_text("utf-8") for name in ("page.js", "charts.js")),
+        "title": escape(title),
+        "still": still_of(story),
     }
     page = (here / "page.html").read_text("utf-8")
-    for name, text in parts.items():
-        page = page.replace(f"{{{{{name}}}}}", text, 1)
-    return page
+    return re.sub(r"\{\{(\w+)\}\}", lambda found: parts[found[1]], page), parts["still"]
 
 
 def frame_of(run: Run) -> str:
-    """Return HTML that shows the page of a run inside a notebook; of a long run, a sentence."""
+    """Return HTML that shows a run inside a notebook.
+
+    A viewer that does not trust the notebook removes the frame, which reveals the picture.
+    """
     if run.stats.events > EVENTS_IN_NOTEBOOK:
+        image = image_of(picture_of(run)) if run.stats.events <= EVENTS_IN_PICTURE else ""
         name = escape(run.scenario.name)
         return (
-            f"<p>Run of {name}: {run.verdict}, {run.stats.events:,} events. "
-            "To see it, call <code>run.timeline('run.html')</code> and open the file.</p>"
+            f"{image}<p>Run of {name}: {run.verdict}, {run.stats.events:,} events. "
+            "To follow them, call <code>run.timeline('run.html')</code> and open the file.</p>"
         )
-    style = "width: 100%; height: 40rem; border: 1px solid #8888"
-    page = escape(page_of(run), quote=True)
-    return f'<iframe title="A simulated run" style="{style}" srcdoc="{page}"></iframe>'
+    style = "width: 100%; height: 50rem; border: 1px solid #8888"
+    page, still = _page_and_still(run, title_of(run))
+    return (
+        f'<iframe title="A simulated run" style="{style}" srcdoc="{escape(page)}"></iframe>'
+        f'<div class="paxos-des-still">{still}</div>'
+        "<style>iframe[srcdoc] + .paxos-des-still { display: none }</style>"
+    )
 
 
 def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None = None) -> Story:
@@ -116,7 +125,8 @@ def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None =
     verdict allows it.
     """
     violation, checks = run.first_violation, run.checks
-    recorder = Recorder(has_all_checks=violation is not None and len(checks) == 1)
+    view = view_of(run.scenario)
+    recorder = view.recorder(has_all_checks=violation is not None and len(checks) == 1)
     if until_us is None and violation is None:
         checks = ()  # it is known to pass them
     elif until_us is not None and violation is not None:
@@ -139,7 +149,7 @@ def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None =
         checks=checks,
         extend=extend,
     )
-    return Story(again, recorder, until_us)
+    return Story(again, recorder, view.wording, view.reader, until_us)
 
 
 class _Encoder:
@@ -149,11 +159,10 @@ class _Encoder:
         self.texts: dict[tuple[str | int, ...], int] = {}
         self.values: dict[bytes, int] = {}
         self.nodes: dict[NodeId, int] = {}
-        self.acceptors: frozenset[NodeId] = frozenset()
+        self.voters: frozenset[NodeId] = frozenset()
         self.alternatives: dict[int, int] = {}
 
-    def document(self, title: str, run: Run) -> dict[str, Any]:
-        story = tell(run)
+    def document(self, title: str, run: Run, story: Story) -> dict[str, Any]:
         others = dict(_alternatives(run, story))
         stories = [story, *others.values()]
         scenario = run.scenario
@@ -163,8 +172,8 @@ class _Encoder:
         for name in names:
             if name in taking_part:
                 self.nodes[name] = len(self.nodes)
-        if not run.scenario.is_own:
-            self.acceptors = frozenset(run.scenario.acceptor_names).intersection(self.nodes)
+        self.voters = frozenset(story.reader.voters).intersection(self.nodes)
+        view = view_of(scenario)
         self.alternatives = {override: number for number, override in enumerate(others, 1)}
         runs = [self._run(story, None)]
         if _outcome(story.run) != _outcome(run):
@@ -173,9 +182,11 @@ class _Encoder:
             runs.append(self._run(one, story, describe(run.overrides[number])))
         return {
             "title": title,
+            "round": [view.round_name, view.round_help],
+            "signs": signs_of(rows, view.wording),
             "disks": scenario.has_disks,
             "nodes": [[name, name.replace("-", " ")] for name in self.nodes],
-            "values": names_of([msgspec.json.decode(value) for value in self.values]),
+            "values": value_names([msgspec.json.decode(value) for value in self.values]),
             "texts": list(self.texts),
             "runs": runs,
         }
@@ -204,6 +215,7 @@ class _Encoder:
         return {
             "head": self.text(head),
             "first": None if first is None else [first.row, self.text(first.text)],
+            "charts": [[width, *_charts(story, width)] for width in CHART_WIDTHS],
             "without": without,
             "violated": violation is not None,
             "start": broken.row if differs < 0 and broken is not None else max(differs, 0),
@@ -218,7 +230,7 @@ class _Encoder:
             "led": _deltas(story.led),
             "steps": [self._step(one) for one in steps],
             "slots": {str(slot): _deltas(found) for slot, found in sorted(story.slots.items())},
-            "elections": {ballot: _deltas(found) for ballot, found in story.elections.items()},
+            "elections": {name: _deltas(found) for name, found in story.elections.items()},
             "tables": {
                 "" if slot is None else str(slot): self._table(one)
                 for slot, one in story.tables.items()
@@ -230,20 +242,20 @@ class _Encoder:
         return [step.row, step.kind, self.text(step.text), step.slot,
                 self.alternatives.get(-1 if step.override is None else step.override)]  # fmt: skip
 
-    def _table(self, table: Ballots) -> dict[str, Any]:
-        ballots = {cell[1] for cell in table.cells}
-        columns = {cell[2] for cell in table.cells} | set(self.acceptors)
-        rows = {ballot: row for row, ballot in enumerate(sorted(ballots, key=ballot_order))}
+    def _table(self, table: Decisions) -> dict[str, Any]:
+        rounds = {cell[1] for cell in table.cells}
+        columns = {cell[2] for cell in table.cells} | set(self.voters)
+        rows = {name: row for row, name in enumerate(sorted(rounds, key=round_order))}
         return {
-            "ballots": list(rows),
+            "rounds": list(rows),
             "columns": sorted(self.nodes[name] for name in columns),
             "cells": [
-                [row, rows[ballot], self.nodes[node], kind,
+                [row, rows[name], self.nodes[node], kind,
                  None if value is None else self.value(value)]
-                for row, ballot, node, kind, value in table.cells
+                for row, name, node, kind, value in table.cells
             ],
             "chosen": [
-                [row, rows[ballot], self.value(value)] for row, ballot, value in table.chosen
+                [row, rows[name], self.value(value)] for row, name, value in table.chosen
             ],
         }  # fmt: skip
 
@@ -272,33 +284,20 @@ class _Encoder:
         event is about, and the number of its value. -1 stands for none.
         """
         message, details = row.message, row.details
+        label, slot = row.label, None
         if isinstance(message, dict):
-            label, slot, value, about = self._said(row.label, message)
-            if about:
-                details = [(about,), *details]
-        else:
-            label, slot = self.text((row.label,)), -1
-            value = self._value_in(row.entries[0].get("value"))
+            on_arrow, beside, slot = row.wording.caption(message)
+            label = f"{label} {on_arrow}".rstrip()
+            if beside:
+                details = [(beside,), *details]
+        proposed = row.wording.proposed(message or row.entries[0].get("value"))
+        value = self.value(*proposed) if proposed else -1
         if row.outcome:
             details = [*details, (row.outcome,)]
         parts: list[str] = []
         for detail in details:
             parts += ["; ", *detail] if parts else detail
-        return label, self.text(parts), slot, value
-
-    def _said(self, label: str, message: dict[str, Any]) -> tuple[int, int, int, str]:
-        """Return what a message says: its label, slot and value, and its other fields as text."""
-        named = message.keys() & ("ballot", "slot") if is_of_paxos(message) else ()
-        if "ballot" in named:
-            label = f"{label} {format_ballot(message['ballot'])}"
-        slot = message["slot"] if "slot" in named else -1
-        about = "" if named else ballot_and_slot(message)
-        return self.text((label,)), slot, self._value_in(message), about
-
-    def _value_in(self, proposal: object) -> int:
-        """Return the number of the value that a message proposes or a write votes for, or -1."""
-        is_vote = isinstance(proposal, dict) and {"ballot", "value"} <= proposal.keys()
-        return self.value(proposal["value"]) if is_vote else -1  # type: ignore[index] # a dict
+        return self.text((label,)), self.text(parts), -1 if slot is None else slot, value
 
     def value(self, value: object) -> int:
         return self.values.setdefault(msgspec.json.encode(value), len(self.values))
@@ -308,6 +307,18 @@ _NOT_REPRODUCIBLE = (
     "This run is not reproducible: it was repeated for this page, and went another way. "
     "`paxos-des run --twice` says why."
 )
+
+
+def _charts(story: Story, width: int) -> Iterator[str]:
+    """Yield the overview, and the chart of operations if there is one."""
+    drawing, violation = Drawing(width), story.run.first_violation
+    draw_overview(drawing, story.overview, None if violation is None else violation.time_us)
+    yield drawing.svg()
+    chart = chart_of_violation(story.overview.exchanges, violation, story.run.scenario)
+    if chart is not None:
+        drawing = Drawing(width)
+        chart.draw(drawing)
+        yield drawing.svg()
 
 
 def _outcome(run: Run) -> object:
@@ -343,7 +354,7 @@ def _learned(story: Story) -> Text:
     return f": everyone who learned slot {slot} learned ", text
 
 
-def names_of(values: Sequence[object]) -> list[list[str]]:
+def value_names(values: Sequence[object]) -> list[list[str]]:
     """Return a short name for each value, different from all others, and its full text."""
     commands = [command_of(value) for value in values]
     short = [
@@ -354,7 +365,7 @@ def names_of(values: Sequence[object]) -> list[list[str]]:
     names, uses = [], Counter(short)
     for name, asked, value in zip(short, commands, values, strict=True):
         if uses[name] > 1 and asked is not None:
-            name = f"{asked[0]}/{asked[1]}: {name}"  # noqa: PLW2901
+            name = f"{asked[0]} #{asked[1]}: {name}"  # noqa: PLW2901
         names.append([name, str(format_value(value))])
     return names
 
@@ -365,8 +376,8 @@ def _deltas(numbers: Iterable[int]) -> list[int]:
     return found[:1] + [after - before for before, after in pairwise(found)]
 
 
-def ballot_order(ballot: str) -> tuple[int, ...]:
-    return tuple(int(part) for part in ballot.strip("()").split(",") if part.strip().isdecimal())
+def round_order(name: str) -> tuple[int, ...]:
+    return tuple(int(part) for part in name.strip("()").split(",") if part.strip().isdecimal())
 
 
 def _first_difference(one: Sequence[TimelineEvent], other: Sequence[TimelineEvent]) -> int:

@@ -31,7 +31,7 @@ def write_specification(
     scenario: Scenario, entries: Iterable[TraceEvent | None], folder: Path
 ) -> None:
     """Write the specification and a trace to a folder, in which TLC compares them."""
-    if scenario.is_own or scenario.reconfigurations or scenario.acceptors > _ACCEPTORS_MAX:
+    if scenario.reconfigurations or scenario.acceptors > _ACCEPTORS_MAX:
         message = (
             "--tla: expected a trace of the built-in protocol, "
             f"with at most {_ACCEPTORS_MAX} acceptors and no reconfigurations"

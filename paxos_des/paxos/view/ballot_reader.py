@@ -1,78 +1,36 @@
-"""Reads the events of a trace: which of them mattered, and what the acceptors did in each slot."""
+"""Reads from a trace what the acceptors did in each slot, and what leaders made of it."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
-from typing import Any, Literal
+from collections.abc import Iterable, Iterator
+from typing import Any
 
 import msgspec
 
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.names import NodeId
 from paxos_des.paxos.checks.votes import QuorumsBySlot
-from paxos_des.paxos.types import NOOP, Command, Slot
-from paxos_des.report.timeline import (
-    FAULTS,
-    Entry,
-    Text,
-    TimelineEvent,
-    describe_entry,
-    format_ballot,
-    format_value,
-)
+from paxos_des.paxos.view.paxos_wording import format_ballot
+from paxos_des.report.links import join_names
+from paxos_des.report.story.reader import Reader, as_value
+from paxos_des.report.value_text import format_value
+from paxos_des.report.wording import Entry
+from paxos_des.runtime.commands import Slot
 from paxos_des.scenario.scenario import Scenario
 
 VOTES_SHOWN = 3
-
-OF_NEMESIS = ("bounded", "unbounded", "healed")
-"""What the nemesis reports about itself."""
 _ELECTION = ("Prepare", "Promise", "Nack")
 
-StepKind = Literal["fault", "override", "event", "chosen", "first-broken", "broken", "waiting"]
 
-
-@dataclass(slots=True)
-class Step:
-    """A sentence about an event that mattered."""
-
-    row: int
-    """The number of the event."""
-    kind: StepKind
-    text: Text
-    slot: Slot | None = None
-    """The slot that it is about; None: all."""
-    override: int | None = None
-    """The number of the override in the schedule that it tells of."""
-
-
-@dataclass(slots=True)
-class Ballots:
-    """What acceptors did in one slot, by ballot. For a protocol of one's own, what nodes have
-    learned, by index.
-    """
-
-    cells: list[tuple[int, str, NodeId, str, Any]] = field(default_factory=list)
-    """In order: the number of the event, the ballot, the acceptor, what it did, and its value."""
-    chosen: list[tuple[int, str, Any]] = field(default_factory=list)
-    """For each value that a quorum voted for: the number of the event, the ballot, the value."""
-
-
-class Reader:
-    """Finds out what the events of a trace mean."""
+class BallotReader(Reader):
+    """Makes a table of ballots for each slot."""
 
     def __init__(self, scenario: Scenario, entries: Iterable[Entry]) -> None:
-        self.steps: list[Step] = []  # what mattered, in order
-        # By slot: the numbers of the rows that are about it.
-        self.slots: defaultdict[Slot, list[int]] = defaultdict(list)
-        # By slot: what the acceptors did; with None, what the nodes of one's own protocol learned.
-        self.tables: defaultdict[Slot | None, Ballots] = defaultdict(Ballots)
-        # By ballot: the numbers of the rows in which it was prepared for all slots.
-        self.elections: defaultdict[str, list[int]] = defaultdict(list)
-        self.is_own = scenario.is_own
+        super().__init__(scenario, entries)
+        self.voters = scenario.acceptor_names
         lag = make_check_context(scenario).reconfiguration_lag
         self.quorums = QuorumsBySlot(scenario.quorum_system, lag)
         # By slot, ballot and value: who has voted.
-        self.voters: defaultdict[tuple[Slot, str, str], dict[NodeId, None]] = defaultdict(dict)
+        self.voted: defaultdict[tuple[Slot, str, str], dict[NodeId, None]] = defaultdict(dict)
         # By acceptor: its last vote in each slot, and the slots that it has truncated.
         self.votes: defaultdict[NodeId, dict[Slot, Any]] = defaultdict(dict)
         self.truncated_below: defaultdict[NodeId, Slot] = defaultdict(int)
@@ -80,42 +38,29 @@ class Reader:
         self.reported: defaultdict[tuple[NodeId, str], dict[NodeId, Any]] = defaultdict(dict)
         self.proposed: dict[tuple[NodeId, str, Slot], Any] = {}
         self.led: set[tuple[str, Slot | None]] = set()
-        self.faults: set[tuple[int, str]] = set()
-        self._readers: dict[str, Callable[[int, Entry], object]] = {
+        self._readers |= {
             "deliver": self._read_message,
             "drop": self._read_message,
             "durable": self._read_write,
             "phase1-complete": self._read_election,
-            "learn": self._read_learned,
             "install": self._read_snapshot,
             "truncate": self._read_truncation,
-            "recover": self._read_recovery,
         }
-        for entry in () if self.is_own else entries:
+        for entry in entries:
             message = entry.get("message")
             if isinstance(message, dict) and message.get("type") == "Accept":
                 key = entry["node"], format_ballot(message["ballot"]), message["slot"]
                 self.proposed.setdefault(key, message["value"])
 
-    def read(self, row: int, event: TimelineEvent) -> None:
-        """Read all trace entries of an event, which is the `row`-th one."""
-        for entry in event.entries:
-            name = entry["event"]
-            if name in self._readers:
-                self._readers[name](row, entry)
-            elif name == "emit":
-                self._add(row, "event", f"{event.node} {describe_entry(entry)}")
-            elif name == "nemesis":
-                self._read_nemesis(row, event, entry)
-            elif name in FAULTS:
-                self._add(row, "fault", f"{event.node} {event.text}")
-
-    def _add(self, row: int, kind: StepKind, *text: str, slot: Slot | None = None) -> None:
-        self.steps.append(Step(row, kind, text, slot))
+    def values_in(self, entry: Entry) -> Iterator[Any]:
+        yield from super().values_in(entry)
+        match entry.get("message"):
+            case {"type": "Promise", "votes": votes}:
+                yield from (value for _, _, value in votes)
 
     def _read_message(self, row: int, entry: Entry) -> None:
         message = entry.get("message")
-        if self.is_own or not isinstance(message, dict):
+        if not isinstance(message, dict):
             return
         slot, kind = message.get("slot"), message.get("type")
         if slot is not None:
@@ -128,7 +73,7 @@ class Reader:
 
     def _read_write(self, row: int, entry: Entry) -> None:
         written, node = entry.get("value"), entry["node"]
-        if self.is_own or not isinstance(written, dict) or "ballot" not in written:
+        if not isinstance(written, dict) or "ballot" not in written:
             return
         ballot, slot = format_ballot(written["ballot"]), written.get("slot")
         if slot is None:
@@ -141,7 +86,7 @@ class Reader:
         value = written["value"]
         cells.append((row, ballot, node, "vote", value))
         self.votes[node][slot] = written
-        voters = self.voters[slot, ballot, msgspec.json.encode(value).decode()]
+        voters = self.voted[slot, ballot, msgspec.json.encode(value).decode()]
         had_quorum = self._is_quorum(slot, voters)
         voters[node] = None
         if not had_quorum and self._is_quorum(slot, voters):
@@ -196,10 +141,6 @@ class Reader:
 
     def _read_learned(self, row: int, entry: Entry) -> None:
         slot, node, value = entry["slot"], entry["node"], entry.get("value")
-        if self.is_own:
-            self.tables[None].cells.append((row, str(slot), node, "learned", value))
-            self._add(row, "event", f"{node} learns ", format_value(value), f" at index {slot}")
-            return
         how = f", told by {entry['from']}" if entry.get("from") else ""
         if entry.get("votes"):
             ballot = format_ballot(entry.get("ballot"))
@@ -209,19 +150,6 @@ class Reader:
         rows = self.slots[slot]
         if not rows or rows[-1] != row:
             rows.append(row)
-
-    def _read_nemesis(self, row: int, event: TimelineEvent, entry: Entry) -> None:
-        """Add a fault; of those of several links at the same time, only the first one."""
-        place = event.at_us, "link" if entry.get("peer") else entry["node"]
-        if entry["action"] in OF_NEMESIS or {place, (event.at_us, "nemesis")} & self.faults:
-            return
-        self.faults.add(place)
-        text, peer = event.text.removeprefix("nemesis: "), entry.get("peer")
-        if peer:
-            text = f"{text.removesuffix(f', to {peer}')}: from {entry['node']} to {peer}"
-        elif entry["node"] != "nemesis":
-            text = f"{text}: {entry['node']}"
-        self._add(row, "fault", text)
 
     def _read_snapshot(self, row: int, entry: Entry) -> None:
         what = f"the snapshot of {entry['from']}, of all slots below {entry['slot']}"
@@ -235,7 +163,7 @@ class Reader:
         """Mark the votes that an acceptor no longer has after a crash."""
         node = entry["node"]
         if entry.get("refused"):
-            self._add(row, "event", f"{node} stops: {entry['refused']}")
+            super()._read_recovery(row, entry)
             return
         kept = {slot: ballot for slot, ballot, _ in entry.get("votes", ())}
         for slot, vote in list(self.votes[node].items()):
@@ -245,16 +173,3 @@ class Reader:
                 self.tables[slot].cells.append((row, ballot, node, "lost", vote["value"]))
                 self._add(row, "fault", f"{node} has lost its vote in slot {slot}", slot=slot)
                 del self.votes[node][slot]
-
-
-def as_value(value: Any) -> object:  # noqa: ANN401 - any JSON
-    """Return a value of a trace as Paxos has it."""
-    try:
-        return NOOP if value == NOOP else msgspec.convert(value, Command)
-    except (msgspec.ValidationError, ValueError):
-        return value
-
-
-def join_names(nodes: Iterable[NodeId]) -> str:
-    *others, last = list(nodes) or ["nobody"]
-    return f"{', '.join(others)} and {last}" if others else last

@@ -1,4 +1,4 @@
-"""What a run page says about a run: its events, the steps that mattered, and the tables of ballots.
+"""What a run page says about a run: its events, the steps that mattered, and its tables.
 
 Everything that needs judgement is decided here. The browser only looks things up.
 """
@@ -14,19 +14,17 @@ import msgspec
 from paxos_des.checks.check import Violation
 from paxos_des.checks.values import describe_value
 from paxos_des.cluster.check_selection import is_final_check
-from paxos_des.names import NodeId, group_of
-from paxos_des.paxos.types import Slot
-from paxos_des.report.page.reader import OF_NEMESIS, Reader, Step, StepKind, as_value, join_names
-from paxos_des.report.page.recorder import STATUS, Recorder
-from paxos_des.report.timeline import (
-    Entry,
-    Text,
-    ValueText,
-    ballot_and_slot,
-    format_value,
-    timeline,
-)
+from paxos_des.names import NodeId
+from paxos_des.report.links import join_names
+from paxos_des.report.run_overview import Overview
+from paxos_des.report.story.changes import steps_of_changes
+from paxos_des.report.story.reader import OF_NEMESIS, Reader, Step, StepKind, as_value
+from paxos_des.report.story.recorder import STATUS, Recorder
+from paxos_des.report.timeline import timeline
+from paxos_des.report.value_text import Text, ValueText, as_json, format_value
+from paxos_des.report.wording import Entry, Wording
 from paxos_des.run import Run
+from paxos_des.runtime.commands import Slot
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe, format_duration
 
@@ -51,15 +49,22 @@ class Story:
     with a violation.
     """
 
-    def __init__(self, run: Run, recorder: Recorder, until_us: int | None = None) -> None:
+    def __init__(
+        self,
+        run: Run,
+        recorder: Recorder,
+        wording: Wording,
+        make_reader: type[Reader],
+        until_us: int | None = None,
+    ) -> None:
         self.run = run
         self._entries: list[Entry] = list(run.trace)
         violation = run.first_violation
-        self.rows = list(timeline(self._entries, has_heartbeats=True))
+        self.rows = list(timeline(self._entries, wording, has_heartbeats=True))
         if until_us is not None and violation is None:
             self.rows = [row for row in self.rows if row.at_us <= until_us]
         self._starts = [row.entries[0]["index"] for row in self.rows]
-        reader = Reader(run.scenario, self._entries)
+        reader = self.reader = make_reader(run.scenario, self._entries)
         for number, row in enumerate(self.rows):
             reader.read(number, row)
         self.steps = reader.steps
@@ -68,6 +73,18 @@ class Story:
         evidence = [] if violation is None else self._rows_of(violation)
         self.focus = self._focus(violation, evidence)  # the slot that the page shows first
         self._add_overrides(recorder)
+        end_us = run.stats.simulated_us
+        if until_us is not None and violation is None:
+            end_us = min(end_us, until_us)
+        self.overview = Overview(run.scenario.node_names, self._entries, end_us)
+        if recorder.differences is not None:
+            self.steps += steps_of_changes(
+                self.rows, self._entries, recorder.differences, self._row_of
+            )
+        if violation is None and self.overview.unanswered_us:
+            self.steps.append(
+                Step(self._last_row, "waiting", (self.overview.describe_unanswered(),))
+            )
         if violation is not None:
             self._add_violations(recorder.first_violation, violation)
         self.steps.sort(key=lambda step: (step.row, _ORDER.index(step.kind)))
@@ -86,7 +103,7 @@ class Story:
         return max(0, len(self.rows) - 1)
 
     def _focus(self, violation: Violation | None, evidence: Sequence[int]) -> Slot | None:
-        """Return the slot that the violation is about, or else the one with the most ballots."""
+        """Return the slot that the violation is about, or else the one with the most rounds."""
         if violation is not None:
             named = (_slot_in(self._entries[index]) for index in reversed(violation.evidence))
             touched = (
@@ -95,14 +112,14 @@ class Story:
             found = next((slot for slot in chain(named, touched) if slot in self.slots), None)
             if found is not None:
                 return found
-        ballots = {slot: len({one[1] for one in self.tables[slot].cells}) for slot in self.slots}
-        return min(ballots, key=lambda slot: (-ballots[slot], slot), default=None)
+        rounds = {slot: len({one[1] for one in self.tables[slot].cells}) for slot in self.slots}
+        return min(rounds, key=lambda slot: (-rounds[slot], slot), default=None)
 
     def _states(self, recorder: Recorder) -> States:
         states: defaultdict[tuple[NodeId, Slot | None], list[tuple[int, Text]]] = defaultdict(list)
         last = self.rows[-1].entries[-1]["index"] if self.rows else 0
         labels: dict[int, ValueText] = {}  # by the identity of the value, which `recorder` keeps
-        constant = _constant_lines(recorder) if self.run.scenario.is_own else frozenset()
+        constant = recorder.constant_lines()
         for event, node, slot, lines in recorder.changes:
             if event > last:
                 break
@@ -127,13 +144,16 @@ class Story:
             if event is not None:
                 row = self._row_of_override(override, event)
                 what = msgspec.json.decode(override.key.what)
-                slot = what.get("slot") if isinstance(what, dict) else None
+                slot = what.get("slot") if isinstance(what, dict) and self.slots else None
+                text = describe(override)
                 if override.key.kind in ("fault", "nemesis"):  # it is told once
+                    if self.rows and self.rows[row].entries[0].get("action") == "partition":
+                        text += "".join(f": {links}" for (links,) in self.rows[row].details[1:])
                     self.steps = [
                         one for one in self.steps if (one.row, one.kind) != (row, "fault")
                     ]
                 kind: StepKind = "override" if override.key.kind in _NO_FAULTS else "fault"
-                self.steps.append(Step(row, kind, (describe(override),), slot, number))
+                self.steps.append(Step(row, kind, (text,), slot, number))
 
     def _row_of_override(self, override: Choice, event: int) -> int:
         """Return where an override shows: where the message arrives or is lost, where the timer
@@ -163,20 +183,22 @@ class Story:
             self._add_waiting()
 
     def _add_violation(self, violation: Violation, kind: StepKind) -> None:
-        values = chain.from_iterable(_values_in(self._entries[at]) for at in violation.evidence)
+        values = chain.from_iterable(
+            self.reader.values_in(self._entries[at]) for at in violation.evidence
+        )
         text = f"check {violation.check} is violated: {violation.message}"
         is_final = is_final_check(self.run.scenario, violation.check)
         row = self._last_row if is_final else self._rows_of(violation)[-1]
         self.steps.append(Step(row, kind, _with_values(text, values)))
 
     def _add_waiting(self) -> None:
-        """Say what the nodes know at the end: something has not happened. Acceptors only answer, so
+        """Say what the nodes know at the end: something has not happened. Voters only answer, so
         they matter if they are down.
         """
-        acceptors = () if self.run.scenario.is_own else self.run.scenario.acceptor_names
+        voters = self.reader.voters
         for node in dict.fromkeys(node for node, _ in self.states):
             state = self.states.get((node, None), [(0, ())])[-1][1]
-            if node in acceptors and state[:1] not in {(status,) for status in STATUS.values()}:
+            if node in voters and state[:1] not in {(status,) for status in STATUS.values()}:
                 continue
             text: list[str] = []
             for slot in dict.fromkeys((None, self.focus)):
@@ -197,7 +219,7 @@ class Story:
             if row.peer is None:
                 continue
             sender, receiver = (row.node, row.peer) if row.is_lost else (row.peer, row.node)
-            message = f"{row.label} {ballot_and_slot(row.message)}".strip()
+            message = f"{row.label} {row.wording.fields(row.message)}".strip()
             unanswered[sender, receiver][message] += 1
             if not row.is_lost and row.mark != "x":
                 heard_us[receiver, sender] = row.at_us
@@ -244,6 +266,7 @@ class Story:
                 waiting += before[number]
         after = range(evidence[-1] + 1, min(evidence[-1] + 1 + AFTER, len(self.rows)))
         direct = {row for one in evidence if one < len(before) for row in before[one]}
+        told -= {one.row for one in self.steps if one.kind == "change" and one.row > evidence[-1]}
         return sorted((causes & changed) | set(evidence) | direct | told | set(after))
 
     def _causes(self, last: int) -> list[list[int]]:
@@ -268,34 +291,11 @@ _SHOWS = {"timer": "timer", "fsync": "durable", "operation": "invoke"}
 """By kind of override: the event in which its effect shows."""
 
 
-def _constant_lines(recorder: Recorder) -> frozenset[str]:
-    """Return what all nodes of one's own protocol know all the time: it explains nothing."""
-    states = [
-        {words for words, _ in change.lines}
-        for change in recorder.changes
-        if change.lines and group_of(change.node) != "client"
-    ]
-    return frozenset(set.intersection(*states)) if states else frozenset()
-
-
-def as_json(value: object) -> Any:  # noqa: ANN401 - any JSON
-    """Return a value as a trace has it."""
-    return msgspec.json.decode(msgspec.json.encode(value))
-
-
 def _slot_in(entry: Entry) -> Slot | None:
     for holder in (entry, entry.get("value"), entry.get("message")):
         if isinstance(holder, dict) and isinstance(holder.get("slot"), int):
             return int(holder["slot"])
     return None
-
-
-def _values_in(entry: Entry) -> Iterator[Any]:
-    for holder in (entry, entry.get("value"), entry.get("message")):
-        if isinstance(holder, dict):
-            yield from (holder[key] for key in ("value", "command") if key in holder)
-            if holder.get("type") == "Promise":
-                yield from (value for _, _, value in holder.get("votes", ()))
 
 
 def _with_values(text: str, values: Iterable[Any]) -> Text:

@@ -6,37 +6,47 @@ from collections import defaultdict
 from typing import Any, NamedTuple
 
 from paxos_des.checks.check import Violation
-from paxos_des.checks.suite import CHECKS, CheckSuite
+from paxos_des.checks.suite import CHECKS, Suite
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
-from paxos_des.paxos.events import Phase1CompleteEvent
-from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.messages import Accept, Accepted, Nack, Prepare, Promise
-from paxos_des.paxos.types import Slot
-from paxos_des.report.page.node_state import Line, state_of
-from paxos_des.runtime.events import InstallEvent, TruncateEvent
+from paxos_des.node import Node
+from paxos_des.runtime.client import Client
+from paxos_des.runtime.commands import Slot
 from paxos_des.sim.choices import ChoiceKey
 from paxos_des.sim.events import (
     CONTINUES,
     STOPS,
     DeliverEvent,
-    DuplicateEvent,
     EndEvent,
     InvokeEvent,
     LearnEvent,
     PrimaryEvent,
     RecoverEvent,
     RestartEvent,
-    SendEvent,
     TimerEvent,
     TraceEvent,
 )
 from paxos_des.sim.machine import Machine, State
 
+Line = tuple[str, Any]
+"""Words, and the value that follows them; None if none does."""
+
+REQUESTS_SHOWN = 2
+
+
+class AttributeChange(NamedTuple):
+    """How an event changed the attributes of a node."""
+
+    event: int
+    node: NodeId
+    texts: list[str]
+    is_restart: bool
+    """Whether it compares a new life with the end of the one before."""
+
 
 class StateChange(NamedTuple):
-    """What a node knows about a slot from an event on: see `state_of`."""
+    """What a node knows about a slot from an event on: see `Recorder.state_of`."""
 
     event: int
     node: NodeId
@@ -64,10 +74,10 @@ class Recorder:
         # For each override, the number of the trace event at which it was used.
         self.used: dict[ChoiceKey, int] = {}
         self._has_all_checks = has_all_checks
-        self._suite: CheckSuite | None = None
+        self._suite: Suite | None = None
         self._machines: dict[NodeId, Machine] = {}
         self._states: defaultdict[NodeId, dict[Slot | None, tuple[Line, ...]]] = defaultdict(dict)
-        self._slots: dict[int, Slot | None] = {}  # of each message
+        self.differences: list[AttributeChange] | None = None  # None: attributes are not compared
         self._status: dict[NodeId, str] = {}
         self._since = 0
         self._touched: dict[tuple[NodeId, Slot | None], None] = {}
@@ -83,13 +93,20 @@ class Recorder:
             self._touched[name, None] = None
         for kind in (DeliverEvent, TimerEvent, EndEvent, RecoverEvent, *STOPS, *CONTINUES):
             trace.observe(kind, self._on_event)
-        trace.observe(TruncateEvent, self._on_truncated)
-        trace.observe(InstallEvent, self._on_truncated)
-        for message in (Prepare, Promise, Accept, Accepted, Nack):
-            trace.observe(message, self._on_send)
-        for effect in (LearnEvent, Phase1CompleteEvent, PrimaryEvent, InvokeEvent):
+        for effect in (LearnEvent, PrimaryEvent, InvokeEvent):
             trace.observe(effect, self._on_effect)
-        trace.observe(DuplicateEvent, self._on_duplicate)
+
+    def state_of(self, node: Node, slot: Slot | None) -> tuple[Line, ...]:
+        """Return what a node knows about a slot; with None, what does not belong to a slot."""
+        if slot is not None or not isinstance(node, Client):
+            return ()
+        if len(node.asking) > REQUESTS_SHOWN:
+            return ((f"waits for {len(node.asking):,} answers", None),)
+        return tuple((f"waits for {one.leader}:", one.command) for one in node.asking.values())
+
+    def constant_lines(self) -> frozenset[str]:
+        """Return the lines that explain nothing, and are left out."""
+        return frozenset()
 
     @property
     def first_violation(self) -> Violation | None:
@@ -108,35 +125,13 @@ class Recorder:
         if kind is EndEvent:
             return
         self._touched[node, None] = None
-        if kind is DeliverEvent:
-            slot = self._slots.get(event.message_id)  # type: ignore[attr-defined]
-            if slot is not None:
-                self._touched[node, slot] = None
-            machine = self._machines[node]
-            if machine.disk is not None and isinstance(machine.node, Leader):
-                # It may propose in the next slot, and tell nobody before that is on its disk.
-                self._touched[node, machine.node.next_slot] = None
-        elif kind is not TimerEvent:
+        if kind not in (DeliverEvent, TimerEvent):
             machine = self._machines[node]
             is_starting = kind is RestartEvent  # it is still down
             state: State = "failed" if machine.is_failed else "up"
             self._status[node] = STATUS[state if is_starting else machine.state]
             # Memory may be lost, or read from the disk.
             self._touched.update({(node, slot): None for slot in self._states[node]})
-
-    def _on_send(self, event: SendEvent) -> None:
-        slot = event.message.slot
-        self._slots[event.index] = slot
-        self._touched[event.node, slot] = None
-
-    def _on_truncated(self, event: Any) -> None:  # noqa: ANN401 - an event that says below which slot
-        """Look again at all slots that the node no longer keeps."""
-        below = event.below if isinstance(event, TruncateEvent) else event.slot
-        slots = (slot for slot in self._states[event.node] if slot is not None and slot < below)
-        self._touched.update({(event.node, slot): None for slot in slots})
-
-    def _on_duplicate(self, event: DuplicateEvent) -> None:
-        self._slots[event.index] = self._slots.get(event.message_id)
 
     def _on_effect(self, event: TraceEvent) -> None:
         self._touched[event.node, getattr(event, "slot", None)] = None
@@ -145,7 +140,7 @@ class Recorder:
         status = self._status.get(node)
         lines: tuple[Line, ...] = ((status, None),) if status and slot is None else ()
         if status not in (STATUS["down"], STATUS["refused"]):
-            lines += state_of(self._machines[node].node, slot)
+            lines += self.state_of(self._machines[node].node, slot)
         states = self._states[node]
         if states.get(slot, ()) != lines:
             states[slot] = lines

@@ -1,0 +1,1 @@
+"""What reports show of Paxos beyond any protocol: ballots, votes, and steps for TLA+."""

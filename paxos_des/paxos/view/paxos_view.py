@@ -1,0 +1,16 @@
+"""The view that Multi-Paxos names in its definition."""
+
+from paxos_des.paxos.view.ballot_reader import BallotReader
+from paxos_des.paxos.view.paxos_wording import PaxosWording
+from paxos_des.paxos.view.slots import SlotRecorder
+from paxos_des.paxos.view.tla import write_specification
+from paxos_des.report.view import View
+
+PAXOS_VIEW = View(
+    wording=PaxosWording(),
+    reader=BallotReader,
+    recorder=SlotRecorder,
+    round_name="ballot",
+    round_help="A ballot is (round, leader): the higher round wins.",
+    write_specification=write_specification,
+)

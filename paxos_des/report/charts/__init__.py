@@ -1,0 +1,1 @@
+"""Pictures of a whole run and of a client history, as SVG."""

@@ -1,0 +1,131 @@
+"""Draws the operations around a violation of linearizability, as SVG or as text.
+
+Each operation is a bar from its request to its answer. Only the order of these events matters, so
+they are evenly spaced.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from textwrap import wrap
+from typing import NamedTuple
+
+from paxos_des.checks.check import Violation
+from paxos_des.checks.linearizability.models import parse_operation
+from paxos_des.checks.linearizability.search import ClientOperation
+from paxos_des.cluster.check_selection import make_check_context
+from paxos_des.errors import printable
+from paxos_des.report.charts.drawing import LETTER, LINE, MARGIN, Drawing
+from paxos_des.report.run_overview import Exchange
+from paxos_des.report.value_text import describe_data
+from paxos_des.scenario.scenario import Scenario, pluralize
+
+BARS_MAX, CONTEXT_MIN = 12, 4
+_VALUE_MAX, _COLUMNS = 60, 88
+
+
+class Bar(NamedTuple):
+    """An operation. Its ends are places in the order of all ends in the chart."""
+
+    label: str
+    start: int
+    end: int | None
+    """None: the outcome is unknown."""
+    is_proof: bool
+
+
+class OperationsChart:
+    """The operations of a counterexample, given by their indices, and the nearest others on the
+    same key that began before it ended. `keys` has the key of each operation.
+    """
+
+    def __init__(
+        self,
+        operations: Sequence[ClientOperation],
+        counterexample: Collection[int],
+        keys: Sequence[object],
+    ) -> None:
+        def last(index: int) -> int:
+            one = operations[index]
+            return one.invoked if one.completed is None else one.completed
+
+        proof = sorted(counterexample, key=last)[-2 * BARS_MAX :]
+        key = keys[proof[-1]]
+        earlier = [
+            index
+            for index, one in enumerate(operations)
+            if one.invoked <= last(proof[-1]) and keys[index] == key
+        ]
+        others = sorted(set(earlier) - set(counterexample), key=lambda index: (last(index), index))
+        shown = [*proof, *others[-max(CONTEXT_MIN, BARS_MAX - len(proof)) :]]
+        ends = sorted({end for index in shown for end in (operations[index].invoked, last(index))})
+        self.places = len(ends)
+        self.left_out = len(earlier) - len(shown)
+        self.bars: list[Bar] = []
+        for index in sorted(shown, key=lambda index: (operations[index].invoked, index)):
+            one = operations[index]
+            end = None if one.completed is None else ends.index(one.completed)
+            self.bars.append(Bar(_label(one), ends.index(one.invoked), end, index in proof))
+
+    def _caption(self, marked: str) -> str:
+        text = f"Operations from request to answer. No order explains the results {marked}."
+        more = f" Not shown: {pluralize(self.left_out, 'earlier operation')}."
+        return text + more * bool(self.left_out)
+
+    def lines(self) -> Iterator[str]:
+        """Yield the chart as text."""
+        yield from wrap(self._caption("marked with >"), _COLUMNS)
+        scale = 2 if self.places <= BARS_MAX else 1
+        width = scale * self.places + 1
+        for bar in self.bars:
+            line = " " * scale * bar.start + "|"
+            if bar.end is None:
+                line = line.ljust(width, ".")
+            elif bar.end > bar.start:
+                line = line.ljust(scale * bar.end, "=" if bar.is_proof else "-") + "|"
+            yield printable(f"{'>' if bar.is_proof else ' '} {line:{width}} {bar.label}")
+
+    def draw(self, drawing: Drawing) -> None:
+        """Add the chart to a picture. Labels are beside the bars if they fit, and else above."""
+        drawing.paragraph(self._caption("marked with ✗"))
+        drawing.y += MARGIN
+        room = (max(len(bar.label) for bar in self.bars) + 2) * LETTER + 2 * MARGIN
+        is_beside = room < drawing.width * 2 / 3
+        left = room if is_beside else MARGIN
+        step = (drawing.width - MARGIN - left) / self.places
+        for bar in self.bars:
+            drawing.paragraph("✗ " * bar.is_proof + bar.label, "bad" if bar.is_proof else "text")
+            drawing.y -= LINE * is_beside
+            start, top = left + bar.start * step, round(drawing.y) + 3
+            drawing.box(left, drawing.width - MARGIN, top + 5, 1, "line")
+            if bar.end is None:
+                dashes = range(round(start), drawing.width - MARGIN - 4, 8)
+                drawing.marks({(x, top, 4) for x in dashes}, 10, "quiet")
+            else:
+                colour = "bad" if bar.is_proof else "good"
+                drawing.box(start, left + bar.end * step + 2, top, 10, colour)
+            drawing.y += LINE
+
+
+def _label(one: ClientOperation) -> str:
+    parts = one.operation if isinstance(one.operation, list | tuple) else [one.operation]
+    asked = " ".join(describe_data(part, _VALUE_MAX) for part in parts)
+    outcome = ", outcome unknown" if one.completed is None else ""
+    if one.has_result:
+        outcome = f" → {describe_data(one.result, _VALUE_MAX)}"
+    return f"{one.client} #{one.sequence}: {asked}{outcome}"
+
+
+def chart_of_violation(
+    exchanges: Sequence[Exchange], violation: Violation | None, scenario: Scenario
+) -> OperationsChart | None:
+    """Return the chart for the requests of a trace; None unless they violate linearizability."""
+    model = make_check_context(scenario).replica
+    if violation is None or violation.check != "linearizability" or model == "none":
+        return None
+    operations = []
+    for one in exchanges:
+        client, number, operation = one.request["command"]
+        answer = () if one.answer is None else (one.answer["index"], one.answer.get("result"))
+        operations.append(ClientOperation(client, number, operation, one.request["index"], *answer))
+    proof = [index for index, one in enumerate(operations) if one.invoked in violation.evidence]
+    keys = [parse_operation(model, one.operation)[0] for one in operations]
+    return OperationsChart(operations, proof, keys) if proof else None

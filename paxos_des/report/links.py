@@ -1,0 +1,37 @@
+"""Groups of nodes and of links in words."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from paxos_des.names import NodeId
+
+Link = tuple[NodeId, NodeId]
+"""A sender and a receiver."""
+
+
+def join_names(nodes: Iterable[NodeId]) -> str:
+    *others, last = list(nodes) or ["nobody"]
+    return f"{', '.join(others)} and {last}" if others else last
+
+
+def describe_links(links: Iterable[Link]) -> str:
+    """Return exactly these links in few words: `a ↔ b, c` for both directions, `a → b` for one."""
+    return "; ".join(
+        f"{', '.join(near)} {arrow} {', '.join(far)}" for near, arrow, far in sides_of(links)
+    )
+
+
+def sides_of(links: Iterable[Link]) -> Iterator[tuple[list[NodeId], str, list[NodeId]]]:
+    """Cover links with pairs of groups: each node of one has a link to each of the other."""
+    given = set(links)
+    mutual = {(source, target) for source, target in given if (target, source) in given}
+    for arrow, left in (("↔", mutual), ("→", given - mutual)):
+        while left:
+            targets: defaultdict[NodeId, list[NodeId]] = defaultdict(list)
+            for source, target in sorted(left):
+                targets[source].append(target)
+            far = max(targets.values(), key=len)
+            near = [source for source, found in targets.items() if found == far]
+            yield near, arrow, far
+            left.difference_update((one, other) for one in near for other in far)
+            left.difference_update((other, one) for one in near for other in far)

@@ -1,0 +1,31 @@
+"""A run as one picture: its verdict, its overview, and the operations that are not linearizable."""
+
+from paxos_des.report.charts.drawing import MARGIN, Drawing
+from paxos_des.report.charts.operations_chart import chart_of_violation
+from paxos_des.report.charts.run_chart import draw_overview
+from paxos_des.report.run_overview import Overview
+from paxos_des.run import Run
+from paxos_des.scenario.own_protocol import short_name
+
+
+def title_of(run: Run) -> str:
+    seed = "" if run.seed is None else f", seed {run.seed}"
+    protocol = short_name(run.scenario.protocol).rpartition("/")[2]
+    return f"{run.scenario.name}, protocol {protocol}{seed}"
+
+
+def picture_of(run: Run, overview: Overview | None = None) -> str:
+    """Return the picture as SVG. Pass the overview if it is known already."""
+    if overview is None:
+        overview = Overview(run.scenario.node_names, run.trace, run.stats.simulated_us)
+    drawing, violation = Drawing(), run.first_violation
+    drawing.paragraph(title_of(run))
+    if violation is not None:
+        drawing.paragraph(f"{violation.check} is violated: {violation.message}", "bad")
+    drawing.y += MARGIN
+    draw_overview(drawing, overview, None if violation is None else violation.time_us)
+    chart = chart_of_violation(overview.exchanges, violation, run.scenario)
+    if chart is not None:
+        drawing.y += MARGIN
+        chart.draw(drawing)
+    return drawing.svg()

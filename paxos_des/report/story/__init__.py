@@ -1,0 +1,1 @@
+"""What happened in a run, step by step: for pages and for the text of a failure."""

@@ -1,0 +1,76 @@
+"""Watches the attributes of any node, and notes how each event changes them."""
+
+from collections.abc import Collection
+from typing import Any, NamedTuple
+
+from paxos_des.names import NodeId, group_of
+from paxos_des.node import Node
+from paxos_des.report.snapshots import ObjectCopy, snapshot_of
+from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
+from paxos_des.report.value_text import describe_change, describe_data
+from paxos_des.runtime.commands import Slot
+
+_OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params", "random"))
+
+
+class _Attribute(NamedTuple):
+    value: Any = None
+    text: str = ""
+    """Empty if the value is None or empty."""
+
+
+class AttributeRecorder(Recorder):
+    """Records the public attributes of each node, and what it stores under other names."""
+
+    differences: list[AttributeChange]
+
+    def __init__(self, *, has_all_checks: bool) -> None:
+        super().__init__(has_all_checks=has_all_checks)
+        self.differences = []
+        self._last: dict[NodeId, tuple[Node, dict[str, _Attribute]]] = {}
+
+    def state_of(self, node: Node, slot: Slot | None) -> tuple[Line, ...]:
+        if slot is not None or group_of(node.name) == "client":
+            return super().state_of(node, slot)
+        known = {name: one for name, one in vars(node).items() if name not in _OF_ANY_NODE}
+        stored = {f"stored {key}": one for key, one in node.storage.items() if key not in known}
+        life, old = self._last.get(node.name, (None, {}))
+        none = _Attribute()
+        new = {
+            name: _read(value, old.get(name, none))
+            for name, value in (known | stored).items()
+            if not name.startswith("_")
+        }
+        self._last[node.name] = node, new
+        if life is not None:
+            texts = [
+                text
+                for name in old | new
+                for text in describe_change(
+                    name, old.get(name, none).value, new.get(name, none).value
+                )
+            ]
+            if texts or life is not node:
+                self.differences.append(
+                    AttributeChange(self._since, node.name, texts, life is not node)
+                )
+        # Collections come last: they would push terms and roles out of view.
+        names = sorted(new, key=lambda name: isinstance(new[name].value, list | dict | ObjectCopy))
+        return tuple((f"{name} = {new[name].text}", None) for name in names if new[name].text)
+
+    def constant_lines(self) -> frozenset[str]:
+        """Return what all nodes know all the time."""
+        states = [
+            {words for words, _ in change.lines}
+            for change in self.changes
+            if change.lines and group_of(change.node) != "client"
+        ]
+        return frozenset(set.intersection(*states)) if states else frozenset()
+
+
+def _read(value: object, old: _Attribute) -> _Attribute:
+    copy = snapshot_of(value, old.value)
+    if copy is old.value or copy == old.value:
+        return _Attribute(copy, old.text)
+    is_empty = copy is None or (isinstance(copy, Collection) and not copy)
+    return _Attribute(copy, "" if is_empty else describe_data(copy))

@@ -1,0 +1,100 @@
+"""Steps for any protocol: what a node got, what changed, and what it sent."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from paxos_des.names import group_of
+from paxos_des.report.links import join_names
+from paxos_des.report.story.reader import Step
+from paxos_des.report.story.recorder import AttributeChange
+from paxos_des.report.timeline import TimelineEvent
+from paxos_des.report.value_text import describe_data, message_type
+from paxos_des.report.wording import Entry
+from paxos_des.sim.describe import format_duration
+
+LINES_MAX = 12
+_CAUSES = ("deliver", "timer", "restart", "recover", "resume", "heal")
+
+
+def steps_of_changes(
+    rows: Sequence[TimelineEvent],
+    entries: Sequence[Entry],
+    differences: Iterable[AttributeChange],
+    row_of: Callable[[int], int],
+) -> Iterator[Step]:
+    """Yield a step for each event in which a node changes, raises an error, or deals with a client.
+    `row_of` returns the row of a trace entry.
+    """
+    last = rows[-1].entries[-1]["index"] if rows else -1
+    changed = {row_of(one.event): one for one in differences if one.event <= last}
+    outputs = _outputs(entries, row_of)
+    for number, row in enumerate(rows):
+        if group_of(row.node) == "client":
+            yield from (Step(number, "event", (text,)) for text in _of_client(row))
+            continue
+        difference, output = changed.get(number), outputs.get(number, [])
+        ends = (row.peer or "", *(node for one in output for node in one.get("to", ())))
+        is_for_client = output and "client" in map(group_of, ends)
+        if difference is None and not is_for_client and all("to" in one for one in output):
+            continue
+        lines = [_cause(row, entries)]
+        if difference is not None:
+            if difference.is_restart:
+                how = "Changed since its crash:" if difference.texts else "No attribute is lost."
+                lines = [f"{difference.node} is up again. {how}"]
+            lines += _first_lines(difference.texts)
+        lines += _first_lines([_output(one, row) for one in output])
+        yield Step(number, "change", tuple(part for line in lines for part in ("\n", line))[1:])
+
+
+def _first_lines(lines: list[str]) -> list[str]:
+    more = len(lines) - LINES_MAX
+    return [*lines[:LINES_MAX], f"… and {more:,} more"] if more > 1 else lines
+
+
+def _outputs(entries: Iterable[Entry], row_of: Callable[[int], int]) -> dict[int, list[Entry]]:
+    """Return the messages and errors that each row causes at once."""
+    found: defaultdict[int, list[Entry]] = defaultdict(list)
+    cause: Entry = {}
+    for entry in entries:
+        if entry["event"] in _CAUSES:
+            cause = entry
+        elif entry["event"] in ("send", "error") and all(
+            cause.get(key) == entry[key] for key in ("node", "time_us")
+        ):
+            found[row_of(cause["index"])].append(entry)
+    return found
+
+
+def _cause(row: TimelineEvent, entries: Sequence[Entry]) -> str:
+    if row.peer is None:
+        return f"{row.node}: {''.join(row.details[0])}"
+    is_copy = entries[row.entries[0]["message_id"]]["event"] == "duplicate"
+    sender = "itself" if row.peer == row.node else row.peer
+    age = f", sent {format_duration(row.took_us)} earlier" if row.took_us else ""
+    message = "a duplicate of " * is_copy + _message(row.message, row)
+    return f"{row.node} gets {message} from {sender}{age}"
+
+
+def _message(message: object, row: TimelineEvent) -> str:
+    return f"{message_type(message)}({row.wording.fields(message)})"
+
+
+def _output(entry: Entry, row: TimelineEvent) -> str:
+    if entry["event"] == "error":
+        return "; ".join((describe_data(entry["error"]), *entry.get("traceback", ())[-3:]))
+    return f"sends {_message(entry['message'], row)} to {join_names(entry['to'])}"
+
+
+def _of_client(row: TimelineEvent) -> Iterator[str]:
+    for entry in row.entries:
+        if entry["event"] in ("invoke", "complete"):
+            _, number, operation = entry["command"]
+            request = f"#{number} {describe_data(operation)}"
+            if entry["event"] == "invoke":
+                yield f"{row.node} requests {request}"
+            elif entry["outcome"] == "ok":
+                result = describe_data(entry.get("result"))
+                yield f"{row.node} gets the result {result} for {request} from {row.peer}"
+            else:
+                yield f"{row.node} gives up {request}: its outcome is unknown"

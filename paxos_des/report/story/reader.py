@@ -1,0 +1,129 @@
+"""Reads the events of a trace: which of them mattered, and what the nodes decided."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+import msgspec
+
+from paxos_des.names import NodeId
+from paxos_des.report.links import join_names
+from paxos_des.report.timeline import FAULTS, TimelineEvent, describe_entry
+from paxos_des.report.value_text import Text, format_value
+from paxos_des.report.wording import Entry
+from paxos_des.runtime.commands import NOOP, Command, Slot
+from paxos_des.scenario.scenario import Scenario
+
+OF_NEMESIS = ("bounded", "unbounded", "healed")
+"""What the nemesis reports about itself."""
+
+StepKind = Literal[
+    "fault", "override", "change", "leader", "event", "chosen", "first-broken", "broken", "waiting"
+]
+
+
+@dataclass(slots=True)
+class Step:
+    """A sentence about an event that mattered."""
+
+    row: int
+    """The number of the event."""
+    kind: StepKind
+    text: Text
+    slot: Slot | None = None
+    """The slot that it is about; None: all."""
+    override: int | None = None
+    """The number of the override in the schedule that it tells of."""
+
+
+@dataclass(slots=True)
+class Decisions:
+    """A table with a column for each node. Its rows are the rounds of one slot, or the indexes."""
+
+    cells: list[tuple[int, str, NodeId, str, Any]] = field(default_factory=list)
+    """In order: the number of the event, the row, the node, what it did, and its value."""
+    chosen: list[tuple[int, str, Any]] = field(default_factory=list)
+    """For each value that a quorum voted for: the number of the event, the row, the value."""
+
+
+class Reader:
+    """Finds out what the events of a trace mean, for any protocol."""
+
+    voters: tuple[NodeId, ...] = ()
+    """The nodes that only answer others. Each table has a column for them."""
+
+    def __init__(self, scenario: Scenario, entries: Iterable[Entry]) -> None:  # noqa: ARG002 - for subclasses
+        self.steps: list[Step] = []  # what mattered, in order
+        # By slot: the numbers of the rows that are about it.
+        self.slots: defaultdict[Slot, list[int]] = defaultdict(list)
+        # By slot: what the voters did; with None, what the nodes learned at each index.
+        self.tables: defaultdict[Slot | None, Decisions] = defaultdict(Decisions)
+        # By round: the numbers of the rows in which it was prepared for all slots.
+        self.elections: defaultdict[str, list[int]] = defaultdict(list)
+        self._leaders: dict[NodeId, None] = {}
+        self._readers: dict[str, Callable[[int, Entry], object]] = {
+            "learn": self._read_learned,
+            "primary": self._read_leader,
+            "recover": self._read_recovery,
+        }
+
+    def read(self, row: int, event: TimelineEvent) -> None:
+        """Read all trace entries of an event, which is the `row`-th one."""
+        for entry in event.entries:
+            name = entry["event"]
+            if name in self._readers:
+                self._readers[name](row, entry)
+            elif name == "emit":
+                self._add(row, "event", f"{event.node} {describe_entry(entry, event.wording)}")
+            elif name == "nemesis":
+                self._read_nemesis(row, event)
+                return
+            elif name in FAULTS:
+                self._add(row, "fault", f"{event.node} {event.text}")
+                if name == "crash":
+                    self._leaders.pop(event.node, None)
+
+    def _add(self, row: int, kind: StepKind, *text: str, slot: Slot | None = None) -> None:
+        self.steps.append(Step(row, kind, text, slot))
+
+    def values_in(self, entry: Entry) -> Iterator[Any]:
+        """Yield the values of an entry that the text of a violation may name."""
+        for holder in (entry, entry.get("value"), entry.get("message")):
+            if isinstance(holder, dict):
+                yield from (holder[key] for key in ("value", "command") if key in holder)
+
+    def _read_learned(self, row: int, entry: Entry) -> None:
+        slot, node, value = entry["slot"], entry["node"], entry.get("value")
+        self.tables[None].cells.append((row, str(slot), node, "learned", value))
+        self._add(row, "event", f"{node} learns ", format_value(value), f" at index {slot}")
+
+    def _read_leader(self, row: int, entry: Entry) -> None:
+        node, leader = entry["node"], entry["primary"]
+        if node == leader:
+            before = [one for one in self._leaders if one != node]
+            also = f", beside {join_names(before)}" if before else ""
+            self._leaders[node] = None
+            if entry["time_us"]:  # who leads from the start is no change
+                self._add(row, "leader", f"{node} becomes leader{also}")
+        elif node in self._leaders:
+            del self._leaders[node]
+            self._add(row, "leader", f"{node} steps down, and follows {leader}")
+
+    def _read_nemesis(self, row: int, event: TimelineEvent) -> None:
+        entry, text = event.entries[0], event.text.removeprefix("nemesis: ")
+        if entry["action"] not in OF_NEMESIS:
+            is_named = entry.get("peer") or entry["node"] == "nemesis"
+            self._add(row, "fault", text if is_named else f"{text}: {entry['node']}")
+
+    def _read_recovery(self, row: int, entry: Entry) -> None:
+        if entry.get("refused"):
+            self._add(row, "event", f"{entry['node']} stops: {entry['refused']}")
+
+
+def as_value(value: Any) -> object:  # noqa: ANN401 - any JSON
+    """Return a value of a trace as the checks have it."""
+    try:
+        return NOOP if value == NOOP else msgspec.convert(value, Command)
+    except (msgspec.ValidationError, ValueError):
+        return value
