@@ -44,7 +44,7 @@ def _check_trace(trace: Path, tla: Path | None, *, trust: bool, as_json: bool) -
     header, lines = read_trace(trace)
     if trust:
         scenario = scenario_of_trace(trace, header, trust=True)
-        suite = make_saved_suite(scenario, header.checks)
+        suite = make_saved_suite(scenario, header.checks, header.version)
     else:
         scenario, suite = suite_without_code(trace, header)
     count, digest = check_lines(suite, lines)

@@ -134,7 +134,10 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     header, lines = read_trace(path)
     try:
         scenario = scenario_of_trace(path, header, trust=trust)
-        suite, named = make_saved_suite(scenario, header.checks), variation(scenario)
+        suite, named = (
+            make_saved_suite(scenario, header.checks, header.version),
+            variation(scenario),
+        )
     except InputError:
         if trust:
             raise

@@ -1,6 +1,8 @@
 """Which checks judge a scenario, and the suites of a run and of a saved trace."""
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
+from functools import wraps
+from typing import Any
 
 import msgspec
 
@@ -9,7 +11,8 @@ from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.trace import Trace
+from paxos_des.sim.trace import VERSION_WITH_CLASSES, Trace
+from paxos_des.values.encoding import encodable, to_json
 
 
 @once_per_scenario
@@ -43,7 +46,9 @@ def make_check_suite(scenario: Scenario, checks: Collection[str], trace: Trace) 
     return suite
 
 
-def make_saved_suite(scenario: Scenario, checks: Collection[str]) -> Suite:
+def make_saved_suite(
+    scenario: Scenario, checks: Collection[str], version: int = VERSION_WITH_CLASSES
+) -> Suite:
     """Return the checks for a saved trace, of those that judged the run.
 
     A trace says which invariants did not hold. Checks that a registered protocol brings need its
@@ -61,7 +66,30 @@ def make_saved_suite(scenario: Scenario, checks: Collection[str]) -> Suite:
     context = msgspec.structs.replace(
         make_check_context(scenario), may_recover=True, may_apply=True
     )
+    if callable(context.replica):
+        model = _model_for_trace(context.replica, protocol.operations, version)
+        context = msgspec.structs.replace(context, replica=model)
     return protocol.make_suite(scenario, context, selection)
+
+
+def _model_for_trace(
+    model: Callable[[Any, Any], tuple[Any, Any]], operations: object, version: int
+) -> Callable[[Any, Any], tuple[Any, Any]]:
+    """Adapt a user's model to what a trace lacks: the classes of operations that are named tuples
+    and, in version 2, those of results.
+    """
+    encode = msgspec.json.encode
+    listed = operations if isinstance(operations, list) else []
+    originals = {encode(encodable(one), enc_hook=repr): one for one in listed}
+
+    @wraps(model)
+    def apply(state: object, operation: object) -> tuple[Any, Any]:
+        after, result = model(state, originals.get(encode(operation), operation))
+        if version < VERSION_WITH_CLASSES:
+            result = msgspec.json.decode(encode(to_json(result)))
+        return after, result
+
+    return apply
 
 
 def is_final_check(scenario: Scenario, check: str) -> bool:

@@ -6,19 +6,21 @@ that are never undone are computed here.
 
 from collections.abc import Callable, Iterable
 from fnmatch import fnmatchcase
-from itertools import product
 from typing import TYPE_CHECKING
 
 from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
+from paxos_des.runtime.commands import freeze
 from paxos_des.scenario.faults import RULES, Fault
 from paxos_des.scenario.latency_matrix import region_of_nodes
 from paxos_des.scenario.node_params import check_params
 from paxos_des.scenario.parse import located, reject, reject_missing, unparse_duration
 from paxos_des.scenario.rules import unparse
 from paxos_des.scenario.topology import check_fault_target, check_message_types, require_known
+from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.delays import Constant
+from paxos_des.values import same_value
 
 if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
@@ -91,9 +93,13 @@ def _check_declared_operations(it: "Scenario") -> None:
                     f"{kind.__name__}.operations", kind.operations, "none, as a function draws them"
                 )
         return
-    named = [one for one in operations if hasattr(one, "_fields")]
-    for one, other in product(named, operations):
-        if one == other and type(one) is not type(other):  # a schedule has only their fields
+    by_text: dict[str, object] = {}  # a schedule names an operation by its JSON
+    for one in operations:
+        try:
+            other = by_text.setdefault(canonical_json(freeze(one)), one)
+        except ValueError:
+            continue  # the client reports it
+        if not same_value(one, other):
             allowed = "named tuples that differ in more than their class: add a field with a name"
             reject("operations", (one, other), allowed)
 

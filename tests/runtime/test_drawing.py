@@ -84,7 +84,10 @@ def test_a_bug_in_the_function_is_a_finding(draw, message):
 
 @pytest.mark.parametrize(
     ("operations", "message"),
-    [(lambda: 1, "random, client, number"), ([Yes(1), No(1)], "more than their class")],
+    [
+        (lambda: 1, "random, client, number"),
+        ([("write", Yes(1)), ("write", No(1))], "more than their class"),
+    ],
 )
 def test_operations_that_cannot_be_drawn_are_refused(operations, message):
     with pytest.raises(ScenarioError, match=message):

@@ -16,6 +16,7 @@ from drawn_values import (
     Abort,
     Commit,
     Tagged,
+    Yes,
     leaves,
     reordered,
     wrapped,
@@ -59,7 +60,7 @@ def server(expected, answer):
 
 def saved_verdicts(scenario, path):
     header, lines = read_trace(path)
-    suite = make_saved_suite(scenario, header.checks)
+    suite = make_saved_suite(scenario, header.checks, header.version)
     check_lines(suite, lines)
     return suite.verdicts
 
@@ -99,6 +100,29 @@ def test_checks_judge_alike_in_each_recording_mode_and_on_the_saved_trace(
         assert saved_verdicts(scenario, path)[check] == expected
     first, second = simulate(learners(*values), checks=()).leader_histories.values()
     assert (first == second) == (first.hash == second.hash) == (leaf is other)
+
+
+def test_a_trace_of_version_2_is_judged_without_classes(tmp_path):
+    path = tmp_path / "trace.jsonl"
+    scenario = server(Commit({b"1"}), {"content": ["MQ=="]})  # as version 2 recorded that result
+    simulate(scenario).trace.save(path)
+    assert saved_verdicts(scenario, path)["linearizability"] == "violated"
+    path.write_bytes(path.read_bytes().replace(b'"version":3', b'"version":2'))
+    assert saved_verdicts(scenario, path)["linearizability"] == "ok"
+
+
+def test_a_model_gets_operations_with_their_classes_also_from_a_saved_trace(tmp_path):
+    class Echo(Node):
+        operations = (Yes(1), ("write", Yes(2)))
+        model = staticmethod(lambda state, operation: (state, operation))
+
+        def on_request(self, request):
+            self.reply(request, request.operation)
+
+    run = simulate(Scenario(protocol=Echo, requests=6), seed=1)
+    run.trace.save(tmp_path / "trace.jsonl")
+    saved = saved_verdicts(run.scenario, tmp_path / "trace.jsonl")
+    assert saved["linearizability"] == run.verdict == "ok"
 
 
 def test_a_violation_names_the_classes():
