@@ -2,6 +2,7 @@
 
 import codecs
 import io
+import re
 import warnings
 from collections.abc import Iterator
 from pathlib import Path
@@ -26,6 +27,7 @@ _NOT_TEXT = {
     b"\x1f\x8b": "a compressed file: unpack it",
 }
 _START = 256
+_PART_IN_UTF_16 = re.compile("\0[^\0]\0[^\0]\0")
 _WINDOWS_1252 = {
     0xDC00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 256)
 }
@@ -59,9 +61,9 @@ def decode_text(
         elif got is None:
             line = problem.object.count(b"\n", 0, problem.start) + 1
             got = f"the byte {problem.object[problem.start]:#04x} in line {line}: save it as UTF-8"
-    if got is None and any_code_page and "\0" in text:
-        line = text.count("\n", 0, text.index("\0")) + 1
-        got = f"a null byte in line {line}: the file is binary, or has several encodings"
+    if got is None and any_code_page and (found := _PART_IN_UTF_16.search(text)):
+        line = text.count("\n", 0, found.start()) + 1
+        got = f"null bytes in line {line}: the file is binary, or has several encodings"
     if got is not None:
         message = f"{where}: expected text in UTF-8 or UTF-16, got {got}"
         raise error(message)

@@ -31,7 +31,13 @@ from paxos_des.checks.histories.edn import parse_edn
 from paxos_des.checks.histories.event_values import collect_texts, convert_values, to_data
 from paxos_des.checks.histories.formats import ABSENT, read_events
 from paxos_des.checks.histories.pairing import pair_events, sort_events
-from paxos_des.checks.histories.semantics import MODELS, BuiltInModel, UserModel, guess_model
+from paxos_des.checks.histories.semantics import (
+    MODELS,
+    BuiltInModel,
+    UserModel,
+    guess_model,
+    is_reconfiguration,
+)
 from paxos_des.checks.linearizability.checker import STEPS_MAX, LinearizabilityResult, check_objects
 from paxos_des.checks.linearizability.models import Action
 from paxos_des.checks.linearizability.search import ClientOperation
@@ -54,6 +60,7 @@ class ClientHistory:
     unused_fields: list[str]
     sorted_by: str | None
     """The field by which the events were sorted, if the file has them in another order."""
+    reconfigurations: int
     failed: int = 0
     operations: list[ClientOperation] = field(default_factory=list)
     keys: list[str] = field(default_factory=list)
@@ -186,9 +193,10 @@ def _history_of(text: str, model: ModelChoice, initial: object) -> ClientHistory
     if callable(model):
         name, semantics = getattr(model, "__name__", "model"), UserModel(model, initial)
     else:
+        calls = [call for call in calls if not is_reconfiguration(call)]
         name = model or guess_model(calls, is_keyed=is_keyed)
         semantics = BuiltInModel(name, calls, initial, is_keyed=is_keyed)
-    history = ClientHistory(name, semantics, sorted(unused), sorted_by)
+    history = ClientHistory(name, semantics, sorted(unused), sorted_by, len(pairs) - len(calls))
     for call in calls:
         history.add(call)
     return history

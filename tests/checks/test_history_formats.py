@@ -6,6 +6,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from pages import DOCS, blocks
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario, simulate
@@ -268,3 +269,12 @@ def test_the_history_of_each_built_in_scenario_is_ok(name, check):
     code, out, complaint = check(msgspec.json.encode(run.client_history).decode())
 
     assert code == 0, out + complaint
+
+
+def test_the_examples_of_the_documentation_work(check):
+    page = DOCS["histories.md"]
+    Path("models.py").write_text(blocks("python", page)[0])
+    model = ("--model", "models.py:counter", "--initial", "0")
+
+    assert check(blocks("text", page)[0])[0] == 0
+    assert [check(2 * done("add", 2) + done("read", result=n), *model)[0] for n in (4, 2)] == [0, 1]

@@ -57,6 +57,8 @@ def test_plain_numbers_are_one_way_and_what_ping_prints_are_round_trips_unless_t
         ("64 字节 a: icmp_seq=1 ttl=5 时间={} 毫秒", "gbk"),
         (("a : [0], 64 bytes, {}.0 ms (1.0 avg, 0% loss)\na : duplicate for [0], 64 bytes, 9 ms"
          "\na : [1], timed out (1.0 avg, 50% loss)\na : 12.0 -"), "ascii"),
+        ("durata={}ms TTL=5\n Minimo = 1ms, Massimo =  9ms,\n Medio =  5ms", "ascii"),
+        ("bájt=32 idő={} ezredmp. TTL=57", "cp852"),
         ("a : - {}.00 -", "ascii"),
         ("a is alive ({}.0 ms)", "ascii"),
     ],
@@ -104,6 +106,8 @@ def test_refuses_a_file_that_holds_no_times(tmp_path: Path) -> None:
         ("line 1: expected", b"nan\n"),
         ("line 1: expected up to 2,000,000 ms", b"2000001"),
         ("line 1: expected", b"64 bytes from a: icmp_seq=1 ttl=57 tid=3 years"),
+        ("line 1: expected", b"a : [0], 64, 1 ms (1 avg, 0% loss)\na : 1.00 2.00"),
+        ("several encodings", b"time=1 ms\n" * 30 + "time=2 ms".encode("utf-16")),
         ("one host", b"a : 1.20 1.30\nb : 7.10 -\n"),
         ("two columns", b"1,12\n2,15\n3,11\n"),
         ("may separate thousands", b"900\n1,200\n"),

@@ -132,6 +132,7 @@ TWO = {"*": "Köln", "leader-0": "Oslo"}
         "from,KÖLN,oslo,Rio\nOSLO,21,,n/a\nköln,,20.5,\nLima,,35,\n",
         "RTT (µs),Köln,Oslo\nKöln,,20500\nOslo,21000\n",
         "Latency (US)\nKöln,Oslo\nKöln,,20.5\nOslo,21,\n",
+        "from,Köln,Oslo,New\xa0York,Notes\nKöln,,20.5,7,checked\nOslo,21,,8,\n",
         "to/from,Köln,Oslo\nKöln,,21\nOslo,20.5,\n",
         "| | Köln | Oslo |\n|--|--|--|\n| Köln | | 20.5 |\n| Oslo | 21 | |\n",
         "Köln,Oslo,20.5\noslo,Köln,21\n",

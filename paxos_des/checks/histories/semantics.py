@@ -22,6 +22,11 @@ MODELS = {
 _ADVICE = "--model names another model, or your own as file.py:function"
 
 
+def is_reconfiguration(call: HistoryCall) -> bool:
+    """Whether it is a request of our own runs that changes the cluster, and no object."""
+    return call.pair.invoke.function == "reconfigure" and call.pair.invoke.arguments is not None
+
+
 class Meaning(NamedTuple):
     """An operation as it is shown, and as the search needs it."""
 

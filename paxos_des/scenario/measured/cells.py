@@ -23,6 +23,7 @@ _TIME = re.compile(
     rf"(?P<exponent>e[+-]?[0-9]{{1,2}})? ?(?P<unit>{_UNIT})?"
 )
 _MAY_BE_THOUSANDS = re.compile(r"\+?[1-9][0-9]{0,2}[.,][0-9]{3}(?![0-9e.,])")
+_OTHER_SPACE = re.compile(r"[^\S ]")
 _GAPS = frozenset(("", "n/a", "n.a.", "na", "#n/a", "#nv", "nan", "null", "none", "x", "?", "*"))
 _UNIT_IN_HEADING = re.compile(
     rf"(?:[(\[_/]|\bin |, |\b(?:rtt|time|latency|delay|unit:) |^)({_UNIT})(?=[)\]]|$)"
@@ -63,7 +64,7 @@ def split_rows(lines: Sequence[tuple[int, str]], where: str) -> list[TableRow]:
     )
     try:
         for found in reader:
-            cells = [cell.strip().replace("\n", " ") for cell in found]
+            cells = [_OTHER_SPACE.sub(" ", cell.strip()) for cell in found]
             if any(cell.strip("-:=") for cell in cells) and not cells[0].startswith("#"):
                 rows.append(TableRow(lines[reader.line_num - 1][0], cells))
     except csv.Error as error:

@@ -95,13 +95,18 @@ def _matrix(rows: Sequence[TableRow], where: str) -> _Table:
         if city and count > 1:
             parse.reject(where, city, "each city in one row and in one column")
     is_transposed = _TO.match(fold_name(corner)) and _FROM.search(fold_name(corner))
+    remarks = {
+        name
+        for at, name in enumerate(columns, 1)
+        if name not in sources and not any(is_time(row.at(at)) for row in body)
+    }
     cells = []
     for source, row in zip(sources, body, strict=True):
         _require_aligned(row, source, columns, where)
         cells += [
             (row.line, (target, source) if is_transposed else (source, target), cell)
             for target, cell in zip(columns, row.cells[1:], strict=False)
-            if cell
+            if cell and target not in remarks
         ]
     return _Table({*columns, *sources} - {""}, cells, [*_texts(rows[:start]), corner])
 
@@ -151,6 +156,8 @@ def _pairs(rows: Sequence[TableRow], where: str) -> _Table | None:
     body = [
         row for row in rows[start:] if sum(map(bool, row.cells)) > 1 and row.cells != header.cells
     ]
+    if not body:
+        require_city_count(0, where)
     numbers = {at for row in body[:1_000] for at, cell in enumerate(row.cells) if is_time(cell)}
     column = time_column(header if start else rows[0], sorted(numbers - {*ends}), where)
     spelling: dict[str, str] = {}

@@ -36,14 +36,17 @@ _MILLISECONDS = [
 ]  # fmt: skip
 _NUMBER = r"[0-9]{1,10}(?:[.,][0-9]{0,18})?"
 _UNIT = rf"(?:{'|'.join(UNITS_US)})(?![a-z=])|{'|'.join(map(re.escape, _MILLISECONDS))}"
-_PING = re.compile(rf"([=<])\s?({_NUMBER})\s*({_UNIT}|[^\x00-\x7f]+(?= TTL=))", re.IGNORECASE)
+_PING = re.compile(
+    rf"([=<])\s*+({_NUMBER})\s*({_UNIT}|[^\x00-@\s][^\s=<]{{0,12}}(?= (?-i:TTL=)))", re.IGNORECASE
+)
 """A reply has one such time, whatever the word before it is. The summary of Windows has three."""
 _REPLY = re.compile(r"\btime[=<]|\bttl=\d+\s+\S+=", re.IGNORECASE)
-_SUMMARY = re.compile(r"\s*(minimum|maximum|average|min|max|avg)\s*=", re.IGNORECASE)
+_SUMMARY = re.compile(r"[^\d=]*+(?<=\s)=\s")
+"""A summary that was wrapped: `Average = 5ms`."""
 _REPEATED = re.compile(r"\bDUP\b|[!\uff01]\s?[)\uff09]", re.IGNORECASE)
 _HOST = r"^[ \t]*(?:\[[^\]\n]*\] )*(\S+)(?: \(\S+\))?[ \t]+"
 _FPING = re.compile(
-    rf"{_HOST}(?::\s\[\d+\],\s\d+\sbytes,\s|is alive \()({_NUMBER})\sms", re.MULTILINE
+    rf"{_HOST}(?::\s+\[\d+\],\s+\d+\sbytes,\s+|is alive \()({_NUMBER})\sms", re.MULTILINE
 )
 _FPING_SUMMARY = re.compile(rf"{_HOST}:((?: (?:\d+\.\d+|-))++)[ \t]*$", re.MULTILINE | re.ASCII)
 _ALLOWED = "a time in ms, such as 12.3, or the replies of ping or fping, such as time=12.3 ms"
@@ -108,7 +111,7 @@ def _of_fping(text: str, where: str) -> _Times:
     """Return the times of the replies or, if there are none, those that `fping -q -C` lists."""
     if " : " not in text and " is alive " not in text:
         return []
-    found = (reply.groups() for reply in _FPING.finditer(text))
+    found = _fping_replies(text, where)
     listed = (
         (line[1], time[0])
         for line in _FPING_SUMMARY.finditer(text)
@@ -120,6 +123,15 @@ def _of_fping(text: str, where: str) -> _Times:
     if len(hosts) > 1:
         parse.reject(where, hosts, "the times of one host: save a file for each link")
     return [(_time_us(number, "ms", where), count) for (_, number), count in replies.items()]
+
+
+def _fping_replies(text: str, where: str) -> Iterator[tuple[str, str]]:
+    """Yield the host and the time of each reply that is not a duplicate."""
+    for number, line in numbered_lines(text):
+        if reply := _FPING.search(line):
+            yield reply[1], reply[2]
+        elif "% loss)" in line and " ms (" in line:
+            parse.reject(f"{where}, line {number}", line.strip(), _ALLOWED)
 
 
 def _time_us(number: str, unit: str, where: str) -> Fraction:
@@ -154,6 +166,8 @@ def _column(lines: list[tuple[int, str]], where: str) -> tuple[list[tuple[int, s
     for number, cell in cells[:start]:
         if re.match(r"\W*\d", cell):
             parse.reject(f"{where}, line {number}", cell, _ALLOWED)
+    if headings and re.search(r"\d", headings[-1]):
+        warn_about_input(f"{where}: took line {cells[start - 1][0]} as a heading, not as a time")
     for first in (0, 1):
         if body[1:] and all(cell.startswith(f"{at},") for at, (_, cell) in enumerate(body, first)):
             allowed = "decimal points, or a header such as 'seq,rtt': these may be two columns"
