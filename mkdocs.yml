@@ -26,6 +26,7 @@ nav:
   - Find and understand failures:
       - Run, check and read traces: traces.md
       - Check a trace with TLA+: tla.md
+      - Check a client history: histories.md
       - Fuzz: fuzzing.md
       - Replay: replaying.md
       - Shrink: shrinking.md
@@ -44,6 +45,7 @@ nav:
       - Architecture: architecture.md
   - Reference:
       - Commands: reference/commands.md
+      - Encodings and limits of files: files.md
       - Scenario keys: reference/scenario-keys.md
       - Faults: reference/faults.md
       - Checks: reference/checks.md

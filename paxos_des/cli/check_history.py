@@ -1,6 +1,5 @@
 """`paxos-des check` for a client history."""
 
-from functools import reduce
 from pathlib import Path
 
 from paxos_des.checks.history_reader import ClientHistory, ModelChoice, read_history
@@ -72,7 +71,9 @@ def _model_named(name: str | None) -> ModelChoice:
     if not file.endswith(".py"):
         return name
     module = load_file(Path(file), file, "--model")
-    function: object = reduce(lambda it, part: getattr(it, part, None), path.split("."), module)
+    function: object = module
+    for part in path.split("."):
+        function = getattr(function, part, None)
     if not callable(function):
         hint = did_you_mean(path, vars(module))
         raise InputError(mismatch("--model", f"a function of {file}", short_repr(path), hint))
