@@ -80,6 +80,7 @@ def _require_few(count: int, where: str) -> None:
 def _of_ping(text: str, where: str) -> _Times:
     if "=" not in text and "<" not in text:
         return []
+    _require_few(text.count(" time=") - text.count("!)"), where)  # much sooner than parsing
     replies = Counter(islice(_replies(text, where), SAMPLES_MAX + 1))
     _require_few(replies.total(), where)
     times = []
@@ -144,6 +145,7 @@ def _of_list(text: str, where: str) -> tuple[_Times, bool]:
     lines = list(islice(numbered_lines(text), SAMPLES_MAX + 2))
     _require_few(len(lines) - 1, where)
     cells, headings = _column(lines, where)
+    _require_few(len(cells), where)
     counts = Counter(cell for _, cell in cells)
     first_lines = {cell: number for number, cell in reversed(cells)}
     form = TimeFormat(counts, headings)
