@@ -1,5 +1,6 @@
 """Measure whether ten times the input takes at most twelve times the time and the memory."""
 
+import gc
 import statistics
 import sys
 import tempfile
@@ -55,6 +56,7 @@ FORMATS: dict[str, tuple[Callable[[int], str], Reader]] = {
 
 
 def peak_bytes(read: Reader, path: Path) -> int:
+    gc.collect()  # empties the free lists of Python, whose objects would not be counted
     tracemalloc.start()
     read(path)
     _, peak = tracemalloc.get_traced_memory()
