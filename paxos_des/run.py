@@ -3,11 +3,12 @@
 from collections.abc import Callable, Collection, Iterable
 from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 from zlib import crc32
 
 import msgspec
 
+from paxos_des._files import write_text
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import CHECKS, Suite, worst
@@ -48,6 +49,9 @@ from paxos_des.simulation import Simulation
 from paxos_des.untested import warn_of_unused_classes
 
 __all__ = ["RECORDINGS", "Run", "check_choice", "make_check_suite", "read_schedule", "simulate"]
+
+if TYPE_CHECKING:
+    from paxos_des.report.picture import Picture
 
 RECORDINGS: tuple[Recording, ...] = ("digest", "trace", "nothing")
 
@@ -272,6 +276,17 @@ class Run:
 
         self._repeat("nothing")
         write_page(self, path)
+
+    def picture(self, path: str | Path | None = None) -> "Picture":
+        """Return the whole run as SVG: who is up, who leads, faults, and how long clients wait. A
+        notebook shows it as a picture. With a path, it is also written to this file.
+        """
+        from paxos_des.report.picture import picture_of  # noqa: PLC0415 - as above
+
+        picture = picture_of(self)
+        if path is not None:
+            write_text(Path(path), picture)
+        return picture
 
     def _repr_html_(self) -> str:
         """Return the page in a frame, for notebooks."""

@@ -16,6 +16,7 @@ from math import inf
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.strategies.search import SEEDS_APART, SHRINK_RUNS, first_failure, size_of
+from paxos_des import simulate
 from paxos_des._processes import process_pool
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
@@ -30,6 +31,7 @@ SEARCH_S = 60.0
 """CPU time after which a search is given up."""
 ENOUGH_S = 20.0
 """CPU time after which no other search begins."""
+ADVERSARIAL, PUMP_SEEDS = "paxos-2009-adversarial", 400
 
 KNOWN_MINIMUM = {
     "accept-below-promise": 18, "accept-compares-with-vote-only": 18,
@@ -56,6 +58,8 @@ LARGER_CORES = {
 
 def smallest_failure(name: str) -> Failure | None:
     """Return the smallest failure of some searches; None if they find nothing."""
+    if name == ADVERSARIAL:
+        return _failure_by_the_pump()
     known_minimum = KNOWN_MINIMUM.get(name, 0)
     shrunk = []
     began_s = time.process_time()
@@ -67,6 +71,37 @@ def smallest_failure(name: str) -> Failure | None:
         if time.process_time() - began_s > ENOUGH_S:
             break
     return best.failure if shrunk else None
+
+
+def _failure_by_the_pump() -> Failure | None:
+    """Return a small failure in which the pumps' choices alone violate agreement.
+
+    `shrink` would switch the pumps off, because the program also fails without them. Here the
+    second request comes so late that the default schedule passes.
+    """
+    scenario = MUTANTS[ADVERSARIAL].scenario.replace(
+        acceptors=3, failed_acceptors=0, requests=2, heartbeats="off", delay="1ms", horizon="1s",
+        links=[{"from": "client-0", "to": "leader-1", "delay": "4ms"}],
+    )  # fmt: skip
+    found = []
+    for seed in range(PUMP_SEEDS):
+        run = simulate(scenario, seed=seed, record="nothing", checks=("agreement",))
+        if run.first_violation is None:
+            continue
+        failure = Failure.of(scenario, run.schedule, "agreement", {"seed": seed})
+        failure = failure and _with_fewest_overrides(failure)
+        if failure is not None:
+            found.append(failure)
+    return min(found, key=measure, default=None)
+
+
+def _with_fewest_overrides(failure: Failure) -> Failure:
+    for override in reversed(failure.schedule):
+        rest = tuple(one for one in failure.schedule if one != override)
+        smaller = Failure.of(failure.scenario, rest, failure.check, dict(failure.found))
+        if smaller is not None:
+            return _with_fewest_overrides(smaller)
+    return failure
 
 
 def _failures(name: str) -> Iterator[Failure]:

@@ -94,9 +94,10 @@ class Agreement(Check):
             return
         value = self._learned.by[first][entry.slot]
         if not same_value(value, entry.value):
+            who = "later" if entry.node == first else entry.node
             message = (
                 f"slot {entry.slot}: {first} learned {describe_value(value)}, "
-                f"and {entry.node} learned {describe_value(entry.value)}"
+                f"and {who} learned {describe_value(entry.value)}"
             )
             number = self._evidence.number_of("learn", entry.slot)
             self.violate(entry.time_us, message, number, entry.index)

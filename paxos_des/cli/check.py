@@ -4,10 +4,10 @@ from pathlib import Path
 
 import msgspec
 
-from paxos_des.checks.check import Verdict
+from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.history_reader import is_history
 from paxos_des.checks.trace_reader import check_lines, read_known_entries, read_trace
-from paxos_des.cli.check_history import check_history
+from paxos_des.cli.check_history import check_history, print_chart
 from paxos_des.cli.console import (
     EXIT_CODES,
     print_json,
@@ -19,7 +19,10 @@ from paxos_des.cli.console import (
 from paxos_des.cli.files import scenario_of_trace, suite_without_code
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import InputError
+from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
+from paxos_des.report.run_overview import Overview
 from paxos_des.report.view import view_of
+from paxos_des.scenario.scenario import Scenario
 
 
 def check(
@@ -28,19 +31,36 @@ def check(
     model: str | None,
     initial: str | None,
     tla: Path | None,
+    svg: Path | None,
     trust: bool,
     as_json: bool,
 ) -> int:
     if tla is None and is_history(file):
-        return check_history(file, model, initial, as_json=as_json)
+        return check_history(file, model, initial, svg, as_json=as_json)
     if model is not None or initial is not None:
         read_trace(file)
         message = f"{file}: --model and --initial are for client histories, and this is a trace"
         raise InputError(message)
-    return _check_trace(file, tla, trust=trust, as_json=as_json)
+    return _check_trace(file, tla, svg, trust=trust, as_json=as_json)
 
 
-def _check_trace(trace: Path, tla: Path | None, *, trust: bool, as_json: bool) -> int:
+def _chart(
+    trace: Path, violations: list[Violation], scenario: Scenario, svg: Path | None
+) -> OperationsChart | None:
+    """Return the chart of a violation of linearizability, and save it if a file is named."""
+    violation = next((one for one in violations if one.check == "linearizability"), None)
+    if violation is None:
+        return None
+    exchanges = Overview((), read_known_entries(trace), scenario.horizon_us).exchanges
+    chart = chart_of_violation(exchanges, violation, scenario)
+    if chart is not None and svg is not None:
+        chart.save(svg)
+    return chart
+
+
+def _check_trace(
+    trace: Path, tla: Path | None, svg: Path | None, *, trust: bool, as_json: bool
+) -> int:
     header, lines = read_trace(trace)
     if trust:
         scenario = scenario_of_trace(trace, header, trust=True)
@@ -69,6 +89,7 @@ def _check_trace(trace: Path, tla: Path | None, *, trust: bool, as_json: bool) -
         msgspec.structs.replace(one, entries=tuple(found[number] for number in one.evidence))
         for one in suite.violations
     ]
+    chart = _chart(trace, violations, scenario, svg)
     if as_json:
         print_json(
             {
@@ -90,6 +111,7 @@ def _check_trace(trace: Path, tla: Path | None, *, trust: bool, as_json: bool) -
     print_text(f"{trace}: {scenario.name}, seed {header.seed}: {verdict}", "")
     print_table(rows)
     print_violations(violations)
+    print_chart(chart, svg)
     if lacks_model:
         print_text("", f"To import {header.protocol} and check its model, add --trust.")
     if tla is not None:

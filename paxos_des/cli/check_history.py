@@ -4,9 +4,10 @@ from pathlib import Path
 
 from paxos_des.checks.history_reader import ClientHistory, ModelChoice, read_history
 from paxos_des.checks.linearizability.checker import LinearizabilityResult
-from paxos_des.cli.console import EXIT_CODES, print_json, print_table, print_text
+from paxos_des.cli.console import EXIT_CODES, print_diagram, print_json, print_table, print_text
 from paxos_des.errors import InputError, mismatch, printable, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.report.charts.operations_chart import OperationsChart
 from paxos_des.scenario.own_protocol import load_file
 from paxos_des.values import recorded, value_key
 
@@ -14,11 +15,19 @@ _NOUNS = {"register": "a register", "kv": "a key-value store", "list": "a list",
 _LISTED_MAX = 10
 
 
-def check_history(file: Path, model: str | None, initial: str | None, *, as_json: bool) -> int:
+def check_history(
+    file: Path, model: str | None, initial: str | None, svg: Path | None, *, as_json: bool
+) -> int:
     history = read_history(file, _model_named(model), initial)
     result = history.check()
     name = model or history.model
     unknown = sum(one.completed is None for one in history.operations)
+    chart = None
+    if result.counterexample:
+        operations = [history.recorded(at) for at in range(len(history.operations))]
+        chart = OperationsChart(operations, result.counterexample, history.keys)
+        if svg is not None:
+            chart.save(svg)
     if as_json:
         print_json(
             {
@@ -52,7 +61,17 @@ def check_history(file: Path, model: str | None, initial: str | None, *, as_json
     ]
     print_table([row for row in rows if row[1]])
     _explain(history, result)
+    print_chart(chart, svg)
     return EXIT_CODES[result.verdict]
+
+
+def print_chart(chart: OperationsChart | None, svg: Path | None) -> None:
+    """Print the chart of a violation of linearizability, and whether it was saved."""
+    if chart is not None:
+        print_text("")
+        print_diagram("".join(f"{line}\n" for line in chart.lines()))
+    if svg is not None:
+        print_text("", f"Saved {svg}." if chart else f"{svg} is not written: there is no chart.")
 
 
 def _explain(history: ClientHistory, result: LinearizabilityResult) -> None:

@@ -87,6 +87,14 @@ def _import_plugins(modules: Sequence[str]) -> None:
                 import_plugins(module, "--plugin")
 
 
+_CHECKS = Option(
+    ["--check", "checks"],
+    multiple=True,
+    metavar="NAME",
+    help="Use only this check. May be repeated.",
+)
+_SVG = Option(["--svg"], type=Path, metavar="FILE", help="Save a picture of the whole run.")
+
 RUN = LazyCommand(
     "run",
     "Run a scenario once and check it.",
@@ -97,6 +105,7 @@ RUN = LazyCommand(
         ),
         SETTINGS,
         PROTOCOL,
+        _CHECKS,
         Option(
             ["--twice"],
             is_flag=True,
@@ -104,6 +113,7 @@ RUN = LazyCommand(
         ),
         Option(["--trace"], type=Path, metavar="FILE", help="Save the trace as JSON Lines."),
         Option(["--html"], type=Path, metavar="FILE", help="Save a page that explains the run."),
+        _SVG,
         PLUGIN,
     ],
     example="paxos-des run duel --seed 7 --set drop=0.2 --trace duel.jsonl",
@@ -121,12 +131,7 @@ FUZZ = LazyCommand(
         Option(
             ["--strategy"], default="coverage-guided", metavar="NAME", help="How to pick schedules."
         ),
-        Option(
-            ["--check", "checks"],
-            multiple=True,
-            metavar="NAME",
-            help="Use only this check. May be repeated.",
-        ),
+        _CHECKS,
         SETTINGS,
         JOBS,
         Option(["--out"], type=options.folder, metavar="DIR", help=_FUZZ_OUT),
@@ -183,6 +188,7 @@ SHOW = LazyCommand(
         Option(["--shiviz", "form"], flag_value="shiviz", help="Print a log for ShiViz."),
         Option(["--perfetto", "form"], flag_value="perfetto", help="Print a trace for Perfetto."),
         Option(["--html"], type=Path, metavar="FILE", help="Save a page for a browser instead."),
+        _SVG,
         PLUGIN,
         options.TRUST,
     ],
@@ -203,6 +209,12 @@ CHECK = LazyCommand(
         Option(["--model"], metavar="NAME", help=_MODEL),
         Option(["--initial"], metavar="VALUE", help=_INITIAL),
         Option(["--tla"], type=options.folder, metavar="DIR", help=_TLA),
+        Option(
+            ["--svg"],
+            type=Path,
+            metavar="FILE",
+            help="Save the chart of operations, if they are not linearizable.",
+        ),
         options.TRUST,
     ],
     example="paxos-des check duel.jsonl",

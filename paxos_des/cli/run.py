@@ -8,6 +8,7 @@ from pathlib import Path
 from shlex import join
 
 from paxos_des import __version__
+from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.console import (
     EXIT_CODES,
     Row,
@@ -32,31 +33,44 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.untested import why_skipped
 
 
-def run(
+def run(  # noqa: PLR0913 - one for each option
     *,
     scenario: str | None,
     seed: int,
     settings: Sequence[str],
     protocol: str | None,
+    checks: Sequence[str],
     twice: bool,
     trace: Path | None,
     html: Path | None,
+    svg: Path | None,
     as_json: bool,
 ) -> int:
     wanted = scenario_of(scenario, settings, protocol)
     name = wanted.name if scenario is None else scenario
-    with _writable("--trace", trace) as part, _writable("--html", html) as page:
+    with (
+        _writable("--trace", trace) as part,
+        _writable("--html", html) as page,
+        _writable("--svg", svg) as picture,
+    ):
         began = time.perf_counter()
-        done = simulate(wanted, seed=seed, record="digest" if part is None else "trace")
+        done = simulate(
+            wanted,
+            seed=seed,
+            record="digest" if part is None else "trace",
+            checks=tuple(checks) or CHECKS,
+        )
         wall_s = time.perf_counter() - began
         if part is not None:
             done.trace.save(part)
         if page is not None:
             done.timeline(page)
+        if picture is not None:
+            done.picture(picture)
     difference = None
     if twice:
-        checks = checks_of(wanted)
-        difference = find_difference(RunRequest.of(wanted, seed=seed, checks=checks))
+        used = tuple(checks) or checks_of(wanted)
+        difference = find_difference(RunRequest.of(wanted, seed=seed, checks=used))
     verdict = done.verdict if difference is None else "unknown"
     if as_json:
         print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference})
@@ -69,11 +83,12 @@ def run(
         elif twice:
             print_text("", "Reproducible: other processes run it in the same way.")
         print_violations(done.violations)
-        if html is not None:
-            print_text("", f"Saved {html}: open it in a browser.")
+        for saved in filter(None, (html, svg)):
+            print_text("", f"Saved {saved}: open it in a browser.")
         if done.verdict == "violated":
             changes = [part for one in settings for part in ("--set", one)]
             changes += [] if protocol is None else ["--protocol", protocol]
+            changes += [part for one in checks for part in ("--check", one)]
             seeds = f"--strategy random-delays --seeds {seed}:{seed + 1} --out found"
             fuzz = f"{join(['paxos-des', 'fuzz', name, *changes])} {seeds}"
             print_text("")

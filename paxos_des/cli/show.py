@@ -37,21 +37,17 @@ def show(
     file: Path,
     form: Literal["mermaid", "shiviz", "perfetto"] | None,
     html: Path | None,
+    svg: Path | None,
     trust: bool,
     as_json: bool,
 ) -> int:
-    if html is not None:
-        with limited_time():
-            run = (
-                _run_of_trace(file, trust=trust)
-                if _is_trace(file)
-                else load_failure(file, trust=trust).replay()
-            )
-            run.timeline(html)
+    if html is not None or svg is not None:
+        _save(file, html, svg, trust=trust)
+        saved = {key: str(path) for key, path in (("html", html), ("svg", svg)) if path}
         if as_json:
-            print_json({"file": printable(str(file)), "html": printable(str(html))})
+            print_json({key: printable(one) for key, one in {"file": str(file), **saved}.items()})
         else:
-            print_text(f"Saved {html}: open it in a browser.")
+            print_text(*(f"Saved {path}: open it in a browser." for path in saved.values()))
         return 0
     heading, violation, events, scenario = (_trace if _is_trace(file) else _failure)(
         file, trust=trust
@@ -76,6 +72,19 @@ def show(
         print_text("")
         print_diagram(picture)
     return 0
+
+
+def _save(file: Path, html: Path | None, svg: Path | None, *, trust: bool) -> None:
+    with limited_time():
+        run = (
+            _run_of_trace(file, trust=trust)
+            if _is_trace(file)
+            else load_failure(file, trust=trust).replay()
+        )
+        if html is not None:
+            run.timeline(html)
+        if svg is not None:
+            run.picture(svg)
 
 
 def _is_trace(path: Path) -> bool:

@@ -239,8 +239,8 @@ class Paxos(ProtocolDefinition):
     def leased_reads(self, scenario: Scenario, without_slot: int) -> int:
         return without_slot if settings_of(scenario).reads == "lease" else 0
 
-    def summary_rows(self, scenario: Scenario, stats: Stats) -> dict[str, str]:
-        return consensus_rows(scenario, stats)
+    def summary_rows(self, scenario: Scenario, stats: Stats) -> dict[str, str]:  # noqa: ARG002
+        return consensus_rows(stats)
 
     def meter(self, cluster: Cluster, nodes: "Nodes") -> "FurtherColumns":
         from paxos_des.paxos.adapter.latency_parts import PaxosMeter  # noqa: PLC0415

@@ -1,5 +1,7 @@
 """A run as one picture: its verdict, its overview, and the operations that are not linearizable."""
 
+from base64 import b64encode
+
 from paxos_des.report.charts.drawing import MARGIN, Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
@@ -8,13 +10,34 @@ from paxos_des.run import Run
 from paxos_des.scenario.own_protocol import short_name
 
 
+class Picture(str):
+    """The text of an SVG file, which a notebook shows as a picture."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return f"<Picture: {len(self):,} characters of SVG>"
+
+    def _repr_svg_(self) -> str:
+        return str(self)
+
+    def _repr_html_(self) -> str:
+        return self.image
+
+    @property
+    def image(self) -> str:
+        """An `img` element. A notebook that is not trusted loses `svg` elements, and keeps this."""
+        data = b64encode(self.encode()).decode()
+        return f'<img alt="Overview of the run" src="data:image/svg+xml;base64,{data}">'
+
+
 def title_of(run: Run) -> str:
     seed = "" if run.seed is None else f", seed {run.seed}"
     protocol = short_name(run.scenario.protocol).rpartition("/")[2]
     return f"{run.scenario.name}, protocol {protocol}{seed}"
 
 
-def picture_of(run: Run, overview: Overview | None = None) -> str:
+def picture_of(run: Run, overview: Overview | None = None) -> Picture:
     """Return the picture as SVG. Pass the overview if it is known already."""
     if overview is None:
         overview = Overview(run.scenario.node_names, run.trace, run.stats.simulated_us)
@@ -28,4 +51,4 @@ def picture_of(run: Run, overview: Overview | None = None) -> str:
     if chart is not None:
         drawing.y += MARGIN
         chart.draw(drawing)
-    return drawing.svg()
+    return Picture(drawing.svg())

@@ -30,7 +30,7 @@ IS_ISOLATED = """(text) => {
   const found = [];
   while (nodes.nextNode()) {
     const { nodeValue, parentElement } = nodes.currentNode;
-    if (nodeValue.includes(text) && !parentElement.closest("bdi, text, script")) {
+    if (nodeValue.includes(text) && !parentElement.closest("bdi, text, script, noscript")) {
       found.push(parentElement.outerHTML);
     }
   }

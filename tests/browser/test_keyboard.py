@@ -52,7 +52,7 @@ def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> 
     page = open_page(page_of(of_mutant("refuses-higher-accept")))
     page.keyboard.press("Home")
     folds = page.evaluate("items.filter((item) => typeof item !== 'number').length")
-    others = page.locator("button:visible, input:visible, select:visible").count()
+    others = page.locator("button:visible, input:visible, select:visible, summary").count()
     others -= page.locator("#rows button").count()
 
     names = names_by_tab(page)

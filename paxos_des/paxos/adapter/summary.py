@@ -1,7 +1,7 @@
 """What `paxos-des run` says about a run of Paxos, and its columns in a sweep."""
 
 from paxos_des.result import Stats, format_counts
-from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.scenario import pluralize
 
 PARTS = {
     "client_retry_us": "until the client asked the leader that proposed its command",
@@ -22,8 +22,8 @@ CONSENSUS_MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")
 """The messages of the protocol itself, without those of clients and heartbeats."""
 
 
-def consensus_rows(scenario: Scenario, stats: Stats) -> dict[str, str]:
-    chosen = f"{stats.chosen:,} of {scenario.total_requests:,} requests"
+def consensus_rows(stats: Stats) -> dict[str, str]:
+    chosen = f"{stats.chosen:,} of {stats.answered + stats.unanswered:,} requests"
     rows = {"chosen": f"{chosen}, in {pluralize(stats.chosen_slots, 'slot')}"}
     if stats.leased_reads:
         rows["reads"] = f"{stats.leased_reads:,} answered under a lease, without a slot"

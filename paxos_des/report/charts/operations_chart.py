@@ -5,9 +5,11 @@ they are evenly spaced.
 """
 
 from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path
 from textwrap import wrap
 from typing import NamedTuple
 
+from paxos_des._files import write_text
 from paxos_des.checks.check import Violation
 from paxos_des.checks.linearizability.models import parse_operation
 from paxos_des.checks.linearizability.search import ClientOperation
@@ -82,6 +84,12 @@ class OperationsChart:
             elif bar.end > bar.start:
                 line = line.ljust(scale * bar.end, "=" if bar.is_proof else "-") + "|"
             yield printable(f"{'>' if bar.is_proof else ' '} {line:{width}} {bar.label}")
+
+    def save(self, path: Path) -> None:
+        """Write the chart to a file, as SVG."""
+        drawing = Drawing()
+        self.draw(drawing)
+        write_text(path, drawing.svg())
 
     def draw(self, drawing: Drawing) -> None:
         """Add the chart to a picture. Labels are beside the bars if they fit, and else above."""

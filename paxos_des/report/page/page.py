@@ -31,7 +31,7 @@ from paxos_des.protocol.history import FORGOTTEN
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
-from paxos_des.report.page.still import image_of, still_of
+from paxos_des.report.page.still import still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Decisions, Step
 from paxos_des.report.story.story import Story
@@ -105,7 +105,7 @@ def frame_of(run: Run) -> str:
     A viewer that does not trust the notebook removes the frame, which reveals the picture.
     """
     if run.stats.events > EVENTS_IN_NOTEBOOK:
-        image = image_of(picture_of(run)) if run.stats.events <= EVENTS_IN_PICTURE else ""
+        image = picture_of(run).image if run.stats.events <= EVENTS_IN_PICTURE else ""
         name = escape(run.scenario.name)
         return (
             f"{image}<p>Run of {name}: {run.verdict}, {run.stats.events:,} events. "

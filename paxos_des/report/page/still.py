@@ -1,6 +1,5 @@
 """What stands for a run page where scripts do not run: its picture, and the steps of a failure."""
 
-from base64 import b64encode
 from html import escape
 
 from paxos_des.errors import printable
@@ -10,15 +9,9 @@ from paxos_des.report.story.story import Story
 STEPS_MAX = 20
 
 
-def image_of(svg: str) -> str:
-    """Return a picture as an `img`. Viewers of notebooks remove an `svg` element, and keep this."""
-    data = b64encode(svg.encode()).decode()
-    return f'<img alt="Overview of the run" src="data:image/svg+xml;base64,{data}">'
-
-
 def still_of(story: Story) -> str:
     """Return HTML with the picture of a run, and the last steps up to its violation."""
-    image = image_of(picture_of(story.run, story.overview))
+    image = picture_of(story.run, story.overview).image
     steps = [one for one in story.steps if one.slot in (None, story.focus)]
     end = next((place for place, one in enumerate(steps, 1) if one.kind == "broken"), None)
     if end is None:

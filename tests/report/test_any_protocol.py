@@ -1,0 +1,103 @@
+"""The overview, the steps and the chart of operations, which know nothing of a protocol."""
+
+import json
+
+import pytest
+from odd_nodes import Hello
+from shell import in_process
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.failure import Failure
+from paxos_des.mutants.mutant import schedule_path
+from paxos_des.report.ascii_diagram import diagram_of
+from paxos_des.report.page.page import tell
+from paxos_des.report.snapshots import snapshot_of
+from paxos_des.report.value_text import describe_change
+from paxos_des.report.wording import Wording
+
+
+class Forgetful(Node):
+    def on_start(self):
+        self.vote = None
+        self.send(self.name, Hello(7))
+
+    def on_message(self, _, message):
+        self.vote = message.number
+
+
+def test_steps_show_changes_lost_state_and_the_sides_of_a_partition():
+    faults = [
+        {"at": "10ms", "crash": "node-0", "duration": "5ms"},
+        {"at": "20ms", "partition": [["node-1"], ["node-0", "node-2"]], "duration": "5ms"},
+    ]
+    run = simulate(Scenario(protocol=Forgetful, nodes=3, delay="1ms", faults=faults, horizon="1s"))
+    text = "\n".join("".join(step.text) for step in tell(run).steps)
+
+    assert "node-0 gets Hello(number 7) from itself" in text
+    assert "Changed since its crash:\nvote: 7 → None" in text
+    assert "cut node-1 ↔ node-0, node-2" in text
+    assert "node-0 down from 10 ms to 15 ms" in run.picture()
+    assert "node-1 ↔ node-0, node-2 cut from 20 ms to 25 ms" in run.picture()
+    assert "acceptor" not in run.picture()
+    assert "Hello to itself" in diagram_of(run.trace, None, Wording())
+
+
+def test_a_change_in_place_deep_in_a_long_value_is_named():
+    log = [{"term": 1} for _ in range(100)]
+    old = snapshot_of(log)
+    log[7]["term"] = 2
+
+    assert list(describe_change("log", old, snapshot_of(log, old))) == [
+        "log[7]: {term: 1} → {term: 2}"
+    ]
+
+
+def test_the_picture_and_the_terminal_count_the_requests_that_were_sent(tmp_path):
+    path = tmp_path / "crash.svg"
+    keys = ("leaders=3", "horizon=6s", 'faults=[{at="1s",crash="primary"}]')
+    _, printed, _ = in_process("run", "steady", *(f"--set={one}" for one in keys), f"--svg={path}")
+
+    assert "199 of 300 requests" in printed
+    for text in ("leader-2 down from 1 s on", "leader-1 from 2 s on", "199 of 300", "101 requests"):
+        assert text in path.read_text("utf-8")
+
+
+def test_check_draws_the_operations_of_a_history(tmp_path):
+    events = [(0, "write", 1), (0, "write", 2), (1, "read", 1)]
+    history, chart = tmp_path / "history.edn", tmp_path / "chart.svg"
+    history.write_text(
+        "".join(
+            f"{{:process {client} :type :{kind} :f :{verb} :value {value}}}\n"
+            for client, verb, value in events
+            for kind in ("invoke", "ok")
+        )
+    )
+    code, printed, _ = in_process("check", str(history), f"--svg={chart}")
+
+    assert code == 1
+    assert printed.count("|=|") == 3
+    assert "read → 1" in chart.read_text("utf-8")
+
+
+@pytest.mark.parametrize("command", ["check", "show"])
+def test_a_trace_has_a_chart_of_operations(command, tmp_path):
+    trace, chart = tmp_path / "run.jsonl", tmp_path / "chart.svg"
+    Failure.load(schedule_path("stale-local-read")).replay("trace").trace.save(trace)
+    in_process(command, str(trace), f"--svg={chart}")
+
+    assert "✗ client-" in chart.read_text("utf-8")
+
+
+def test_run_uses_only_the_named_checks():
+    command = ("run", "2009-adversarial", "--protocol=paxos-2009", "--seed=7", "--json")
+    _, printed, _ = in_process(*command, "--check=agreement")
+
+    assert [one["check"] for one in json.loads(printed)["violations"]] == ["agreement"]
+    assert in_process(*command, "--check=agrement")[0] == 2
+
+
+def test_the_adversarial_failure_comes_from_the_pump():
+    failure = Failure.load(schedule_path("paxos-2009-adversarial"))
+
+    assert failure.scenario.pump == "adversarial"
+    assert {one.key.kind for one in failure.schedule} == {"delivery"}
