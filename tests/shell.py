@@ -21,11 +21,12 @@ CODES = {0, 1, 2, 3}
 Said = tuple[int, str, str]
 
 
-def in_process(*arguments: str) -> Said:
+def in_process(*arguments: str, may_crash: bool = False) -> Said:
     """Run the command line; return its code and what it printed to both outputs."""
     out, complaints = io.StringIO(), io.StringIO()
     with redirect_stdout(out), redirect_stderr(complaints):
         code = main(arguments)
+    assert may_crash or "Traceback (most" not in complaints.getvalue(), complaints.getvalue()
     return code, out.getvalue(), complaints.getvalue()
 
 
@@ -41,14 +42,14 @@ def git(folder: Path, *arguments: str) -> str:
 
 def assert_refuses(says: str, said: Said) -> None:
     code, printed, complaint = said
-    assert (code, printed) == (2, "")
+    assert (code, printed) == (2, ""), said
     assert complaint.startswith("paxos-des: ")
     assert complaint.endswith("\n")
     assert complaint.count("\n") == 1
     assert complaint[:-1].isprintable()
     assert "Traceback" not in complaint
     assert len(complaint) < 600
-    assert says in complaint
+    assert says in complaint, complaint
 
 
 def mutations(content: bytes) -> st.SearchStrategy[bytes]:

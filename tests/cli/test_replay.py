@@ -133,8 +133,8 @@ def test_bisect_skips_any_other_error(file: Path, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(command, "replay", breaks)
 
     assert in_process("replay", "--bisect", str(file))[0] == 125
-    with pytest.raises(RuntimeError):
-        in_process("replay", str(file))
+    code, _, complaint = in_process("replay", str(file), may_crash=True)
+    assert (code, "Traceback" in complaint) == (3, True)
 
 
 def test_bisect_skips_a_package_that_cannot_be_imported(
@@ -146,8 +146,8 @@ def test_bisect_skips_a_package_that_cannot_be_imported(
     assert begin() == 125
     assert "cannot be imported: ModuleNotFoundError" in capsys.readouterr().err
     monkeypatch.setattr(sys, "argv", ["paxos-des", "replay", "it.json"])
-    with pytest.raises(ImportError):
-        begin()
+    assert begin() == 3
+    assert "Traceback" in capsys.readouterr().err
 
 
 def test_the_name_of_a_file_need_not_be_text(tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from fuzzing import BROKEN, NAME, FakeStrategy, fuzz_with, shrink_nothing, summary, use
 
+from paxos_des import Node, Scenario
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
 from paxos_des.fuzz.fuzz import ShrinkThrottle, fuzz
@@ -162,14 +163,16 @@ def test_two_processes_report_the_same_as_one() -> None:
     assert one.schedules < 50
 
 
-def test_the_death_of_a_worker_process_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    class Dying(FakeStrategy):
-        def attempt(self, seed: int) -> Attempt:
-            os.kill(os.getpid(), signal.SIGKILL)
-            return super().attempt(seed)
+def test_the_death_of_a_worker_process_is_reported() -> None:
+    parent = os.getpid()
+
+    class Dying(Node):
+        def on_start(self):
+            if os.getpid() != parent:
+                os.kill(os.getpid(), signal.SIGKILL)
 
     with pytest.raises(InputError, match="lost a worker process"):
-        fuzz_with(Dying(), monkeypatch, jobs=2)
+        fuzz(Scenario(protocol=Dying, requests=0), range(1000), strategy="random-delays", jobs=2)
 
 
 def test_rejects_wrong_arguments() -> None:
