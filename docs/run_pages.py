@@ -13,7 +13,7 @@ from paxos_des.failure import Failure
 from paxos_des.mutants import MUTANTS, Mutant
 from paxos_des.mutants.mutant import GROUPS, schedule_path
 from paxos_des.report.page.page import page_of, tell
-from paxos_des.run import Run
+from paxos_des.simulation.run import Run
 
 if TYPE_CHECKING:
     from mkdocs.config.defaults import MkDocsConfig

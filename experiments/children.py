@@ -8,7 +8,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import TypeVar
 
-from paxos_des._processes import ignore_sigint_in_children
+from paxos_des.support.child_processes import ignore_sigint_in_children
 
 T = TypeVar("T")
 

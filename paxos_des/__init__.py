@@ -11,12 +11,12 @@ PYTEST_DONT_REWRITE: or pytest would warn in any project that imports Hypothesis
 
 from typing import TYPE_CHECKING
 
-from paxos_des._lazy import lazy_getattr
+from paxos_des.support.lazy_imports import lazy_getattr
 
 if TYPE_CHECKING:
     from paxos_des.node import Node, Request
-    from paxos_des.run import Run, simulate
     from paxos_des.scenario.scenario import Scenario
+    from paxos_des.simulation.run import Run, simulate
 
 __version__ = "0.2.0.dev0"
 __all__ = ["Node", "Request", "Run", "Scenario", "__version__", "simulate"]
@@ -24,9 +24,9 @@ __all__ = ["Node", "Request", "Run", "Scenario", "__version__", "simulate"]
 _HOMES = {
     "Node": "paxos_des.node",
     "Request": "paxos_des.node",
-    "Run": "paxos_des.run",
+    "Run": "paxos_des.simulation.run",
     "Scenario": "paxos_des.scenario.scenario",
-    "simulate": "paxos_des.run",
+    "simulate": "paxos_des.simulation.run",
 }
 
 # Imported on first use, as simulations need NumPy, and `paxos-des --version` does not.

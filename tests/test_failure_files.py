@@ -14,10 +14,10 @@ from shell import assert_refuses, in_process
 
 import paxos_des.failure
 from paxos_des import Node, Request, Scenario
-from paxos_des._files import BYTES_MAX
 from paxos_des.errors import FailureError, InputError
 from paxos_des.failure import Failure
 from paxos_des.sim.choices import Choice, ChoiceKey
+from paxos_des.support.files import BYTES_MAX
 
 Document = dict[str, Any]
 Edit = Callable[[Document], object]

@@ -7,11 +7,11 @@ import pytest
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError, NotReproducibleError
-from paxos_des.scheduled_run import allowed_actions
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.scheduler import ScheduledEnvironment
 from paxos_des.sim.trace import Trace
-from paxos_des.simulation import Simulation
+from paxos_des.simulation.scheduled_run import allowed_actions
+from paxos_des.simulation.simulation import Simulation
 
 DUEL = Scenario.named("duel").replace(disks="on", fsync="1ms")
 

@@ -21,7 +21,7 @@ from experiments.bench.measure import Spread
 from experiments.bench.table import machine
 from experiments.children import peak_mib
 from paxos_des import Scenario
-from paxos_des._processes import process_pool
+from paxos_des.support.child_processes import process_pool
 from paxos_des.sweep import sweep
 
 SCALING_MIN = 0.9

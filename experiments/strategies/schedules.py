@@ -17,13 +17,13 @@ from math import inf
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.strategies.search import SEEDS_APART, SHRINK_RUNS, first_failure, size_of
 from paxos_des import simulate
-from paxos_des._processes import process_pool
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
 from paxos_des.fuzz.strategies import DEFAULT
 from paxos_des.mutants import MUTANTS, mutant_named
 from paxos_des.mutants.mutant import schedule_path
 from paxos_des.shrink.shrink import shrink
+from paxos_des.support.child_processes import process_pool
 
 SEARCHES = range(20, 25)
 """Their seeds differ from those that the benchmark uses."""

@@ -12,11 +12,11 @@ from paxos_des.failure import Failure
 from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.random_delays import Attempt
 from paxos_des.mutants import mutant_named
-from paxos_des.run import simulate
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import ScheduledRun
 from paxos_des.shrink.shrink import shrink
 from paxos_des.sim.choices import Choice
+from paxos_des.simulation.run import simulate
+from paxos_des.simulation.scheduled_run import ScheduledRun
 
 SEEDS_APART = 1_000_000
 """Search k uses the seeds from k times this number on."""

@@ -24,8 +24,6 @@ from typing import Any
 
 import msgspec
 
-from paxos_des._files import read_bytes, short_path
-from paxos_des._text import DATA_BYTES_MAX, decode_text, stream_lines
 from paxos_des.checks.histories.calls import HistoryCall, call_of, has_keys
 from paxos_des.checks.histories.edn import parse_edn
 from paxos_des.checks.histories.event_values import collect_texts, convert_values, to_data
@@ -43,6 +41,8 @@ from paxos_des.checks.linearizability.models import Action
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.support.files import read_bytes, short_path
+from paxos_des.support.text import DATA_BYTES_MAX, decode_text, stream_lines
 from paxos_des.values import recorded
 
 STEPS_PER_OPERATION = 20

@@ -4,7 +4,6 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, NamedTuple
 
-from paxos_des._lazy import lazy_getattr
 from paxos_des.checks.agreement import Agreement, LearnedValues, NeverUnlearned, SomethingChosen
 from paxos_des.checks.check import (
     Check,
@@ -24,6 +23,7 @@ from paxos_des.checks.watermark import LowWatermark
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
 from paxos_des.sim.events import LearnEvent
+from paxos_des.support.lazy_imports import lazy_getattr
 
 CHECKS = (
     "agreement", "chosen-once", "learned-chosen", "stable-history", "validity", "ballots",

@@ -6,7 +6,6 @@ import msgspec
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.history_reader import is_history
-from paxos_des.checks.trace_reader import check_lines, read_known_entries, read_trace
 from paxos_des.cli.check_history import check_history, print_chart
 from paxos_des.cli.console import (
     EXIT_CODES,
@@ -23,6 +22,7 @@ from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_v
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.simulation.trace_reader import check_lines, read_known_entries, read_trace
 
 
 def check(
@@ -106,7 +106,7 @@ def _check_trace(
         )
         return EXIT_CODES[verdict]
     rows = [("events", f"{count:,}"), *verdict_rows(verdicts), ("digest", digest)]
-    if not scenario.is_own:
+    if suite.votes.slots:
         rows.insert(1, ("chosen", f"{suite.votes.commands.count:,} commands"))
     print_text(f"{trace}: {scenario.name}, seed {header.seed}: {verdict}", "")
     print_table(rows)

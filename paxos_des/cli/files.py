@@ -12,7 +12,6 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from textwrap import shorten
 
-from paxos_des._files import short_path, write_text
 from paxos_des.checks.suite import Suite
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import FailureError, InputError, ScenarioError, short_repr
@@ -29,6 +28,7 @@ from paxos_des.scenario.own_protocol import protocol_name
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module_to_import
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TraceHeader
+from paxos_des.support.files import short_path, write_text
 
 CPU_SECONDS_MAX = 60
 """CPU time that the replay of a failure may take."""

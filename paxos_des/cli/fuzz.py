@@ -25,7 +25,7 @@ from paxos_des.report.failure_text import options_to_open
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import describe
-from paxos_des.untested import why_skipped
+from paxos_des.simulation.untested import why_skipped
 
 OVERRIDES_SHOWN = 12
 """Overrides of a failure that are printed; its file has all."""

@@ -16,9 +16,9 @@ from typing import Any
 import click
 from click.shell_completion import shell_complete
 
-from paxos_des._text import InputWarning
 from paxos_des.cli.commands import PROGRAM, usage_message
 from paxos_des.errors import InputError, printable
+from paxos_des.support.text import InputWarning
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 SKIP = 125

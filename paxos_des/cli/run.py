@@ -25,12 +25,12 @@ from paxos_des.errors import InputError, short_repr
 from paxos_des.failure.fresh_process import RunRequest
 from paxos_des.failure.reproducibility import find_difference
 from paxos_des.report.failure_text import with_import
-from paxos_des.result import format_counts, quantiles
-from paxos_des.run import Run, simulate
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
-from paxos_des.untested import why_skipped
+from paxos_des.simulation.result import format_counts, quantiles
+from paxos_des.simulation.run import Run, simulate
+from paxos_des.simulation.untested import why_skipped
 
 
 def run(  # noqa: PLR0913 - one for each option

@@ -9,10 +9,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from paxos_des._files import short_path
-from paxos_des._text import stream_lines
 from paxos_des.checks.check import Violation
-from paxos_des.checks.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.cli.console import print_diagram, print_json, print_page, print_text
 from paxos_des.cli.files import limited_time, load_failure, scenario_of_trace, suite_without_code
 from paxos_des.cluster.check_selection import make_saved_suite
@@ -24,9 +21,12 @@ from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
-from paxos_des.run import Run, simulate
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TRACE_FORMAT
+from paxos_des.simulation.run import Run, simulate
+from paxos_des.simulation.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
+from paxos_des.support.files import short_path
+from paxos_des.support.text import stream_lines
 
 Shown = tuple[str, Violation | None, Iterable[dict[str, Any]], Scenario]
 """What a file holds: the lines above the diagram, the violation, the trace, and the scenario."""

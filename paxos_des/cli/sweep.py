@@ -9,7 +9,6 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any
 
-from paxos_des._files import reject_os_errors, short_path
 from paxos_des.cli.console import (
     EXIT_CODES,
     Row,
@@ -24,6 +23,7 @@ from paxos_des.errors import InputError
 from paxos_des.report.failure_text import with_import
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
+from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.sweep.intervals import estimates
 from paxos_des.sweep.plan import DEFAULT, parse_vary, read_plan
 from paxos_des.sweep.provenance import has_closed_loop, provenance

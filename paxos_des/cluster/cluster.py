@@ -5,7 +5,6 @@ from functools import partial, wraps
 from operator import itemgetter
 from typing import NamedTuple, TypeVar
 
-from paxos_des._lazy import lazy_getattr
 from paxos_des.cluster.failure_repair import FailureRepairProcess
 from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.cluster.forbidden_calls import Replacement, replacements_for
@@ -34,6 +33,7 @@ from paxos_des.sim.network import LinkConfig, Network, NetworkPlan
 from paxos_des.sim.processes import ProcessTable
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.trace import Trace
+from paxos_des.support.lazy_imports import lazy_getattr
 
 T = TypeVar("T")
 # It was released under this path.

@@ -26,7 +26,20 @@ from typing import Annotated, Any
 import msgspec
 from msgspec import Meta
 
-from paxos_des._files import (
+from paxos_des.checks.check import Violation
+from paxos_des.cluster.check_selection import known_checks
+from paxos_des.cluster.overrides import check_choice
+from paxos_des.errors import FailureError, ScenarioError, short_repr
+from paxos_des.failure.saved_scenario import scenario_with_code
+from paxos_des.failure.size_limits import check_lists, check_size, limit_trace
+from paxos_des.names import did_you_mean
+from paxos_des.scenario.protocols import protocol_named
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice
+from paxos_des.sim.describe import describe
+from paxos_des.sim.trace import Recording
+from paxos_des.simulation.run import Run, simulate
+from paxos_des.support.files import (
     BYTES_MAX,
     FAILURE_FORMAT,
     FAILURE_VERSION,
@@ -37,19 +50,6 @@ from paxos_des._files import (
     short_path,
     write_text,
 )
-from paxos_des.checks.check import Violation
-from paxos_des.cluster.check_selection import known_checks
-from paxos_des.cluster.overrides import check_choice
-from paxos_des.errors import FailureError, ScenarioError, short_repr
-from paxos_des.failure.saved_scenario import scenario_with_code
-from paxos_des.failure.size_limits import check_lists, check_size, limit_trace
-from paxos_des.names import did_you_mean
-from paxos_des.run import Run, simulate
-from paxos_des.scenario.protocols import protocol_named
-from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import Choice
-from paxos_des.sim.describe import describe
-from paxos_des.sim.trace import Recording
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -12,11 +12,11 @@ from typing import Any
 import msgspec
 
 from paxos_des.errors import InputError
-from paxos_des.run import Run, simulate
 from paxos_des.scenario.own_protocol import folders_searched, search_in
 from paxos_des.scenario.protocols import defining_module, import_plugins, protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
+from paxos_des.simulation.run import Run, simulate
 
 _START = """
 import json, sys

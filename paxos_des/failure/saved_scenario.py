@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from paxos_des._files import reject_file
 from paxos_des.errors import short_repr
 from paxos_des.failure.trust import admit_code
 from paxos_des.node import Node, Request
 from paxos_des.scenario.own_protocol import class_names
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.files import reject_file
 from paxos_des.values.classes import is_of_package
 
 

@@ -6,8 +6,8 @@ import msgspec
 
 from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.size_limits import fault_of, limit_trace
-from paxos_des.run import simulate
 from paxos_des.sim.choices import Choice, Random
+from paxos_des.simulation.run import simulate
 
 Schedule = tuple[Choice, ...]
 

@@ -3,14 +3,12 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from paxos_des._files import (
-    reject_file,
-)
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import FailureError
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
+from paxos_des.support.files import reject_file
 
 ENTRIES_MAX = 1_000_000
 ENCODED_MAX = 500_000_000

@@ -13,9 +13,9 @@ from importlib.machinery import PathFinder
 from importlib.util import find_spec
 from pathlib import Path
 
-from paxos_des._files import read_bytes, short_path
 from paxos_des.errors import FailureError, short_repr
 from paxos_des.scenario.own_protocol import class_names, file_named, is_loaded, search_in
+from paxos_des.support.files import read_bytes, short_path
 
 IMPORTS = logging.getLogger("paxos_des.imports")
 """Tells which files are imported, at the level INFO."""

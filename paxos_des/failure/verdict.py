@@ -11,9 +11,9 @@ from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import why_not_reproducible
 from paxos_des.failure.similar_runs import with_current_code
 from paxos_des.failure.size_limits import limit_trace
-from paxos_des.run import Run, simulate
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
+from paxos_des.simulation.run import Run, simulate
 
 SIMILAR_EVENTS = 60_000
 """Events of similar runs that are tried on replay: less than a second."""

@@ -41,7 +41,7 @@ from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
-from paxos_des.untested import warn_of_unused_classes
+from paxos_des.simulation.untested import warn_of_unused_classes
 from paxos_des.workers.pool import worker_pool
 from paxos_des.workers.shipment import OtherRunError
 

@@ -17,11 +17,11 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from paxos_des._files import fsync_directory, lock, reject_os_errors, short_path
 from paxos_des.errors import InputError, short_repr
 from paxos_des.fuzz.worker import Chunk, FuzzConfig, ShrinkReport
 from paxos_des.scenario.keys import FIELDS, format_keys
 from paxos_des.scenario.user_code import hash_of
+from paxos_des.support.files import fsync_directory, lock, reject_os_errors, short_path
 from paxos_des.workers.shipment import hashes_in_memory
 
 JOURNAL = "journal.jsonl"

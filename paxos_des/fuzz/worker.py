@@ -16,8 +16,8 @@ from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.random_delays import Attempt
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
-from paxos_des.scheduled_run import ScheduledRun
 from paxos_des.shrink.shrink import Shrunk, shrink, signature
+from paxos_des.simulation.scheduled_run import ScheduledRun
 
 SCHEDULES_SAVED = 64
 """Number of schedules per check that a worker saves.

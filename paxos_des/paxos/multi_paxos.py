@@ -41,7 +41,6 @@ from paxos_des.protocol.progress import LearningProgress
 from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space
 from paxos_des.protocol.topology import Names
-from paxos_des.result import Stats
 from paxos_des.runtime.client import Workload
 from paxos_des.runtime.commands import NOOP
 from paxos_des.scenario.own_protocol import ONLY_GROUP
@@ -50,6 +49,7 @@ from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.trace import Conversion, Trace
+from paxos_des.simulation.result import Stats
 
 if TYPE_CHECKING:
     from paxos_des.sweep.leadership import Nodes

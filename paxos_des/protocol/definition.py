@@ -27,9 +27,9 @@ from paxos_des.sim.trace import Conversion, Trace
 
 if TYPE_CHECKING:
     from paxos_des.cluster.cluster import Cluster
-    from paxos_des.result import Stats
     from paxos_des.scenario.scenario import Scenario
     from paxos_des.sim.choices import ChoiceSource
+    from paxos_des.simulation.result import Stats
     from paxos_des.sweep.leadership import Nodes
     from paxos_des.sweep.metrics import FurtherColumns
 

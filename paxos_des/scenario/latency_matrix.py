@@ -13,7 +13,6 @@ from itertools import permutations, product
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from paxos_des._files import short_path
 from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.names import NodeId, did_you_mean
 from paxos_des.scenario import parse
@@ -25,6 +24,7 @@ from paxos_des.scenario.measured.matrix_file import (
     require_city_count,
 )
 from paxos_des.scenario.parse import Text, located
+from paxos_des.support.files import short_path
 
 SHIPPED = Path(__file__).parent / "matrices"
 

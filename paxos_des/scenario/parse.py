@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Annotated, Any, NoReturn
 import msgspec
 from msgspec import Meta, inspect
 
-from paxos_des._files import read_bytes, short_path
-from paxos_des._text import NESTING_MAX, TOO_DEEP, decode_text
 from paxos_des.errors import FailureError, ScenarioError, mismatch, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.support.files import read_bytes, short_path
+from paxos_des.support.text import NESTING_MAX, TOO_DEEP, decode_text
 
 UNITS_US = {"us": 1, "ms": 1_000, "s": 1_000_000, "m": 60_000_000}
 DURATION_US_MAX = 10 * 365 * 86_400 * 1_000_000

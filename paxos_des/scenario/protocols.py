@@ -10,7 +10,6 @@ from functools import lru_cache
 from importlib import import_module
 from typing import Any
 
-from paxos_des._lazy import lazy_getattr
 from paxos_des.errors import ScenarioError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
@@ -20,6 +19,7 @@ from paxos_des.scenario.own_protocol import (
     kinds_of,
     not_imported,
 )
+from paxos_des.support.lazy_imports import lazy_getattr
 
 DEFAULT_PROTOCOL = "multi-paxos"
 _SHIPPED = ("paxos_des.paxos.multi_paxos", "paxos_des.mutants")

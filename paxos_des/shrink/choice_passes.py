@@ -32,9 +32,9 @@ from paxos_des.names import NodeId
 from paxos_des.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.sim.choices import Choice, ChoiceKey, Kind
 from paxos_des.sim.delays import median_us
+from paxos_des.simulation.scheduled_run import ROUND_NUMBERS, round_below
 
 _MILLISECOND = 1_000
 

@@ -16,13 +16,13 @@ from typing import Any, NamedTuple, TypeVar
 import msgspec
 
 from paxos_des.names import NodeId
-from paxos_des.scheduled_run import what_of
 from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.describe import describe_message, stored_item
 from paxos_des.sim.environment import Call
 from paxos_des.sim.event_kinds import EnabledEvent, EventKind
 from paxos_des.sim.scheduler import Action, Allowed, ScheduledEnvironment, Scheduler
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.scheduled_run import what_of
 
 T = TypeVar("T")
 EVERYTHING = Allowed(frozenset(("happen", "lose", "double")), frozenset(), frozenset())

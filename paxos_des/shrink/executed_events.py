@@ -19,7 +19,7 @@ from paxos_des.sim.events import (
     TraceEvent,
 )
 from paxos_des.sim.trace import Trace
-from paxos_des.simulation import Simulation
+from paxos_des.simulation.simulation import Simulation
 
 
 def executed_events(failure: Failure) -> list[EventName]:

@@ -36,7 +36,6 @@ from paxos_des.protocol.reductions import Pass, Smaller
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
 from paxos_des.scenario.keys import FIELDS
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.shrink.choice_passes import (
     fault_complexity,
     round_above,
@@ -44,6 +43,7 @@ from paxos_des.shrink.choice_passes import (
 )
 from paxos_des.sim.choices import Choice, canonical_json
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
+from paxos_des.simulation.scheduled_run import ROUND_NUMBERS, round_below
 
 Schedule = tuple[Choice, ...]
 

@@ -18,9 +18,9 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from paxos_des._files import convert_json
 from paxos_des.errors import ScheduleError, mismatch, short_repr
 from paxos_des.names import NodeId, did_you_mean
+from paxos_des.support.files import convert_json
 
 Kind = Literal[
     "drop", "duplicate", "delay", "duplicate-delay",

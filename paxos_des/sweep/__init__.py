@@ -4,7 +4,7 @@ from paxos_des.sweep import sweep
 """
 
 # ruff: noqa: E402 - the packages are checked before they are imported
-from paxos_des._extras import require_packages
+from paxos_des.support.extras import require_packages
 
 require_packages("a sweep", "pandas", "pyarrow", "scipy")
 

@@ -8,8 +8,8 @@ from numbers import Real
 import numpy as np
 
 from paxos_des.errors import InputError, describe_exception, mismatch, short_repr
-from paxos_des.run import Run
 from paxos_des.scenario import parse
+from paxos_des.simulation.run import Run
 from paxos_des.sweep.plan import RESERVED, Cell
 
 OwnMetrics = Mapping[str, Callable[[Run], float | None]]

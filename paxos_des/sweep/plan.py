@@ -18,13 +18,13 @@ from typing import Annotated, Any, NamedTuple
 import numpy as np
 from msgspec import Meta
 
-from paxos_des._files import short_path
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario import parse
 from paxos_des.scenario.keys import parse_setting, resolve_paths
 from paxos_des.scenario.parse import Duration, DurationOrZero
 from paxos_des.scenario.rules import Table
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.files import short_path
 from paxos_des.sweep.metrics import COLUMNS
 
 POINTS_MAX = 1_000_000

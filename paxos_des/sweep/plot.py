@@ -10,7 +10,7 @@ colour-blind readers, and markers by everybody.
 """
 
 # ruff: noqa: E402 - the packages are checked before they are imported
-from paxos_des._extras import require_packages
+from paxos_des.support.extras import require_packages
 
 require_packages("a figure", "matplotlib")
 

@@ -15,14 +15,14 @@ from typing import Any, NamedTuple
 import msgspec
 import pandas as pd
 
-from paxos_des._files import format_json
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.failure import Failure
-from paxos_des.run import simulate
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
+from paxos_des.simulation.run import simulate
+from paxos_des.support.files import format_json
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
 from paxos_des.sweep.plan import DEFAULT, Cell, Point, Settings, Vary, points_of

@@ -17,7 +17,6 @@ import numpy as np
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
-from paxos_des.run import Run
 from paxos_des.runtime.client import ARRIVAL_TIMER
 from paxos_des.runtime.commands import Command
 from paxos_des.sim.describe import format_duration
@@ -26,6 +25,7 @@ from paxos_des.sim.events import (
     InvokeEvent,
     TimerEvent,
 )
+from paxos_des.simulation.run import Run
 
 RequestId = tuple[NodeId, int]
 """A client, and a sequence number."""

@@ -11,8 +11,8 @@ import pandas as pd
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from paxos_des._files import reject_os_errors, short_path, write_bytes, write_text
 from paxos_des.errors import InputError
+from paxos_des.support.files import reject_os_errors, short_path, write_bytes, write_text
 from paxos_des.sweep.metrics import Row
 from paxos_des.sweep.provenance import ATTRIBUTE
 

@@ -5,16 +5,16 @@ Only here are Hypothesis and pytest imported: `pip install hypothesis pytest`.
 
 from typing import TYPE_CHECKING, Any
 
-from paxos_des._extras import require_packages
-from paxos_des._lazy import lazy_getattr
+from paxos_des.support.extras import require_packages
+from paxos_des.support.lazy_imports import lazy_getattr
 
 if TYPE_CHECKING:
+    from paxos_des.simulation.untested import UntestedWarning
     from paxos_des.testing.assertions import SafetyViolation, assert_histories_agree, assert_safe
     from paxos_des.testing.drawn_scenarios import scenarios
     from paxos_des.testing.live_cluster import LiveCluster
     from paxos_des.testing.stateful import ClusterMachine
     from paxos_des.testing.strategies import runs
-    from paxos_des.untested import UntestedWarning
 
 __all__ = [
     "ClusterMachine",
@@ -36,7 +36,7 @@ _find = lazy_getattr(
         "SafetyViolation": "paxos_des.testing.assertions",
         "assert_histories_agree": "paxos_des.testing.assertions",
         "assert_safe": "paxos_des.testing.assertions",
-        "UntestedWarning": "paxos_des.untested",
+        "UntestedWarning": "paxos_des.simulation.untested",
         "scenarios": "paxos_des.testing.drawn_scenarios",
         "runs": "paxos_des.testing.strategies",
     },

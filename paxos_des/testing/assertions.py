@@ -13,14 +13,14 @@ from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import save_page
 from paxos_des.report.view import view_of
-from paxos_des.run import Run, simulate
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.shrink import shrink
 from paxos_des.sim.choices import Choice
+from paxos_des.simulation.run import Run, simulate
+from paxos_des.simulation.untested import UntestedWarning
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import current_tally
-from paxos_des.untested import UntestedWarning
 
 HISTORY_CHECKS = ("agreement", "no-exceptions")
 """What `assert_histories_agree` reports. Only these end a run that Hypothesis draws."""

@@ -11,8 +11,8 @@ from paxos_des.errors import ScenarioError
 from paxos_des.protocol.scenario_space import Keys
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.simulation.untested import unused_classes
 from paxos_des.testing.engine import untimed
-from paxos_des.untested import unused_classes
 
 Picks = dict[str, Keys]
 """An option for each aspect."""

@@ -7,7 +7,6 @@ from paxos_des.cluster.fault_injector import NOTHING, injection
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
-from paxos_des.run import Run, simulate
 from paxos_des.runtime.commands import Slot, Value
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
@@ -16,7 +15,8 @@ from paxos_des.scenario.topology import require_known
 from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
-from paxos_des.simulation import Simulation
+from paxos_des.simulation.run import Run, simulate
+from paxos_des.simulation.simulation import Simulation
 
 
 class LiveCluster:
@@ -81,7 +81,9 @@ class LiveCluster:
         horizon of the scenario, if that is later.
         """
         scenario, end_us = self.scenario, self.now_us + 1
-        if scenario.is_own or scenario.nemesis or scenario.liveness_deadline_us:
+        # A strict runtime refuses long timers that would fire after the horizon.
+        limits_timers = any(one.runtime.is_strict for one in self.cluster.machines.values())
+        if limits_timers or scenario.nemesis or scenario.liveness_deadline_us:
             end_us = max(end_us, scenario.horizon_us)
         return simulate(
             scenario.replace(horizon_us=end_us), seed=self._seed, schedule=self._injections

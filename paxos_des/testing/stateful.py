@@ -23,10 +23,10 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.simulation.untested import unused_classes
 from paxos_des.testing.assertions import assert_safe
 from paxos_des.testing.live_cluster import LiveCluster
 from paxos_des.testing.tally import current_tally
-from paxos_des.untested import unused_classes
 
 DrawnValue = TypeVar("DrawnValue")
 Table = dict[str, Any]

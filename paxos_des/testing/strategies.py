@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.errors import InputError, mismatch, short_repr
-from paxos_des.run import Run
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
+from paxos_des.simulation.run import Run
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,
     SHRINK_SECONDS,

@@ -8,8 +8,8 @@ from time import process_time
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.simulation.untested import UntestedWarning, unused_classes, why_skipped
 from paxos_des.testing.engine import per_test
-from paxos_des.untested import UntestedWarning, unused_classes, why_skipped
 
 _SAY_NOTHING = ("no-exceptions", "something-chosen", "liveness")
 """Checks that pass whatever the nodes decide."""

@@ -8,9 +8,9 @@ from concurrent.futures import Executor
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from paxos_des._extras import require_packages
-from paxos_des._processes import ignore_sigint_in_children
 from paxos_des.errors import InputError, short_repr
+from paxos_des.support.child_processes import ignore_sigint_in_children
+from paxos_des.support.extras import require_packages
 
 CONNECT_S = 5.0
 """The time that a scheduler has to answer."""

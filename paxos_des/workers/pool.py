@@ -7,9 +7,9 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import Any
 
-from paxos_des._processes import process_pool
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.child_processes import process_pool
 from paxos_des.workers.shipment import Function, run_shipped, shipping
 
 

@@ -15,9 +15,9 @@ from paxos_des.report.story.recorder import STATUS, Line
 from paxos_des.report.timeline import timeline
 from paxos_des.report.value_text import as_json, format_value
 from paxos_des.report.view import view_of
-from paxos_des.run import Run
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.machine import Machine
+from paxos_des.simulation.run import Run
 
 Answers = dict[tuple[str, int | None], tuple[Line, ...]]
 """What each node knows about each slot; None: what does not belong to a slot."""

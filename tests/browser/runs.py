@@ -7,7 +7,7 @@ from pages import ROOT
 from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
 from paxos_des.mutants.mutant import schedule_path
-from paxos_des.run import Run
+from paxos_des.simulation.run import Run
 
 LONG = {"2009": 100, "2009-adversarial": 40}
 """Requests in the presets that otherwise have hundreds of them."""

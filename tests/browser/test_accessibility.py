@@ -9,7 +9,7 @@ from pages import ROOT
 from playwright.sync_api import Page
 
 from paxos_des.report.page.page import page_of
-from paxos_des.run import Run
+from paxos_des.simulation.run import Run
 
 pytestmark = pytest.mark.browser
 

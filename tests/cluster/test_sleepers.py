@@ -10,8 +10,8 @@ from paxos_des import Scenario, simulate
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.protocol.definition import ProtocolDefinition
-from paxos_des.run import Run
 from paxos_des.scenario.protocols import registered
+from paxos_des.simulation.run import Run
 
 SCENARIO = Scenario(
     acceptors=3, leaders=2, initial_primaries="highest", phase1="stable", heartbeats="on",

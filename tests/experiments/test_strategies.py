@@ -12,7 +12,7 @@ from experiments.strategies.schedules import make_schedule
 from experiments.strategies.search import Result, all_violations, search
 from paxos_des.checks.suite import CHECKS
 from paxos_des.mutants import MUTANTS
-from paxos_des.run import simulate
+from paxos_des.simulation.run import simulate
 
 FOUND = Result("ignores-accepted-values", "pct", 0, 7, found=True, cpu_s=0.5, checks="agreement")
 GIVEN_UP = replace(FOUND, schedules=100, found=False, checks="")

@@ -11,14 +11,14 @@ import pytest
 
 from paxos_des.failure import Failure
 from paxos_des.mutants import MUTANTS
-from paxos_des.run import simulate
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import schedulable
 from paxos_des.shrink.causal_core import CausalCoreSearch, Core, causal_core
 from paxos_des.shrink.event_script import EventName, ScriptedScheduler, causal_past
 from paxos_des.shrink.executed_events import executed_events
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.run import simulate
+from paxos_des.simulation.scheduled_run import schedulable
 
 BROKEN = Scenario.named("duel").replace(protocol="accept-below-promise")
 SIZES = {"chosen-once": 14, "agreement": 18}

@@ -10,12 +10,12 @@ from failures import removable
 from paxos_des.failure import Failure
 from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.mutant import schedule_path
-from paxos_des.run import simulate
 from paxos_des.scenario.faults import Fault
 from paxos_des.shrink.ddmin import remove_faults
 from paxos_des.shrink.oracle import Oracle
 from paxos_des.shrink.shrink import shrink
 from paxos_des.sim.choices import Choice, ChoiceKey
+from paxos_des.simulation.run import simulate
 
 
 @cache

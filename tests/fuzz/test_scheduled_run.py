@@ -5,18 +5,13 @@ them.
 import pytest
 from schedulers import InOrderScheduler, RandomScheduler, Step, StepsScheduler
 
-from paxos_des.coverage import TraceSignature
 from paxos_des.errors import ScenarioError
 from paxos_des.failure import replay
-from paxos_des.run import simulate
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import (
-    ScheduledRun,
-    run_scheduled,
-    schedulable,
-    steps_of,
-)
 from paxos_des.sim.scheduler import Action
+from paxos_des.simulation.run import simulate
+from paxos_des.simulation.scheduled_run import ScheduledRun, run_scheduled, schedulable, steps_of
+from paxos_des.simulation.signature import TraceSignature
 
 DUEL = Scenario.named("duel")
 BROKEN = DUEL.replace(protocol="accept-below-promise")

@@ -17,7 +17,7 @@ from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.timeline import with_deliveries
-from paxos_des.run import Run
+from paxos_des.simulation.run import Run
 
 PARSER = r"(?P<host>\S*) (?P<clock>{.*})\n(?P<event>.*)"
 

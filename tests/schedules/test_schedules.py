@@ -7,7 +7,7 @@ from pathlib import Path
 
 from paxos_des.failure import Failure
 from paxos_des.report.failure_text import failure_page
-from paxos_des.run import simulate
+from paxos_des.simulation.run import simulate
 
 RIGHT = "multi-paxos"
 

@@ -28,8 +28,8 @@ from hypothesis import strategies as st
 from paxos_des import Node, Scenario, simulate
 from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.search import ClientOperation
-from paxos_des.checks.trace_reader import check_lines, read_trace
 from paxos_des.cluster.check_selection import make_saved_suite
+from paxos_des.simulation.trace_reader import check_lines, read_trace
 from paxos_des.values import recorded, same_value, value_key
 
 

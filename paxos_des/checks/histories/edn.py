@@ -9,8 +9,8 @@ import re
 from functools import lru_cache
 from typing import Any
 
-from paxos_des._text import NESTING_MAX, TOO_DEEP
 from paxos_des.errors import short_repr
+from paxos_des.support.text import NESTING_MAX, TOO_DEEP
 
 
 class Keyword(str):

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
-from paxos_des._text import NESTING_MAX, TOO_DEEP
 from paxos_des.checks.histories.edn import EdnMap, EdnSet, Keyword
 from paxos_des.checks.histories.formats import HistoryEvent
 from paxos_des.errors import InputError
+from paxos_des.support.text import NESTING_MAX, TOO_DEEP
 from paxos_des.values import value_key
 from paxos_des.values.equality import TYPE
 

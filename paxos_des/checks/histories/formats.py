@@ -12,10 +12,10 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from paxos_des._files import without_repeated_keys
-from paxos_des._text import TOO_DEEP, numbered_lines
 from paxos_des.checks.histories.edn import SPACE, EdnMap, parse_edn
 from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.support.files import without_repeated_keys
+from paxos_des.support.text import TOO_DEEP, numbered_lines
 
 ABSENT: Any = msgspec.UNSET
 """Stands for a field that an event does not have."""

@@ -9,7 +9,7 @@ from paxos_des.fuzz.strategies.pct import PctStrategy
 from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import ScheduledRun
+from paxos_des.simulation.scheduled_run import ScheduledRun
 
 
 class Strategy(Protocol):

@@ -1,6 +1,6 @@
 """The strategy `coverage-guided`: continues runs from where they reached a new state.
 
-Coverage is a set of abstract states of the protocol; see `paxos_des.coverage`. The choices up to
+Coverage is a set of abstract states of the protocol; see its `observe_states`. The choices up to
 the first time that a state was reached are a *prefix*, which is kept in the corpus. A new run
 replays a prefix as it is, mutated, or spliced with another one; then `OverlappingRounds` continues.
 Prefixes that were replayed less often come first, and those that end where there are votes for more
@@ -19,10 +19,10 @@ from paxos_des.errors import ScenarioError
 from paxos_des.fuzz.strategies.overlapping_rounds import OverlappingRounds
 from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import ScheduledRun, limit_requests, run_scheduled
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action
+from paxos_des.simulation.scheduled_run import ScheduledRun, limit_requests, run_scheduled
 
 ACTIONS: tuple[Action, ...] = ("happen", "lose", "double")
 CANDIDATES = 24

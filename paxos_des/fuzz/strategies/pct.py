@@ -11,10 +11,10 @@ most bugs do.
 """
 
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import ScheduledRun, limit_requests, run_scheduled, steps_of
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action
+from paxos_des.simulation.scheduled_run import ScheduledRun, limit_requests, run_scheduled, steps_of
 
 DEPTH_MAX = 4
 HIGH = 1 << 63

@@ -4,10 +4,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from paxos_des.checks.check import Verdict, Violation
-from paxos_des.coverage import TraceSignature
-from paxos_des.run import simulate
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
+from paxos_des.simulation.run import simulate
+from paxos_des.simulation.signature import TraceSignature
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,6 @@ from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
 from paxos_des.paxos.types import NOOP, Ballot, Slot
-from paxos_des.run import Run
 from paxos_des.sim.events import (
     CompleteEvent,
     CrashEvent,
@@ -20,6 +19,7 @@ from paxos_des.sim.events import (
     LearnEvent,
     SendEvent,
 )
+from paxos_des.simulation.run import Run
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.service import MeasuredRequest, RequestId, request_id
 

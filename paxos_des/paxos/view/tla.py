@@ -11,7 +11,6 @@ from pathlib import Path
 
 import msgspec
 
-from paxos_des._files import reject_os_errors, short_path, write_text
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
 from paxos_des.paxos.events import Phase1CompleteEvent
@@ -21,6 +20,7 @@ from paxos_des.paxos.types import Ballot, Slot, Vote
 from paxos_des.runtime.events import TruncateEvent
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import DurableEvent, LearnEvent, RecoverEvent, SendEvent, TraceEvent
+from paxos_des.support.files import reject_os_errors, short_path, write_text
 
 _SPECIFICATION = Path(__file__).with_name("specification")
 _ACCEPTORS_MAX = 9  # the file lists all quorums

@@ -9,7 +9,6 @@ from pathlib import Path
 from textwrap import wrap
 from typing import NamedTuple
 
-from paxos_des._files import write_text
 from paxos_des.checks.check import Violation
 from paxos_des.checks.linearizability.models import parse_operation
 from paxos_des.checks.linearizability.search import ClientOperation
@@ -19,6 +18,7 @@ from paxos_des.report.charts.drawing import LETTER, LINE, MARGIN, Drawing
 from paxos_des.report.run_overview import Exchange
 from paxos_des.report.value_text import describe_data
 from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.support.files import write_text
 
 BARS_MAX, CONTEXT_MIN = 12, 4
 _VALUE_MAX, _COLUMNS = 60, 88

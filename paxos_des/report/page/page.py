@@ -21,7 +21,6 @@ from typing import Any
 
 import msgspec
 
-from paxos_des._files import write_text
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError
@@ -38,8 +37,9 @@ from paxos_des.report.story.story import Story
 from paxos_des.report.timeline import TimelineEvent, signs_of
 from paxos_des.report.value_text import Text, ValueText, as_json, command_of, format_value
 from paxos_des.report.view import view_of
-from paxos_des.run import Run, simulate
 from paxos_des.sim.describe import describe
+from paxos_des.simulation.run import Run, simulate
+from paxos_des.support.files import write_text
 
 COMPRESSION = 4
 ALTERNATIVES_MAX = 40

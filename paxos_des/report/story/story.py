@@ -23,10 +23,10 @@ from paxos_des.report.story.recorder import STATUS, Recorder
 from paxos_des.report.timeline import timeline
 from paxos_des.report.value_text import Text, ValueText, as_json, format_value
 from paxos_des.report.wording import Entry, Wording
-from paxos_des.run import Run
 from paxos_des.runtime.commands import Slot
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe, format_duration
+from paxos_des.simulation.run import Run
 
 AFTER = 2
 """Events that are shown after the violation."""

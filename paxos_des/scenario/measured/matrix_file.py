@@ -8,7 +8,6 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from paxos_des._text import numbered_lines, warn_about_input
 from paxos_des.errors import short_repr
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
@@ -21,6 +20,7 @@ from paxos_des.scenario.measured.cells import (
     split_rows,
     time_column,
 )
+from paxos_des.support.text import numbered_lines, warn_about_input
 
 CITIES_MAX = 300
 BYTES_MAX = 2**23

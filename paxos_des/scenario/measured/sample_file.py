@@ -8,8 +8,6 @@ from itertools import islice
 from pathlib import Path
 from typing import Literal
 
-from paxos_des._files import short_path
-from paxos_des._text import DATA_BYTES_MAX, decode_text, numbered_lines, warn_about_input
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
@@ -23,6 +21,8 @@ from paxos_des.scenario.measured.cells import (
     time_column,
 )
 from paxos_des.sim.delays import SAMPLES_MAX
+from paxos_des.support.files import short_path
+from paxos_des.support.text import DATA_BYTES_MAX, decode_text, numbered_lines, warn_about_input
 
 Measured = Literal["one-way", "round-trip"]
 

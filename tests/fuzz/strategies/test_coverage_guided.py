@@ -10,9 +10,9 @@ from paxos_des.fuzz.strategies.coverage_guided import (
 from paxos_des.fuzz.strategies.overlapping_rounds import OverlappingRounds
 from paxos_des.paxos.adapter.coverage import StateCoverage
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import run_scheduled
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.simulation.scheduled_run import run_scheduled
 
 DUEL = Scenario.named("duel")
 CHECKS = ("agreement",)

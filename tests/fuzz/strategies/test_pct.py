@@ -4,9 +4,9 @@ import pytest
 
 from paxos_des.fuzz.strategies.pct import HIGH, Pct, pct_bound
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import run_scheduled
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action
+from paxos_des.simulation.scheduled_run import run_scheduled
 
 Steps = list[tuple[list[EnabledEvent], EnabledEvent]]
 

@@ -14,8 +14,6 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from paxos_des._files import short_path
-from paxos_des._text import stream_lines
 from paxos_des.checks.suite import Suite
 from paxos_des.errors import TraceError
 from paxos_des.protocol.trace_types import TraceTypes
@@ -25,6 +23,8 @@ from paxos_des.runtime.timers import Timer
 from paxos_des.scenario.protocols import definition_without_code
 from paxos_des.sim.events import DurableEvent, SendEvent, TraceEvent, event_types
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_CLASSES, TraceHeader
+from paxos_des.support.files import short_path
+from paxos_des.support.text import stream_lines
 
 LINE_MAX = 2**24
 """Maximum length of a line, in bytes."""

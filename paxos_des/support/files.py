@@ -13,8 +13,8 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from paxos_des._text import TOO_DEEP, decode_text
 from paxos_des.errors import FailureError, InputError, short_repr
+from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
 FAILURE_VERSION = 2

@@ -2,11 +2,11 @@
 
 import warnings
 
-from paxos_des._text import InputWarning
 from paxos_des.cluster.cluster import once_per_scenario, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.text import InputWarning
 
 
 class UntestedWarning(InputWarning):

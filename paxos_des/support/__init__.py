@@ -1,0 +1,1 @@
+"""Files, text, imports and processes of the operating system. Nothing here simulates."""
