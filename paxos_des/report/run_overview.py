@@ -112,7 +112,7 @@ class Overview:
 
     def _read_fault(self, entry: Entry, at_us: int) -> None:
         node, peer, action = entry["node"], entry.get("peer"), entry["action"]
-        state = _LASTING.get(_UNDOES.get(action, action))
+        state = _LASTING.get(_UNDOES.get(action) or action)
         is_on = action in _UNDOES.values() or bool(entry.get("detail"))
         if action == "healed":
             self._changed_links.update(self._links)

@@ -75,7 +75,7 @@ def _copy_object(value: Any, earlier: Any, path: tuple[int, ...]) -> Any:
     text = repr(value)
     if " at 0x" not in text:
         return text
-    if callable(value) or type(value).__repr__ is not object.__repr__:
+    if callable(value) or text != object.__repr__(value):
         return f"<{getattr(value, '__name__', name)}>"
     names = (*getattr(value, "__dict__", ()), *getattr(value, "__slots__", ()))
     fields = {one: getattr(value, one, None) for one in names if not one.startswith("_")}
