@@ -9,7 +9,7 @@ from paxos_des.sim.delays import median_us
 
 Keys = Mapping[str, Any]
 
-FAULT_PERIOD = 100
+FAULT_PERIOD = 200
 """For how many typical message delays faults go on."""
 
 
@@ -79,12 +79,12 @@ def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Ke
     ]
     typical, short, long = (duration(delay_us * factor) for factor in (1, 0.2, 2))
     tail = f"quantiles 0:{short} 0.5:{typical} 0.85:{long} 1:{duration(30 * delay_us)}"
-    thinking = time_range("think", 0, period_us // 5, fixed)
-    arriving = time_range("interarrival", delay_us, period_us // 5, fixed)
+    thinking = time_range("think", 0, period_us // 15, fixed)
+    arriving = time_range("interarrival", delay_us, period_us // 15, fixed)
     return {
         "end": Aspect([{"horizon": duration(horizon_us)}]),
         "clients": values_of("clients", (1, 2, 2, 3, 3, 3), (10, 100, 1000)),
-        "requests": values_of("requests", (2, 6, 12, 12, 24, 24), (0,)),
+        "requests": values_of("requests", (2, 12, 24, 48, 48, 48), (0,)),
         "arrivals": Aspect([
             {},
             {"max_in_flight": 1, **thinking},
