@@ -66,6 +66,12 @@ def scenarios(draw: st.DrawFn) -> Scenario:
         keys["snapshot_interval"] = draw(_mostly("never", 1, 3, 10))
         if keys["phase1"] == "stable" and draw(_COIN):
             keys |= {"reads": "lease", "max_clock_drift": min(keys["max_clock_drift"], 0.5)}
+    if acceptors % 2 == 0:
+        keys["failed_nodes"] = {
+            role: keys.pop(f"failed_{role}s") for role in ("acceptor", "leader")
+        }
+    if acceptors % 4 == 0 and not scale.is_live:
+        keys["client_retries"] = "off"
     scenario = Scenario(**keys)
     return scenario.replace(**draw(_keys_with_names(scenario, scale)))
 

@@ -255,13 +255,15 @@ class Paxos(ProtocolDefinition):
     def steps_per_request(self, scenario: Scenario) -> int:
         """Return enough for three ballots."""
         settings = settings_of(scenario)
-        if settings.reads == "lease":
+        return 3 * settings.acceptors * (3 + settings.leaders)
+
+    def require_schedulable(self, scenario: Scenario) -> None:
+        if settings_of(scenario).reads == "lease":
             message = (
                 "cannot control the scheduling of a scenario with reads = 'lease': leases need "
                 "clocks, but timers may fire at any time (set reads = 'log')"
             )
             raise ScenarioError(message)
-        return 3 * settings.acceptors * (3 + settings.leaders)
 
     @property
     def reductions(self) -> Reductions:

@@ -266,9 +266,11 @@ class ProtocolDefinition:
         return space_of_nodes(self.kinds, fixed)
 
     def steps_per_request(self, scenario: "Scenario") -> int:
-        """Return how many events a request may need if a scheduler picks their order. If the
-        protocol needs its timers to fire on time, this is a ScenarioError.
-        """
+        """Return how many events a request may need if a scheduler picks their order."""
+        return 3 * len(scenario.roles.pairs())
+
+    def require_schedulable(self, scenario: "Scenario") -> None:
+        """Raise a ScenarioError if the protocol needs its timers to fire on time."""
         name = (
             " and ".join(kind.__name__ for kind in self.classes) if "=" in self.name else self.name
         )

@@ -64,7 +64,7 @@ def schedulable(scenario: Scenario) -> Scenario:
     If the nodes have disks, they keep them, and can crash. If safety depends on clocks, it is a
     ScenarioError: a timer may fire at any time.
     """
-    scenario.definition.steps_per_request(scenario)  # it refuses what needs clocks
+    scenario.definition.require_schedulable(scenario)
     disks = "on" if scenario.has_disks else scenario.disks
     left_out = {
         "faults": (), "nemesis": "none", "random_failures": (), "clocks": (),
