@@ -13,6 +13,7 @@ from paxos_des.mutants.mutant import (
     THREE_LEADERS,
     executor_of,
     register_mutant,
+    require_state_machine,
 )
 from paxos_des.names import NodeId
 from paxos_des.paxos.acceptor import LEASE, Acceptor
@@ -163,6 +164,10 @@ class ReadSkipsPhase2(BasicProposer):
     can hear from other acceptors, and miss the value.
     """
 
+    def __init__(self, leader: Leader) -> None:
+        require_state_machine(leader.settings)
+        super().__init__(leader)
+
     def _send_to_all(self, slot: Slot, message: Message) -> None:
         read, replica = self.in_flight[slot].command, executor_of(self.leader).replica
         if (
@@ -266,6 +271,10 @@ class ReadsLocally(Leader):
     A read changes nothing, so the primary answers it without asking others. Another leader may have
     taken over and answered writes before the old one hears of it.
     """
+
+    def __init__(self, name: NodeId, settings: ClusterConfig, told: NodeId | None = None) -> None:
+        require_state_machine(settings)
+        super().__init__(name, settings, told)
 
     def _on_request(self, command: Command) -> None:
         replica = executor_of(self).replica

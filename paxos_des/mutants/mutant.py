@@ -184,10 +184,15 @@ def _leader_with(
 
 def executor_of(leader: Leader) -> Executor:
     """Return what applies the commands of a leader. Without it, some bugs cannot show."""
-    if leader.executor is None:
+    require_state_machine(leader.settings)
+    assert leader.executor is not None
+    return leader.executor
+
+
+def require_state_machine(settings: ClusterConfig) -> None:
+    if settings.state_machine == "none":
         expected = "'kv', 'register' or 'list': this protocol has a bug in its state machines"
         raise ScenarioError(mismatch("state_machine", expected, "'none'"))
-    return leader.executor
 
 
 def schedule_path(name: str) -> Path:
