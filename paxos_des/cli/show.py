@@ -105,20 +105,22 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
     header, lines = read_trace(path)
     scenario = scenario_of_trace(path, header, trust=trust)
     saved = _unordered_digest(json.loads(line.decode(errors="replace")) for line, _ in lines)
-    run = simulate(
-        scenario,
-        seed=header.seed,
-        schedule=header.schedule,
-        checks=header.checks,
-        extend=limit_trace,
-    )
-    if _unordered_digest(run.trace) != saved:
-        message = (
-            f"cannot make a page of {short_path(path)}: the code has changed, and this seed and "
-            "schedule now give another run"
+    for stop_at in (None, ("agreement",), ()):  # a trace does not say which violations it passed
+        run = simulate(
+            scenario,
+            seed=header.seed,
+            schedule=header.schedule,
+            checks=header.checks,
+            extend=limit_trace,
+            stop_at=stop_at,
         )
-        raise InputError(message)
-    return run
+        if _unordered_digest(run.trace) == saved:
+            return run
+    message = (
+        f"cannot make a page of {short_path(path)}: the code has changed, and this seed and "
+        "schedule now give another run"
+    )
+    raise InputError(message)
 
 
 def _unordered_digest(entries: Iterable[object]) -> bytes:

@@ -166,3 +166,11 @@ def test_fuzz_counts_skipped_checks_by_seed_also_from_a_journal(tmp_path):
     for count in (12, 7):
         report = fuzz(scenario, range(count), strategy="random-delays", folder=tmp_path)
         assert 0 < report.skipped["liveness"] == sum(skipped[:count]) < count
+
+
+def test_the_trace_of_a_run_that_went_on_has_a_page(tmp_path):
+    simulate(BROKEN, seed=0, stop_at=["agreement"]).trace.save(tmp_path / "run.jsonl")
+
+    in_process("show", str(tmp_path / "run.jsonl"), "--html", str(tmp_path / "run.html"))
+
+    assert "promises" in (tmp_path / "run.html").read_text()
