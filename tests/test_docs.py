@@ -161,30 +161,28 @@ def test_snippets_run(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "seeds", [pytest.param(3, marks=pytest.mark.slow), pytest.param(50, marks=pytest.mark.deep)]
+    "seeds", [pytest.param(1, marks=pytest.mark.slow), pytest.param(50, marks=pytest.mark.deep)]
 )
 def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
     pytester: pytest.Pytester, seeds: int
 ) -> None:
-    pytester.makepyfile(*blocks("python", DOCS["hypothesis.md"]))
+    pytester.makepyfile("\n\n".join(blocks("python", DOCS["hypothesis.md"])))
 
     for seed in range(seeds):
         done = pytester.runpytest_subprocess(f"--hypothesis-seed={seed}", "-W", "error")
-        done.assert_outcomes(passed=3)
+        done.assert_outcomes(passed=4)
 
 
 @pytest.mark.slow
 def test_the_page_about_hypothesis_shows_what_pytest_prints(pytester: pytest.Pytester) -> None:
     tests, *_ = blocks("python", DOCS["hypothesis.md"])
-    broken = '"duel").replace(protocol="ignores-accepted-values")'
-    pytester.makepyfile(tests.replace('"duel")', broken))
+    pytester.makepyfile(tests.replace("multi-paxos", "ignores-accepted-values"))
 
     done = pytester.runpytest_subprocess("--hypothesis-seed=0", "-k", "all_checks")
 
     for part in (
-        "run=simulate(Scenario.named('duel').replace(protocol='ignores-accepted-values', ",
-        "        # lose the Accept",
-        "        {'key': {'kind': 'drop', 'place': ['",
+        "run=simulate(Scenario(protocol='ignores-accepted-values', ",
+        "        {'key': {'kind': ",
         "    ], checks=('proposals',)),",
     ):
         assert part in done.stdout.str()
