@@ -95,7 +95,7 @@ def test_a_path_that_is_no_regular_file_is_refused(tmp_path: Path) -> None:
         ("No such file", "check", tmp_path / "nowhere"),
         ("not a regular file", "check", tmp_path),
         ("not a regular file", "check", tmp_path / "pipe"),
-        ("got another line", "check", tmp_path / "huge"),
+        ("(64 MiB), got 100,000,000", "check", tmp_path / "huge"),
         ("null", "check", "a\0b"),
     ):
         assert_refuses(says, in_process(command, str(path)))
@@ -147,7 +147,7 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 LEARN = b'{"index":0,"time_us":1,"event":"learn","node":"leader-0",'
 HEADS: list[tuple[str, bytes, bytes]] = [
     ("got format 'other', version 2", b"paxos-des-trace", b"other"),
-    ("got format 'paxos-des-trace', version 3", b'"version":2', b'"version":3'),
+    ("got format 'paxos-des-trace', version 99", b'"version":2', b'"version":99'),
     ("got another line", b'"version":2', b'"version":"2"'),
     ("line 1, scenario: acceptors: expected", b'"acceptors":3', b'"acceptors":0'),
     ("got another line", b'"acceptors":3', b'"acceptors":' + b"[" * 100_000),
