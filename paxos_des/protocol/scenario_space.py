@@ -53,13 +53,14 @@ def fixed_delays_us(fixed: Keys) -> list[int]:
 
 def last_fault_us(fixed: Keys) -> int:
     """Return when the faults of fixed keys are over, as far as they have an end."""
-    ends_us = [
+    ends_us: list[int] = [
         one.at_us + max(one.duration_us or 0, one.count * one.interval_us)
         for one in fixed.get("faults", ())
     ]
     ends_us += [rule.end_us or 0 for rule in fixed.get("random_failures", ())]
     nemesis = fixed.get("nemesis")
-    return max([0 if nemesis is None else nemesis.until_us, *ends_us])
+    ends_us.append(0 if nemesis is None else nemesis.until_us)
+    return max(ends_us)
 
 
 def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Keys]) -> Space:
