@@ -4,6 +4,8 @@ It imports the command line inside `main`: `git bisect run` visits commits that 
 and would take the exit code of a traceback for the bug.
 """
 
+import atexit
+import gc
 import os
 import sys
 
@@ -18,6 +20,9 @@ def main() -> int:
         sys.stderr.write("paxos-des: cannot run under python -O: it needs its assertions\n")
         return 2
     _fix_order_of_sets()
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # NumPy would start a thread for each core
+    gc.set_threshold(50_000)  # imports and runs leave little garbage
+    atexit.register(gc.freeze)  # and none has to be found at the end
     try:
         from paxos_des.cli.main import main as run  # noqa: PLC0415 - see the module's docstring
     except KeyboardInterrupt:

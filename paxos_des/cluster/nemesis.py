@@ -199,6 +199,10 @@ class FaultBudget:
         )
         return not harmed or self._is_enough((*self._for_ever, *meanwhile, *harmed))
 
+    def forget_before(self, at_us: int) -> None:
+        """Forget faults that are over: no later one begins before this time."""
+        self._harmed = [one for one in self._harmed if one[2] >= at_us]
+
     def take(self, fault: Fault) -> None:
         self.is_kept = self.is_kept and self.allows(fault)
         if fault.kind in PERMANENT:
@@ -254,7 +258,10 @@ class Nemesis:
         # How many faults had an effect, by kind; of partitions, by shape.
         self.happened: Counter[str] = Counter()
         self._must_be_bounded = self._draw_bounded()
-        self.kinds = self._draw_kinds()
+        kinds = self.kinds = self._kinds_of_run = self._draw_kinds()
+        if mix.swarms:
+            some = tuple(kind for at, kind in enumerate(kinds) if self._below(at, "is on", 2))
+            self._kinds_of_run = some or kinds
         self._note_bounds()
         if self._must_be_bounded and assumptions.drift_ppm is not None:
             allowed = assumptions.drift_ppm / TRUE_RATE_PPM
@@ -286,15 +293,19 @@ class Nemesis:
         )
 
     def _take_step(self, step: int) -> None:
+        self._drawn.forget_before(self._env.now)
+        if not self._chooser.has_keys((NEMESIS,)):  # an override may name an earlier time
+            self._done.forget_before(self._env.now)
         fault = self._draw(step) if self._chooser.random is not None and self.kinds else None
         if fault is not None:
             self._drawn.take(fault)
             if is_left_out(fault, self._model.without):
                 fault = None
-        drawn = NOTHING if fault is None else fault.to_text()
-        answer = self._answer({"step": step}, drawn, NOTHING)
-        if answer != drawn:
-            fault = None if answer == NOTHING else Fault.from_text(answer, "schedule")
+        if self._chooser.has_keys((NEMESIS,)):
+            drawn = NOTHING if fault is None else fault.to_text()
+            answer = self._answer({"step": step}, drawn, NOTHING)
+            if answer != drawn:
+                fault = None if answer == NOTHING else Fault.from_text(answer, "schedule")
         if fault is not None:
             was_bounded = self.bounded
             self._done.take(fault)
@@ -304,10 +315,7 @@ class Nemesis:
 
     def _draw(self, step: int) -> Fault | None:
         """Draw the fault of a step; None if none of the attempts is within the bound."""
-        model, kinds = self._model, self.kinds
-        if self._mix.swarms:
-            some = tuple(kind for at, kind in enumerate(kinds) if self._below(at, "is on", 2))
-            kinds = some or kinds
+        model, kinds = self._model, self._kinds_of_run
         for count in range(step * ATTEMPTS, (step + 1) * ATTEMPTS):
             below = partial(self._below, count)
             kind = kinds[below("kind", len(kinds))]

@@ -8,6 +8,7 @@ Each table has a time, one fault with its target, and options. Names may be patt
 """
 
 from collections.abc import Mapping
+from functools import lru_cache
 from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple, get_args
 
 import msgspec
@@ -96,6 +97,7 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
         return canonical_json(self.to_dict())
 
     @classmethod
+    @lru_cache(maxsize=1024)
     def from_text(cls, text: str, where: str) -> "Fault":
         """Return the fault that `to_text` wrote, or a user."""
         try:

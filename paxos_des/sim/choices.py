@@ -139,10 +139,13 @@ class SeededRandom:
     def __init__(self, seed: int) -> None:
         self.seed = seed
         self.root = _root_of(seed)
+        self._starts: dict[int, int] = {}
 
     def bits(self, stream: int, count: int) -> int:
         """Return the bits number `count` of a stream."""
-        start = _mix(self.root ^ stream)
+        start = self._starts.get(stream)
+        if start is None:
+            start = self._starts[stream] = _mix(self.root ^ stream)
         return _mix((start + (count + 1) * _GOLDEN) & _MASK)
 
     def block(self, streams: NDArray[np.uint64], start: int, size: int) -> NDArray[np.uint64]:
@@ -326,6 +329,8 @@ class ChoiceSource:
         if self.random is not None and sample is not None:
             stream = stream_id("timer", (node,), canonical_json(name))
             drawn = sample(self.random.bits(stream, self.count(stream)))
+        if not self.has_keys((node,)):
+            return drawn
         return int(self.answer("timer", (node,), self.name_next((node,), name), drawn, default_us))
 
     def random_seed(self, node: NodeId, life: int) -> int:
@@ -406,24 +411,17 @@ def _refuse(where: str, expected: str, got: object) -> NoReturn:
 
 
 T = TypeVar("T")
-_BLOCK = 64
 
 
 class Random:
     """Random integers for those who choose schedules: the same for the same seed and name."""
 
     def __init__(self, seed: int, name: str) -> None:
-        self._random = SeededRandom(seed)
-        self._stream = np.array([_hash(f"dice/{name}")], dtype=np.uint64)
-        self._drawn = 0
-        self._bits: list[int] = []
+        self._state = _mix(_root_of(seed) ^ _hash(f"dice/{name}"))
 
     def getrandbits64(self) -> int:
-        if not self._bits:
-            block = self._random.block(self._stream, self._drawn, _BLOCK)
-            self._drawn += _BLOCK
-            self._bits = block[0, ::-1].tolist()
-        return self._bits.pop()
+        self._state = (self._state + _GOLDEN) & _MASK
+        return _mix(self._state)
 
     def randrange(self, size: int) -> int:
         """Return a number from 0 to `size` - 1."""

@@ -111,6 +111,7 @@ class Disk:
         self._env = env
         self._choices = choices
         self._place = (node,)
+        self._stream = stream_id("fsync", (node,))
         self._delays, self._default_us = quantile_function(model.fsync), median_us(model.fsync)
         self._torn_below = probability_threshold(model.torn)
         self._records: list[Write] = []  # what was acknowledged
@@ -191,9 +192,9 @@ class Disk:
             where = f"record {end + 1} of the {self._marked} that were acknowledged"
             return CorruptDisk(f"{where} {self._damage[end]}")
         self.unacknowledged = max(0, end - len(self._records))  # a failed fsync has left a gap
+        self.size += sum(map(_size, self._survivors)) - sum(map(_size, found[end:]))
         self._records, self._survivors, self._damage = found[:end], [], {}
         self._marked = end
-        self.size = sum(map(_size, self._records))
         self._is_open = True
         return list(self._records)
 
@@ -291,9 +292,11 @@ class Disk:
     def _choose_delay(self, number: int, batch: WriteBatch) -> int:
         """Choose how long an fsync takes."""
         choices, place, delay_us = self._choices, self._place, self._default_us
-        name = choices.name_next(place, batch, batch_name)
         if choices.random is not None:
-            delay_us = self._delays.sample(choices.random.bits(stream_id("fsync", place), number))
+            delay_us = self._delays.sample(choices.random.bits(self._stream, number))
+        if not choices.has_keys(place):
+            return delay_us
+        name = choices.name_next(place, batch, batch_name)
         return int(choices.answer("fsync", place, name, delay_us, self._default_us))
 
     def _choose_kept(self, number: int, kept_max: int) -> int:

@@ -40,6 +40,7 @@ DUPLICATED = -3
 """A duplicated message whose first copy takes 5 µs has the outcome `DUPLICATED - 5`."""
 
 FIRST_BLOCK = 8
+SECOND_BLOCK = 104  # a call of NumPy costs more than a hundred numbers
 LARGEST_BLOCK = 1024
 SEEDS_AHEAD = 16
 """For how many seeds the first outcomes are drawn in one pass."""
@@ -170,9 +171,14 @@ class Link:
         self.chooses_singly = chooses_singly  # all choices about messages are made one by one
         self.drawn = 0 if chooses_singly else FIRST_BLOCK  # also outcomes that are not used yet
         self.faults: LinkFaults | None = None
+        # What was drawn before a fault began, and how many outcomes were drawn by then.
+        self.spare: list[int] = []
+        self.spare_end = 0
 
     def rewind(self) -> None:
-        """Forget the outcomes that were drawn ahead. They are drawn again when they are needed."""
+        """Put aside the outcomes that were drawn ahead, until the fault is over."""
+        if self.outcomes:
+            self.spare, self.spare_end = self.outcomes[:], self.drawn
         self.drawn -= len(self.outcomes)
         self.outcomes.clear()
 
@@ -195,6 +201,9 @@ class LinkFaults:
 
     def loses(self, message: object) -> bool:
         return self.is_cut or type(message).__name__ in self.lost_types
+
+
+_NO_FAULTS = LinkFaults()
 
 
 class Network:
@@ -281,7 +290,11 @@ class Network:
         if link.chooses_singly or link.faults is not None:
             link.drawn += 1
             return [UNKNOWN]
-        size = min(3 * link.drawn + FIRST_BLOCK, LARGEST_BLOCK)  # 8, 32, 128, 512, 1024
+        if link.spare_end > link.drawn:
+            link.outcomes += link.spare[: link.spare_end - link.drawn]
+            link.drawn = link.spare_end
+            return link.outcomes
+        size = min(3 * link.drawn + SECOND_BLOCK, LARGEST_BLOCK)
         random = self.choices.random
         link.outcomes += link.kind.next_outcomes(random, link.index, link.drawn, size)
         link.drawn += size
@@ -367,7 +380,7 @@ class Network:
             held, state.held = state.held, []
             for envelope, delay_us in held:
                 self._schedule(link, envelope, delay_us, is_late=True)
-        if state == LinkFaults():
+        if state == _NO_FAULTS:
             link.faults = None
 
     def heal(self, source: NodeId, target: NodeId) -> None:

@@ -100,6 +100,7 @@ class ScheduledEnvironment(DeterministicEnvironment):
     def clear(self) -> None:
         super().clear()
         self._enabled_calls.clear()
+        del self.schedule_call  # a reference cycle
 
     def run(self, until: Any = None) -> None:  # noqa: ANN401 - as in other environments
         """Execute the chosen events until there is none, or the run is stopped or too long."""

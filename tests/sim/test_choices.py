@@ -5,6 +5,7 @@ from itertools import permutations
 import numpy as np
 import pytest
 
+from paxos_des.sim import choices
 from paxos_des.sim.choices import (
     Choice,
     ChoiceKey,
@@ -142,7 +143,7 @@ def test_a_schedule_remembers_only_what_is_not_the_default() -> None:
 
 def test_dice_throw_the_bits_of_one_stream_one_after_another() -> None:
     random, source = Random(7, "a test"), SeededRandom(7)
-    stream = int(random._stream[0])
+    stream = choices._hash("dice/a test")
 
     assert [random.getrandbits64() for _ in range(200)] == [
         source.bits(stream, n) for n in range(200)

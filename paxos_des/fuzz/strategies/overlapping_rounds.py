@@ -12,6 +12,7 @@ It draws the round that continues. A few of the nodes that the phase queries get
 and reply at once. The other messages of the phase arrive late.
 """
 
+from bisect import bisect_left
 from collections.abc import Hashable
 
 from paxos_des.sim.choices import Random
@@ -55,10 +56,10 @@ class OverlappingRounds:
 
     def observe(self, events: list[EnabledEvent]) -> None:
         """Find the groups of new events; called also while another scheduler chooses."""
-        for event in events:
-            if event.number > self._last_number:
+        if events[-1].number > self._last_number:
+            for event in events[bisect_left(events, (self._last_number + 1,)) :]:
                 self._group[event.number] = self._group_of(event)
-        self._last_number = max(self._last_number, events[-1].number)
+            self._last_number = events[-1].number
 
     def _group_of(self, event: EnabledEvent) -> Hashable:
         origin = self._origin.get(event.parent)
@@ -97,7 +98,9 @@ class OverlappingRounds:
                 self._current.discard(event.number)
                 return place
             groups.setdefault(group, []).append(place)
-        weighted = [group for group in groups for _ in range(self._weight(group))]
+        weighted: list[Hashable] = []
+        for group in groups:
+            weighted += [group] * self._weight(group)
         if not weighted:
             likely = [place for place, event in enumerate(events) if event.kind != "crash"]
             return self._random.choice(likely or range(len(events)))

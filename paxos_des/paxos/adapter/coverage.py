@@ -1,7 +1,9 @@
 """Abstractions of runs of Paxos, by which fuzzing recognizes new behaviour."""
 
 from collections.abc import Callable
+from functools import lru_cache
 from hashlib import blake2b
+from operator import itemgetter
 from typing import Any
 
 import msgspec
@@ -17,6 +19,7 @@ from paxos_des.sim.trace import Trace
 Row = list[Any]
 """For an acceptor: the promised ballot, the ballot of its vote, and the value. For a leader: the
 ballot for which it has a phase-1 quorum, nothing, and the learned value."""
+_BALLOTS = itemgetter(0, 1)
 _ALL = None
 """The slot key of promises for all slots."""
 
@@ -71,8 +74,14 @@ class StateCoverage:
         return rows.setdefault(slot, {}).setdefault(node, [NULL_BALLOT, NULL_BALLOT, None])
 
     def _report(self, slot: int | None) -> None:
-        acceptors = sorted(_rows_of(self._acceptors, slot), key=lambda row: (row[0], row[1]))
-        leaders = _rows_of(self._leaders, slot)
+        acceptors = sorted(map(tuple, _rows_of(self._acceptors, slot)), key=_BALLOTS)
+        leaders = tuple(map(tuple, _rows_of(self._leaders, slot)))
+        self._on_state(*self._abstract(tuple(acceptors), leaders))
+
+    @staticmethod
+    @lru_cache(maxsize=2**14)
+    def _abstract(acceptors: tuple[Any, ...], leaders: tuple[Any, ...]) -> tuple[int, int]:
+        """Return the hash of a state and its contention. Most states occur in many runs."""
         used = {row[place] for row in (*acceptors, *leaders) for place in (0, 1)}
         ranks = {ballot: rank for rank, ballot in enumerate(sorted({NULL_BALLOT, *used}))}
         numbers: dict[Any, int] = {None: 0}
@@ -86,7 +95,7 @@ class StateCoverage:
         digest = blake2b(msgspec.msgpack.encode(state), digest_size=8).digest()
         values = len({value for _, _, value in of_acceptors if value})
         contention: int = (max(1, values) * (2 if learned == 1 else 1)) ** 3
-        self._on_state(int.from_bytes(digest, "little"), contention)
+        return int.from_bytes(digest, "little"), contention
 
 
 def _rows_of(rows: dict[int | None, dict[NodeId, Row]], slot: int | None) -> list[Row]:
