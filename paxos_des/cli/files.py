@@ -9,8 +9,10 @@ import threading
 from _thread import interrupt_main
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from importlib import import_module
 from pathlib import Path
 from textwrap import shorten
+from typing import Any
 
 from paxos_des.checks.suite import Suite
 from paxos_des.cluster.check_selection import make_saved_suite
@@ -19,10 +21,7 @@ from paxos_des.failure import Failure
 from paxos_des.failure.saved_scenario import scenario_with_code, scenario_without_code
 from paxos_des.failure.tokens import failure_of, is_token
 from paxos_des.failure.trust import IMPORTS
-from paxos_des.mutants import MUTANTS
-from paxos_des.mutants.mutant import saved_schedule
 from paxos_des.names import did_you_mean
-from paxos_des.report.page.page import save_page
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.own_protocol import protocol_name
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module_to_import
@@ -47,7 +46,7 @@ def scenario_of(name: str | None, settings: Sequence[str], protocol: str | None)
         )
         name = definition_of(protocol or next(named, DEFAULT_PROTOCOL)).preset
     is_file = name.endswith(".toml") or os.sep in name or os.path.lexists(name)
-    if is_file and name not in (*Scenario.names(), *MUTANTS):
+    if is_file and name not in (*Scenario.names(), *_mutants().MUTANTS):
         return Scenario.load(name, protocol=protocol, settings=settings)
     scenario = _scenario_named(name)
     if protocol is not None:
@@ -55,14 +54,21 @@ def scenario_of(name: str | None, settings: Sequence[str], protocol: str | None)
     return scenario.with_settings(settings)
 
 
+def _mutants() -> Any:  # noqa: ANN401 - a module
+    """Import the mutants. Most commands need none, and start a tenth faster without them."""
+    return import_module("paxos_des.mutants")
+
+
 def _scenario_named(name: str) -> Scenario:
     """Return a built-in scenario, or the scenario of a mutant."""
     if name in Scenario.names():
         return Scenario.named(name)
-    if name in MUTANTS:
-        return MUTANTS[name].scenario
+    if name in _mutants().MUTANTS:
+        scenario: Scenario = _mutants().MUTANTS[name].scenario
+        return scenario
+    hint = did_you_mean(name, (*Scenario.names(), *_mutants().MUTANTS))
     message = (
-        f"unknown scenario {short_repr(name)}{did_you_mean(name, (*Scenario.names(), *MUTANTS))}. "
+        f"unknown scenario {short_repr(name)}{hint}. "
         "`paxos-des scenarios` and `paxos-des mutants` list all"
     )
     raise ScenarioError(message)
@@ -103,9 +109,9 @@ def load_failure(given: Path, *, trust: bool) -> Failure:
         return failure_of(name, trust=trust)
     if os.path.lexists(given):
         return Failure.load(given, trust=trust)
-    if name in MUTANTS:
-        return Failure.load(saved_schedule(name))
-    if hint := did_you_mean(name, MUTANTS):
+    if name in _mutants().MUTANTS:
+        return Failure.load(_mutants().mutant.saved_schedule(name))
+    if hint := did_you_mean(name, _mutants().MUTANTS):
         message = f"no file and no mutant {short_repr(name)}{hint}"
         raise InputError(message)
     return Failure.load(given)
@@ -154,6 +160,8 @@ def save_with_test(failure: Failure, path: Path) -> Path:
     A test that exists stays as it is: somebody may have changed it, and it replays the file
     whatever the file holds.
     """
+    from paxos_des.report.page.page import save_page  # noqa: PLC0415 - few commands need it
+
     failure.save(path)
     save_page(failure, path.with_suffix(".html"))
     words = re.sub(r"[^a-z0-9]+", "_", path.stem.lower()).strip("_") or "failure"

@@ -53,4 +53,4 @@ def event_of_call(call: tuple[int, int, Any, Any], parent: int = -1) -> EnabledE
     if found is None:
         return None
     node, peer, content = found
-    return EnabledEvent(order, kind, node, peer, content, parent)
+    return tuple.__new__(EnabledEvent, (order, kind, node, peer, content, parent))  # twice as fast
