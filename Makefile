@@ -7,7 +7,7 @@ NEEDS := pyproject.toml constraints.txt
 AXE := .cache/axe-core/4.14.1.stamp
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test suite lint slow platforms deep browser picture sweeps notebook docs nightly bench fuzz-parsers compare clean
+.PHONY: help demo test suite lint slow platforms deep browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
 	@sed -n 's/^\([a-z-]*\):.*  ## /  make \1\t/p' Makefile
@@ -64,6 +64,12 @@ sweeps: .venv/sweeps.stamp  ## install the packages for sweeps and figures
 docs: .venv/docs.stamp  ## build the documentation as a website
 	@$(BIN)/mkdocs build --quiet
 	@echo "docs: open .cache/site/index.html (for its search: $(BIN)/mkdocs serve)"
+
+reference: .venv/docs.stamp  ## write the pages in docs/ that are made from the code
+	@$(BIN)/python -m docs.generate
+
+notebook-outputs: .venv/notebooks.stamp  ## run all notebooks and renew their saved outputs
+	@$(BIN)/python -m docs.notebook_outputs $(ARGS)
 
 notebook: .venv/notebooks.stamp  ## run all notebooks and save them as HTML
 	@mkdir -p .cache/notebooks
@@ -139,10 +145,10 @@ $(AXE):
 .venv/notebooks.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the packages for notebooks"
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt \
-	  -e '.[notebooks,sweep]'
+	  -e '.[notebooks,sweep,testing]'
 	@touch $@ .venv/core.stamp
 
 .venv/docs.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the packages for the documentation"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[docs]'
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[docs,sweep]'
 	@touch $@ .venv/core.stamp

@@ -5,7 +5,7 @@ site_dir: .cache/site
 use_directory_urls: false # pages open from a folder, without a web server
 strict: true
 validation: { anchors: warn } # with `strict`, an error
-hooks: [docs/reference.py, docs/run_pages.py]
+hooks: [docs/run_pages.py]
 extra_css: [runs.css]
 exclude_docs: |
   *.py
@@ -44,6 +44,7 @@ nav:
       - Crashes and recovery: recovery.md
       - Architecture: architecture.md
   - Reference:
+      - Python API: reference/python.md
       - Commands: reference/commands.md
       - Encodings and limits of files: files.md
       - Scenario keys: reference/scenario-keys.md

@@ -1,15 +1,11 @@
-"""The reference pages, made from the code each time MkDocs builds the site.
-
-`mkdocs.yml` names this file as a hook. The descriptions are in the code that they describe.
-"""
+"""The tables of the reference. The descriptions are in the code that they describe."""
 
 import ast
 import inspect
-import re
 from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from types import NoneType, UnionType
-from typing import TYPE_CHECKING, Annotated, Any, Literal, Union, get_args, get_origin
+from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from paxos_des.checks.check import Check
 from paxos_des.checks.suite import CHECKS
@@ -23,28 +19,6 @@ from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
 from paxos_des.scenario.rules import Table, unparse
 from paxos_des.sim.events import TraceEvent, event_types
 from paxos_des.sweep.metrics import COLUMNS
-
-if TYPE_CHECKING:
-    from mkdocs.config.defaults import MkDocsConfig
-    from mkdocs.structure.files import Files
-    from mkdocs.structure.pages import Page
-
-
-def on_files(files: "Files", config: "MkDocsConfig") -> "Files":
-    """Add the pages to the site: MkDocs calls this."""
-    from mkdocs.structure.files import File  # noqa: PLC0415 - tests import this file without MkDocs
-
-    for path, page in PAGES.items():
-        files.append(File.generated(config, path, content=page()))
-    return files
-
-
-def on_page_markdown(markdown: str, page: "Page", **_: object) -> str:
-    """Turn links to files outside `docs/` into text, as the site does not contain them."""
-    is_generated = page.file.src_uri in PAGES
-    return (
-        markdown if is_generated else re.sub(r"\[([^]]+)\]\(\.\./([^)]+)\)", r"\1 (`\2`)", markdown)
-    )
 
 
 def _keys(declared: type) -> str:
@@ -128,8 +102,8 @@ def checks() -> str:
     rows = ((f"`{name}`", _summary(found[name])) for name in CHECKS)
     return f"""# Checks
 
-Every run is checked while it goes on. A check reads only the trace, so `paxos-des check` can apply
-the same checks to a saved trace.
+Every run is checked while it goes on. These checks read only the trace, so `paxos-des check` can
+apply them to a saved trace. [Limits](../limits.md) says what a result proves.
 
 {_table(("check", "what must hold"), rows)}"""
 
@@ -161,7 +135,7 @@ read traces](../traces.md) for an example.
 
 
 def commands() -> str:
-    program = PROGRAM.make_context("paxos-des", [], resilient_parsing=True)
+    program = PROGRAM.make_context("paxos-des", [], resilient_parsing=True, terminal_width=80)
     parts = [
         f"""# Commands
 
@@ -179,7 +153,8 @@ def commands() -> str:
 | 0 | All checks passed. |
 | 1 | A check is violated. |
 | 2 | The input is wrong. One line on standard error says how. |
-| 3 | Unknown: a check could not decide. |
+| 3 | Unknown: a check could not decide. Also an error in paxos_des itself, with a traceback. |
+| 125 | `replay --bisect` cannot test this commit. |
 | 130 | Interrupted. |""")
     return "\n\n".join(parts)
 
@@ -224,7 +199,7 @@ def _table(header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
     )
 
 
-def _type(hint: Any) -> str:  # noqa: ANN401 - as typing has it
+def _type(hint: Any) -> str:
     """Return the type of a value in words; of a choice, all words."""
     names = {int: "integer", float: "number", NoneType: "`none`"}
     if hint in names:

@@ -1,9 +1,10 @@
 """The pages of runs in the documentation: those of "Paxos in ten minutes", and the gallery of bugs.
 
-They are made from real runs each time MkDocs builds the site. `mkdocs.yml` names this file as a
-hook.
+The repository has diagrams and a table. `mkdocs.yml` names this file as a hook, which adds the
+interactive pages to the website.
 """
 
+import re
 from collections.abc import Iterator
 from html import escape
 from typing import TYPE_CHECKING, Any
@@ -12,14 +13,19 @@ from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
 from paxos_des.mutants import MUTANTS, Mutant
 from paxos_des.mutants.mutant import GROUPS, schedule_path
+from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.page.page import page_of, tell
+from paxos_des.report.view import view_of
 from paxos_des.simulation.run import Run
 
 if TYPE_CHECKING:
     from mkdocs.config.defaults import MkDocsConfig
     from mkdocs.structure.files import Files
+    from mkdocs.structure.pages import Page
 
 GALLERY = "gallery.md"
+PRIMER = "paxos-in-ten-minutes.md"
+_DIAGRAM = re.compile(r"<!-- run: ([\w-]+) -->\n```mermaid\n.*?```", re.DOTALL)
 
 
 def on_files(files: "Files", config: "MkDocsConfig") -> "Files":
@@ -31,40 +37,75 @@ def on_files(files: "Files", config: "MkDocsConfig") -> "Files":
     return files
 
 
+def on_page_markdown(markdown: str, page: "Page", **_: object) -> str:
+    """Link to the interactive pages, and turn links to files outside the site into text."""
+    path = page.file.src_uri
+    if path == GALLERY:
+        markdown = re.sub(r"\*\*([\w-]+)\*\*", r"[\1](runs/\1.html)", markdown)
+    outside = r"\.\./" * (path.count("/") + 1)
+    markdown = re.sub(rf"\[([^]]+)\]\({outside}([^)]+)\)", r"\1 (`\2`)", markdown)
+    return _DIAGRAM.sub(_frame, markdown)
+
+
+def _frame(found: re.Match[str]) -> str:
+    title, run = primer_runs()[found[1]]
+    address = f"runs/{found[1]}.html{'' if run.violations else '#0'}"
+    return (
+        f'<iframe class="run" src="{address}" title="{title}"></iframe>\n\n'
+        f'<a href="{address}" target="_blank">Open this run in a new tab</a>'
+    )
+
+
+def with_diagrams(markdown: str) -> str:
+    """Return the primer with a new diagram below each `<!-- run: NAME -->`."""
+
+    def diagram(found: re.Match[str]) -> str:
+        _, run = primer_runs()[found[1]]
+        text = mermaid_of(run.trace, run.first_violation, view_of(run.scenario).wording)
+        return f"<!-- run: {found[1]} -->\n```mermaid\n{text}```"
+
+    return _DIAGRAM.sub(diagram, markdown)
+
+
 def pages() -> Iterator[tuple[str, str]]:
     """Yield each page: its path in the site, and its content."""
     for name, (title, run) in primer_runs().items():
         yield f"runs/{name}.html", page_of(run, title)
+    for name, mutant in MUTANTS.items():
+        yield f"runs/{name}.html", page_of(_failing_run(mutant), f"{name}: {mutant.summary}")
+
+
+def _failing_run(mutant: Mutant) -> Run:
+    return Failure.load(schedule_path(mutant.name)).replay()
+
+
+def gallery() -> str:
+    """Return the table of all built-in bugs."""
     rows = []
     for group in (*GROUPS[1:], GROUPS[0]):  # the program of 2009 has many bugs: last
         mutants = [one for one in MUTANTS.values() if one.group == group]
         if mutants:
             header = "| bug | what is wrong | what breaks first |\n|---|---|---|"
             rows.append(f"\n## {group[:1].upper()}{group[1:]}\n\n{header}")
-        for mutant in mutants:
-            run = Failure.load(schedule_path(mutant.name)).replay()
-            yield f"runs/{mutant.name}.html", page_of(run, f"{mutant.name}: {mutant.summary}")
-            rows.append(_row(mutant, run))
-    yield GALLERY, "\n".join((_INTRODUCTION, *rows)) + "\n"
+        rows += (_row(mutant, _failing_run(mutant)) for mutant in mutants)
+    return "\n".join((_INTRODUCTION, *rows))
 
 
 _INTRODUCTION = """# Gallery of bugs
 
-Each name leads to a page that shows the smallest known failure of one of the [built-in
-bugs](mutants.md). The page opens at the violation. Use the buttons or the arrow keys to go through
-the run. Click "what if not?" to see the same run without one of its faults.
+These are the [built-in bugs](mutants.md), each with its smallest known failure.
+`paxos-des show NAME --html bug.html` saves a [page](run-pages.md) that explains the failure step by
+step. On the website that `make docs` builds, each name links to its page.
 
-Good ones to begin with: [accept-below-promise](runs/accept-below-promise.html),
-[ignores-accepted-values](runs/ignores-accepted-values.html) and
-[volatile-vote](runs/volatile-vote.html). `paxos-2009` is the program of 2009 from which this
-project grew. A *quorum* is usually any majority.
-"""
+Good ones to begin with: **accept-below-promise**, **ignores-accepted-values** and
+**volatile-vote**. `paxos-2009` is the program of 2009 from which this project grew. A *quorum* is
+usually any majority."""
 
 
 def _row(mutant: Mutant, run: Run) -> str:
     broken = next(one for one in tell(run).steps if one.kind.endswith("broken"))
     first = "".join(broken.text).partition(". ")[0]
-    cells = f"[{mutant.name}](runs/{mutant.name}.html)", mutant.summary, escape(first)
+    cells = f"**{mutant.name}**", mutant.summary, escape(first, quote=False)
     return f"| {' | '.join(cell.replace('|', '&#124;') for cell in cells)} |"
 
 

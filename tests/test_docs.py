@@ -1,19 +1,18 @@
 """The pages in `docs/`: their links, commands, snippets and files work, and nothing is missing."""
 
-import os
+import json
 import re
 import subprocess
 import sys
 import tomllib
-from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
-from types import ModuleType
 
 import pandas as pd
 import pytest
-from pages import DOCS, README, ROOT, blocks, commands, run_python, type_all
+from pages import DOCS, ROOT, blocks, commands, run_python, type_all
 from shell import in_process
 
+from docs import reference
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
@@ -27,26 +26,27 @@ MUTANT_PAGE = "mutants.md"
 """Its last snippet is a module, which the commands below it import."""
 
 
-@pytest.fixture(scope="module")
-def reference() -> ModuleType:
-    """Return the hook of MkDocs that makes the reference pages."""
-    spec = spec_from_file_location("reference", ROOT / "docs" / "reference.py")
-    assert spec is not None
-    assert spec.loader is not None
-    module = module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+@pytest.mark.parametrize("pages", ["tables", pytest.param("slow_pages", marks=pytest.mark.slow)])
+def test_generated_pages_are_current(pages: str, tmp_path: Path) -> None:
+    # In another process, as other tests define checks, events and mutants.
+    code = f"import json, docs.generate; print(json.dumps(dict(docs.generate.{pages}())))"
+
+    for name, content in json.loads(run_python(code, tmp_path)).items():
+        saved = (ROOT / "docs" / name).read_text(encoding="utf-8")
+        assert saved == content, f"docs/{name} is out of date: run `make reference`"
 
 
-def test_every_relative_link_has_a_target(reference: ModuleType) -> None:
-    generated = {ROOT / "docs" / path: page() for path, page in reference.PAGES.items()}
-    made_with_the_site = {ROOT / "docs" / "gallery.md"}  # as are `runs/`: MkDocs checks these links
-    pages = {ROOT / "docs" / name: text for name, text in DOCS.items()}
-    for path, text in {ROOT / "README.md": README, **pages, **generated}.items():
-        for link in re.findall(r"\]\((?!https?:)([^)#]+)", text):
-            target = Path(os.path.normpath(path.parent / link))
-            is_made = target in made_with_the_site or target.parent.name == "runs"
-            assert target.exists() or target in generated or is_made, f"{path.name}: {link}"
+def test_the_python_reference_has_every_name_that_released_docs_import() -> None:
+    released = (ROOT / "tests/releases/0139ed0/public.txt").read_text(encoding="utf-8")
+    names = re.findall(r"^(paxos_des\S*):(\w+)$", released.split("\n\n")[1], re.MULTILINE)
+    page = (ROOT / "docs/reference/python.md").read_text(encoding="utf-8")
+
+    missing = {name for module, name in names if f"from {module} import {name}\n" not in page}
+    assert missing == {"main", "pytest_addoption", "__version__", "mutants"}
+
+
+def test_the_list_of_scenarios_has_the_three_nodes_that_the_guide_promises() -> None:
+    assert "3 nodes, 3 clients" in json.loads(in_process("scenarios", "--json")[1])["own"]
 
 
 @pytest.mark.parametrize(
@@ -57,9 +57,7 @@ def test_every_relative_link_has_a_target(reference: ModuleType) -> None:
         ("checks", set(CHECKS)),
     ],
 )
-def test_the_reference_describes_every_name(
-    reference: ModuleType, page: str, names: set[str]
-) -> None:
+def test_the_reference_describes_every_name(page: str, names: set[str]) -> None:
     rows = re.findall(
         r"^\| `([\w-]+)` (.*)", reference.PAGES[f"reference/{page}.md"](), re.MULTILINE
     )
@@ -68,7 +66,7 @@ def test_the_reference_describes_every_name(
     assert all(description.strip(" |") for _, description in rows)
 
 
-def test_the_reference_has_the_help_of_every_command(reference: ModuleType) -> None:
+def test_the_reference_has_the_help_of_every_command() -> None:
     page = reference.PAGES["reference/commands.md"]()
 
     assert all(f"Usage: paxos-des {name} " in page for name in PROGRAM.commands)
@@ -93,7 +91,7 @@ def test_measured_networks_can_be_read(tmp_path: Path) -> None:
     assert measured.link_model("client-0", "leader-0").delay == Empirical((4_550, 6_150, 52_000))
 
 
-def test_the_reference_explains_all_events_and_fields_of_a_trace(reference: ModuleType) -> None:
+def test_the_reference_explains_all_events_and_fields_of_a_trace() -> None:
     run = simulate(Scenario.named("everything"), seed=0)
     words = {word for entry in run.trace for word in (*entry, entry["event"])}
 
@@ -229,6 +227,8 @@ def test_the_site_is_built_and_needs_no_other_host(tmp_path: Path) -> None:
     styles = "\n".join(path.read_text(encoding="utf-8") for path in tmp_path.rglob("*.css"))
 
     assert "<h1" in pages
+    assert 'src="runs/one-leader.html#0"' in pages
+    assert 'href="runs/volatile-vote.html"' in pages
     assert not re.findall(
         r"<(?:link|script|img|iframe)[^>]+(?:src|href)=\"(?:https?:)?//[^>]+", pages
     )

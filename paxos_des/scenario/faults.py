@@ -161,7 +161,7 @@ RULES: dict[FaultKind, Rule] = {
                        ("amount",)),
     "heal-all": Rule("heal", "all", "Ends all faults and restarts all stopped nodes."),
     "request": Rule("request", "node",
-                    "The client sends one more request. The run does not wait for the answer."),
+                    "The client sends one more request, which can make the run longer."),
 }  # fmt: skip
 assert set(RULES) == set(get_args(FaultKind)), "a kind without a rule"
 

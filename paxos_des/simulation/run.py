@@ -85,7 +85,7 @@ def simulate(
         neither.
     checks
         Names of the checks to run. The run stops when one of them is violated. The default is all
-        checks, unless the protocol says otherwise: see `ProtocolSpec`.
+        checks that apply to the protocol.
     extend
         Called with the cluster before it starts, for example to add SimPy processes.
     observe
