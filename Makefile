@@ -81,8 +81,8 @@ nightly: .venv/core.stamp  ## try millions of schedules, for hours; continues wh
 	@$(BIN)/paxos-des fuzz duel --seeds 0:2000000 --jobs 2 --out .cache/nightly/duel
 	@$(BIN)/paxos-des fuzz lossy --seeds 0:200000 --strategy random-delays --jobs 2 --out .cache/nightly/lossy
 
-bench: .venv/core.stamp  ## measure the speed and compare it with bare SimPy
-	@$(BIN)/python -m experiments.bench.run
+bench: .venv/bench.stamp  ## measure what users wait for, beside plain SimPy and musil
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m experiments.bench.run
 
 fuzz-parsers: .venv/core.stamp  ## give damaged files to each parser, for CPU_SECONDS=60 each
 	@$(BIN)/python -m tests.parser_fuzzing --cpu-seconds $(or $(CPU_SECONDS),60) $(ARGS)
@@ -130,6 +130,10 @@ clean:  ## remove .venv and all caches
 	@$(PYTHON) tests/lowest_versions.py > $(@D)/constraints.txt
 	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check \
 	  -c $(@D)/constraints.txt -e '.[dev]'
+	@touch $@
+
+.venv/bench.stamp: .venv/sweeps.stamp
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[bench]'
 	@touch $@
 
 $(AXE):

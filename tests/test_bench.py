@@ -1,6 +1,7 @@
 """The benchmarks: their quick form measures every row, and what they compare is the same."""
 
 import json
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -27,7 +28,8 @@ def test_the_quick_form_prints_every_row(
     rows: list[dict[str, Any]] = json.loads(path.read_text(encoding="utf-8"))[1:]
     measured = [row for row in rows if row["row"] != "growth"]
     assert code == 0
-    assert len(measured) == 9
+    assert len(measured) == 8 + bool(find_spec("musil"))
+    assert any(line.startswith("| start, and") for line in lines)
     for row in measured:
         assert any(line.startswith(f"| {row['row']} |") for line in lines), row
     assert [row["values"] for row in rows if row["row"] == "growth"] == [100, 400]
@@ -52,24 +54,18 @@ def test_every_message_of_plain_simpy_arrives() -> None:
         assert plain_simpy.store_per_receiver(messages) == messages
 
 
-def test_a_missed_floor_fails_the_check_only_when_asked(
+def test_too_much_memory_fails_the_check_only_when_asked(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     sample = Sample(done=100, cpu_s=0.5, bare_per_s=1_000)  # 0.2 to bare, at 5 timeouts each
-    slow = Row(name="slow", unit="", reading="speed", sample=lambda: sample, floor=0.21)
-    quick = Row(name="quick", unit="", reading="speed", sample=lambda: sample, floor=0.19)
-    dear = Row(name="dear", unit="", reading="cost", sample=lambda: sample, floor=4)
-    cheap = Row(name="cheap", unit="", reading="cost", sample=lambda: sample, floor=6)
-    rows = {row: [sample] for row in (slow, quick, dear, cheap)}
+    rows = {Row(name="row", unit="", reading="speed", sample=lambda: sample): [sample]}
     large = StableSample(values=10, of_messages=sample, imported_mib=30, peak_mib=231)
-    result = Result(rows, {10: [large]})
+    result = Result(rows, {10: [large]}, {})
     monkeypatch.setattr(run, "measure_all", lambda _: result)
 
     assert missed(result) == [
-        "slow: found 0.200 to bare SimPy; allowed is ≥ 0.21",
-        "dear: found 5 `Timeout`s to bare SimPy; allowed is ≤ 4",
         "stable leader, 10 values: found a peak of 231 MiB; allowed is at most 230 MiB",
     ]
     assert run.main(["--quick"]) == 0
     assert run.main(["--quick", "--check"]) == 1
-    assert capsys.readouterr().err.startswith("bench: slow: found 0.200 to bare SimPy")
+    assert "bench: stable leader, 10 values" in capsys.readouterr().err

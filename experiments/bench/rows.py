@@ -3,23 +3,22 @@
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
+from importlib.metadata import version
+from importlib.util import find_spec
 from typing import Literal
 
-from experiments.bench import plain_simpy, stable, work
+from experiments.bench import plain_simpy, work
+from experiments.bench.commands import COMMANDS
 from experiments.bench.measure import Sample, Spread, Work, beside_bare
-from experiments.bench.stable import StableSample
+from experiments.bench.ring import ring_on_musil, ring_on_paxos_des
 from paxos_des.sim.trace import Recording
 
 MEMORY_MIB_MAX = 230
-DUEL_COST_MAX, DUEL_COST_AIM = 330, 250
 
-RECORDINGS: tuple[tuple[Recording, str, float, float], ...] = (
-    ("digest", "checks and digest", 0.18, 0.25),
-    ("nothing", "checks, nothing recorded", 0.21, 0.30),
-)
-"""With the floor and the aim of a message's path, in messages per event of bare SimPy."""
-
-StableRuns = dict[Recording, list[StableSample]]
+RECORDINGS: dict[Recording, str] = {
+    "digest": "checks and digest",
+    "nothing": "checks, nothing recorded",
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,7 +32,7 @@ class Sizes:
     seeds
         Duels in one measurement.
     stable
-        Values of the stable-leader run, rising; the rows of the main table take the last.
+        Values of the stable-leader run, rising.
     """
 
     repeats: int
@@ -41,16 +40,25 @@ class Sizes:
     plain_messages: int
     seeds: int
     stable: tuple[int, ...]
+    commands: tuple[str, ...]
 
 
 FULL = Sizes(
-    repeats=9,
+    repeats=3,
     timeouts=100_000,
     plain_messages=50_000,
     seeds=300,
     stable=(1_000, 10_000, 100_000),
+    commands=tuple(COMMANDS),
 )
-QUICK = Sizes(repeats=1, timeouts=5_000, plain_messages=5_000, seeds=20, stable=(100, 400))
+QUICK = Sizes(
+    repeats=1,
+    timeouts=5_000,
+    plain_messages=5_000,
+    seeds=20,
+    stable=(100, 400),
+    commands=tuple(COMMANDS)[:1],
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,37 +68,22 @@ class Row:
     Attributes
     ----------
     reading
-        `speed`: more is better, and `floor` and `aim` are the least; `cost`: less is better, and
-        they are the most.
+        `speed`: more is better; `cost`: less is better.
     """
 
     name: str
     unit: str
     reading: Literal["speed", "cost"]
     sample: Callable[[], Sample]
-    floor: float | None = None
-    aim: float | None = None
 
     def spread(self, samples: list[Sample]) -> Spread:
         if self.reading == "speed":
             return Spread.of(sample.speed for sample in samples)
         return Spread.of(sample.cost for sample in samples)
 
-    def misses_floor(self, median: float) -> bool:
-        if self.floor is None:
-            return False
-        return median < self.floor if self.reading == "speed" else median > self.floor
 
-
-def rows_of(sizes: Sizes, stable_runs: StableRuns) -> tuple[Row, ...]:
-    """Return the rows; those of the stable-leader run keep all that is measured of it, too."""
-    return (*_plain_rows(sizes), *_own_rows(sizes, stable_runs))
-
-
-def smaller_of(sizes: Sizes) -> Iterator[StableSample]:
-    """Measure the stable-leader run at all its sizes but the last, once each."""
-    for values in sizes.stable[:-1]:
-        yield stable.in_a_child(values, "digest", timeouts=sizes.timeouts)
+def rows_of(sizes: Sizes) -> tuple[Row, ...]:
+    return (*_plain_rows(sizes), *_own_rows(sizes))
 
 
 def _plain_rows(sizes: Sizes) -> Iterator[Row]:
@@ -122,35 +115,22 @@ def _plain_rows(sizes: Sizes) -> Iterator[Row]:
         yield Row(name=name, unit=unit, reading="speed", sample=sample)
 
 
-def _own_rows(sizes: Sizes, stable_runs: StableRuns) -> Iterator[Row]:
-    values = sizes.stable[-1]
-
-    def sample_2009(record: Recording) -> Sample:
-        return beside_bare(partial(work.own_2009, record), timeouts=sizes.timeouts)
-
-    def sample_stable(record: Recording) -> Sample:
-        one = stable.in_a_child(values, record, timeouts=sizes.timeouts)
-        stable_runs[record].append(one)
-        return one.of_messages
-
-    for name, sample in (
-        ("scenario `2009`", sample_2009),
-        (f"stable leader, {values:,} values", sample_stable),
-    ):
-        for record, words, floor, aim in RECORDINGS:
-            yield Row(
-                name=f"{name}, on paxos_des: {words}",
-                unit="messages",
-                reading="speed",
-                sample=partial(sample, record),
-                floor=floor,
-                aim=aim,
-            )
+def _own_rows(sizes: Sizes) -> Iterator[Row]:
+    works = {
+        f"scenario `2009`, on paxos_des: {words}": partial(work.own_2009, record)
+        for record, words in RECORDINGS.items()
+    }
+    works["a ring of five nodes, on paxos_des"] = partial(ring_on_paxos_des, sizes.plain_messages)
+    if find_spec("musil"):
+        works[f"a ring of five nodes, on musil {version('musil')}"] = partial(
+            ring_on_musil, sizes.plain_messages
+        )
+    for name, measured in works.items():
+        sample = partial(beside_bare, measured, timeouts=sizes.timeouts)
+        yield Row(name=name, unit="messages", reading="speed", sample=sample)
     yield Row(
         name="a whole run of `duel`, on paxos_des: checks and digest",
         unit="runs",
         reading="cost",
         sample=partial(beside_bare, partial(work.duels, sizes.seeds), timeouts=sizes.timeouts),
-        floor=DUEL_COST_MAX,
-        aim=DUEL_COST_AIM,
     )

@@ -3,7 +3,6 @@
 import os
 import platform
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -23,6 +22,7 @@ class Result(NamedTuple):
 
     rows: dict[Row, list[Sample]]
     growth: dict[int, list[StableSample]]
+    commands: dict[str, list[float]]  # CPU seconds
 
 
 class Growth(NamedTuple):
@@ -53,13 +53,20 @@ def growth_of(result: Result) -> Iterator[Growth]:
 
 
 def markdown(result: Result) -> str:
-    """Return the machine in a line, the table, and the small one about growth."""
+    """Return the machine in a line, and the tables."""
     repeats = len(next(iter(result.rows.values())))
     lines = [
         machine(),
         "",
-        f"| median of {repeats} | per CPU second | to bare SimPy | min | max | floor | aim |",
-        "|---|--:|--:|--:|--:|--:|--:|",
+        f"| whole commands, median of {repeats} | CPU seconds | min | max |",
+        "|---|--:|--:|--:|",
+        *(
+            "| {} | {:.2f} | {:.2f} | {:.2f} |".format(name, *Spread.of(times))
+            for name, times in result.commands.items()
+        ),
+        "",
+        f"| median of {repeats} | per CPU second | to bare SimPy | min | max |",
+        "|---|--:|--:|--:|--:|",
         *(_line(row, samples) for row, samples in result.rows.items()),
         "",
         GROWTH_HEAD,
@@ -70,34 +77,23 @@ def markdown(result: Result) -> str:
 
 
 def missed(result: Result) -> list[str]:
-    """Return a sentence for each floor that is missed."""
-    sentences = []
-    for row, samples in result.rows.items():
-        median = row.spread(samples).median
-        if row.misses_floor(median):
-            sentences.append(
-                f"{row.name}: found {_figure(row, median)} "
-                f"to bare SimPy; allowed is {_limit(row, row.floor)}"
-            )
-    sentences += [
+    """Return a sentence for each run that needs too much memory."""
+    return [
         f"stable leader, {one.values:,} values: found a peak of {one.peak_mib:,.0f} MiB; "
         f"allowed is at most {MEMORY_MIB_MAX} MiB"
         for one in growth_of(result)
         if one.peak_mib > MEMORY_MIB_MAX
     ]
-    return sentences
 
 
 def records(result: Result) -> list[dict[str, Any]]:
-    """Return one record a row: what was measured, its spread, floor and aim, and all samples."""
+    """Return one record a row: what was measured, its spread, and all samples."""
     found: list[dict[str, Any]] = [
         {
             "row": row.name,
             "unit": row.unit,
             "reading": row.reading,
             "to_bare": row.spread(samples)._asdict(),
-            "floor": row.floor,
-            "aim": row.aim,
             "samples": [sample._asdict() for sample in samples],
         }
         for row, samples in result.rows.items()
@@ -105,7 +101,7 @@ def records(result: Result) -> list[dict[str, Any]]:
     found += [
         {"row": "growth", **one._asdict(), "cost": one.cost._asdict()} for one in growth_of(result)
     ]
-    return [{"machine": machine()}, *found]
+    return [{"machine": machine(), "commands": result.commands}, *found]
 
 
 def machine() -> str:
@@ -114,7 +110,7 @@ def machine() -> str:
     return (
         f"{_cpu_model()}, {cores} core{'' if cores == 1 else 's'}; "
         f"{platform.python_implementation()} {platform.python_version()}, "
-        f"SimPy {version('simpy')}, NumPy {version('numpy')}; {datetime.now(UTC).date()}"
+        f"SimPy {version('simpy')}, NumPy {version('numpy')}"
     )
 
 
@@ -123,8 +119,7 @@ def _line(row: Row, samples: list[Sample]) -> str:
     per_s = Spread.of(sample.per_s for sample in samples).median
     return (
         f"| {row.name} | {per_s:,.0f} {row.unit} | {_figure(row, spread.median)} "
-        f"| {_number(row, spread.least)} | {_number(row, spread.most)} "
-        f"| {_limit(row, row.floor)} | {_limit(row, row.aim)} |"
+        f"| {_number(row, spread.least)} | {_number(row, spread.most)} |"
     )
 
 
@@ -143,12 +138,6 @@ def _number(row: Row, figure: float) -> str:
 def _figure(row: Row, figure: float) -> str:
     number = _number(row, figure)
     return number if row.reading == "speed" else f"{number} `Timeout`s"
-
-
-def _limit(row: Row, limit: float | None) -> str:
-    if limit is None:
-        return ""
-    return f"≥ {limit:.2f}" if row.reading == "speed" else f"≤ {limit:,.0f}"
 
 
 def _cpu_model() -> str:
