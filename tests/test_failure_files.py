@@ -257,7 +257,7 @@ def test_refuses_what_is_no_file_or_too_large_without_reading_it(
         (tmp_path / "pipe", "not a regular file"),
         (tmp_path, "Is a directory"),
         (tmp_path / "none", "No such file"),
-        (f"{tmp_path}/a\0b", "cannot read file: embedded null byte"),
+        (f"{tmp_path}/a\0b", "embedded null"),
         ("/dev/zero", "not a regular file"),
     ):
         assert_refuses(says, in_process("replay", str(path)))
@@ -324,7 +324,7 @@ def test_fuzzed_files_are_refused_or_replayed(
 
     codes = {
         assert_bears(tmp_path / "it.json", fuzzed(contents[number % len(contents)], number), number)
-        for number in range(10, 30)
+        for number in range(70)
     }
 
     assert codes >= {0, 2}

@@ -162,7 +162,7 @@ LINES: list[tuple[str, bytes]] = [
     ("null and lists of these, got float", LEARN + b'"slot":1,"value":["c",0,1.5],"ballot":[1,1],'
      b'"votes":[]}\n'),
     ("±2**53", LEARN + b'"slot":1,"value":["c",0,9007199254740993],"ballot":[1,1],"votes":[]}\n'),
-    ("'utf-8' codec", b'{"index":0,"time_us":1,"event":"fail","node":"\xff"}\n'),
+    ("invalid trace entry", b'{"index":0,"time_us":1,"event":"fail","node":"\xff"}\n'),
     ("Expected `int` >= 0", b'{"index":-1,"time_us":1,"event":"fail","node":"a"}\n'),
     ("recursion", LEARN + b'"slot":' + b"[" * 100_000 + b"]" * 100_000 + b"}\n"),
 ]  # fmt: skip

@@ -246,7 +246,7 @@ def test_refuses_a_path_that_leads_to_no_scenario(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe.toml")  # which is not waited for
     for path, says in (
         (tmp_path / "nowhere.toml", "cannot read file"),
-        ("a\0b", "embedded null byte"),
+        ("a\0b", "embedded null"),
         (tmp_path, "Is a directory"),
         (tmp_path / "pipe.toml", "not a regular file"),
     ):

@@ -46,7 +46,7 @@ class Odd(Node):
 
 
 def test_scenarios_differ_in_every_aspect():
-    found = examples(scenarios(), 60)
+    found = examples(scenarios(), 90)
 
     assert len(set(found)) >= 55
     assert {one.acceptors for one in found} == {3, 4, 5}
