@@ -35,7 +35,8 @@ class FailureError(InputError):
 
 _PACKAGE = Path(__file__).parent
 _SIMULATOR = tuple(
-    str(_PACKAGE / part) for part in ("sim/", "cluster/", "node/", "runtime/", "values/")
+    str(_PACKAGE / part)
+    for part in ("sim/", "cluster/", "node/", "runtime/", "values/", "explore/")
 )
 """Files whose calls say nothing about a bug in a protocol."""
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")

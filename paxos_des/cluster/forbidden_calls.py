@@ -18,6 +18,7 @@ from typing import Any
 
 from paxos_des.scenario.user_code import user_modules
 
+DIFFERS = "gives another result in each run"
 _RANDOM = "self.random, which the seed of the run determines"
 _CLOCK = "self.now, the simulated time in seconds"
 _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (
@@ -80,7 +81,7 @@ def _guarded(function: Any, where: str, instead: str, callers: set[int]) -> Call
     @wraps(function)
     def guard(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has them
         if id(sys._getframe(1).f_globals) in callers:
-            message = f"{where} gives another result in each run: use {instead}"
+            message = f"{where} {DIFFERS}: use {instead}"
             raise RuntimeError(message)
         return function(*arguments, **options)
 
