@@ -12,7 +12,11 @@ bug.
 import warnings
 from contextlib import suppress
 
-import hypothesis
+from paxos_des.support.extras import require_packages
+
+require_packages("paxos_des.testing.profiles", "hypothesis")
+
+import hypothesis  # noqa: E402 - the package is checked before it is imported
 
 PROFILES: dict[str, "hypothesis.settings"] = {}
 """By the short name. What fails in `dev` or `deep` is kept in Hypothesis's database, and tried
