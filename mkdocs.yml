@@ -46,7 +46,9 @@ nav:
   - Reference:
       - Python API: reference/python.md
       - Commands: reference/commands.md
-      - Encodings and limits of files: files.md
+      - Formats and compatibility: formats.md
+      - Limits: limits.md
+      - Performance: performance.md
       - Scenario keys: reference/scenario-keys.md
       - Faults: reference/faults.md
       - Checks: reference/checks.md

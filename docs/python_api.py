@@ -92,6 +92,8 @@ def _members(found: Any) -> Iterator[str]:
         for item in section.value
     }
     public = [name for name in found.members if not name.startswith("_")]
+    for name in sorted(described.keys() - found.all_members.keys()):  # assigned in a tuple
+        yield f"- `{name}`<br>{' '.join(described[name].split())}"
     for name in MEMBERS[found.name].split() if found.name in MEMBERS else public:
         member = found.all_members[name]
         code = _signature(name, member) if member.is_function else _annotated(name, member)

@@ -43,6 +43,17 @@ def test_the_python_reference_has_every_name_that_released_docs_import() -> None
 
     missing = {name for module, name in names if f"from {module} import {name}\n" not in page}
     assert missing == {"main", "pytest_addoption", "__version__", "mutants"}
+    for owner, member in re.findall(r"^paxos_des\S*:(\w+)\.([a-z]\w*)$", released, re.MULTILINE):
+        section = page.split(f"### {owner}\n")[1].split("\n##")[0]
+        assert owner == "Scenario" or f"- `{member}" in section, (owner, member)
+
+
+def test_the_index_and_the_site_list_every_page() -> None:
+    navigation = (ROOT / "mkdocs.yml").read_text(encoding="utf-8")
+
+    for name in DOCS.keys() - {"index.md"}:
+        assert f"({name})" in DOCS["index.md"]
+        assert f": {name}" in navigation
 
 
 def test_the_list_of_scenarios_has_the_three_nodes_that_the_guide_promises() -> None:

@@ -4,8 +4,11 @@ import re
 from pathlib import Path
 
 import pytest
-from pages import README, ROOT, blocks, run_python, type_all
+from pages import README, ROOT, blocks, type_all
 
+from paxos_des.mutants.mutant import SCHEDULES
+
+pytest_plugins = ["pytester"]
 WORDS_MAX = 900
 
 
@@ -22,18 +25,31 @@ def test_its_make_targets_exist() -> None:
     assert named <= set(re.findall(r"^(\w+):", makefile, re.MULTILINE))
 
 
-def test_its_python_runs(tmp_path: Path) -> None:
-    (snippet,) = blocks("python", README)
+def test_it_counts_the_built_in_bugs() -> None:
+    assert f"the {len(list(SCHEDULES.glob('*.json')))} built-in bugs" in README
 
-    assert "replayed from" in run_python(snippet, tmp_path)
+
+@pytest.mark.slow
+def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.Pytester) -> None:
+    (snippet,) = blocks("python", README)
+    (bug,) = re.findall(r'With `protocol="(.*?)"`', README)
+    pytester.makepyfile(snippet.replace("multi-paxos", bug))
+
+    done = pytester.runpytest_subprocess("--hypothesis-seed=0")
+
+    done.assert_outcomes(failed=1)
+    assert "paxos-des replay" in done.stdout.str()
 
 
 @pytest.mark.slow
 def test_its_commands_run_and_print_what_it_shows(tmp_path: Path) -> None:
+    (tmp_path / "test_agreement.py").write_text(blocks("python", README)[0], encoding="utf-8")
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
+    (tmp_path / "experiments").symlink_to(ROOT / "experiments")
+
     done = type_all(README, tmp_path)
     printed = "\n".join(one.output for one in done)
 
-    codes = {one.command.split()[1]: one.code for one in done[1:]}
-    assert codes == {"run": 0, "fuzz": 1, "replay": 1}
+    assert [one.code for one in done[1:]] == [1, 1, 1, 0, 0, 0], printed
     for line in "".join(blocks("text", README)).splitlines():
         assert " ".join(line.split()) in printed
