@@ -163,6 +163,8 @@ def test_snippets_run(name: str, tmp_path: Path) -> None:
         "sweeps.md": "client_retry_us",
     }
     snippets = blocks("python", DOCS[name])
+    if name == "hypothesis.md":  # its snippets are parts of one test file
+        snippets = ["\n\n".join(snippets)]
 
     output = "".join(run_python(one, tmp_path) for one in snippets)
 
