@@ -7,6 +7,7 @@ finding: see `describe_exception`.
 import re
 from pathlib import Path
 from traceback import walk_tb
+from types import CodeType
 
 
 class InputError(ValueError):
@@ -33,6 +34,10 @@ class FailureError(InputError):
     """A failure file that cannot be read, written or replayed."""
 
 
+class RunawayError(BaseException):
+    """Ends a protocol that has exceeded a limit. The simulation turns it into a violation."""
+
+
 _PACKAGE = Path(__file__).parent
 _SIMULATOR = tuple(
     str(_PACKAGE / part)
@@ -56,9 +61,7 @@ def describe_exception(error: BaseException) -> tuple[str, str, tuple[str, ...]]
         for frame, line in found
         if not frame.f_code.co_filename.startswith(_SIMULATOR)
     ]
-    calls = tuple(
-        f"{Path(code.co_filename).name}, line {line}, in {code.co_name}" for code, line in frames
-    )
+    calls = tuple(describe_call(code, line) for code, line in frames)
     try:
         text = str(error)
         if found and "@pytest_ar" in found[-1][0].f_globals:  # a test module
@@ -70,6 +73,10 @@ def describe_exception(error: BaseException) -> tuple[str, str, tuple[str, ...]]
         text = f"{type(error).__name__}: {text}".removesuffix(": ")
     text = _ADDRESS.sub("", text)  # it would be another one in each process
     return frames[0][0].co_name if frames else "", text[:ERROR_MAX], calls
+
+
+def describe_call(code: CodeType, line: int) -> str:
+    return f"{Path(code.co_filename).name}, line {line}, in {code.co_name}"
 
 
 SHOWN_MAX = 60

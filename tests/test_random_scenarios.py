@@ -68,6 +68,13 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
     unused = {
         key for key in FIELDS if all(getattr(one, key) == getattr(usual, key) for one in drawn)
     }
-    assert unused == {"protocol", "nodes", "params", "default_random"}  # Paxos does not use them
+    assert unused == {
+        "protocol",
+        "nodes",
+        "params",
+        "default_random",
+        "event_limit",
+        "handler_cpu_limit_us",
+    }  # Paxos does not use them
     assert {fault.kind for one in drawn for fault in one.faults} == set(get_args(FaultKind))
     assert {one.acceptors for one in drawn} == set(range(1, 10))

@@ -11,9 +11,10 @@ import re
 import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, redirect_stdout, suppress
+from contextvars import ContextVar
 from textwrap import wrap
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TextIO
 
 import msgspec
 
@@ -41,8 +42,23 @@ _COLOURS = {
 }
 
 
+_JSON_OUTPUT: ContextVar[TextIO] = ContextVar("json_output")
+
+
+@contextmanager
+def only_json() -> Iterator[None]:
+    """Keep standard output for `print_json`. What a user's code prints goes to standard error."""
+    token = _JSON_OUTPUT.set(sys.stdout)
+    try:
+        with redirect_stdout(sys.stderr):
+            yield
+    finally:
+        _JSON_OUTPUT.reset(token)
+
+
 def print_json(document: object) -> None:
-    sys.stdout.write(msgspec.json.format(msgspec.json.encode(document), indent=1).decode() + "\n")
+    text = msgspec.json.format(msgspec.json.encode(document), indent=1).decode()
+    _JSON_OUTPUT.get(sys.stdout).write(text + "\n")
 
 
 def print_text(*paragraphs: str) -> None:

@@ -8,7 +8,7 @@ import os
 import sys
 import warnings
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from io import TextIOWrapper
 from pathlib import Path
 from typing import Any
@@ -48,7 +48,7 @@ def _run(arguments: list[str]) -> int:
     if isinstance(sys.stdout, TextIOWrapper):  # where it cannot hold a letter, escape it
         sys.stdout.reconfigure(errors="backslashreplace")
     try:
-        with _short_warnings():
+        with _short_warnings(), _output_for(arguments):
             code = _dispatch(arguments)
         sys.stdout.flush()
     except click.UsageError as error:
@@ -69,6 +69,14 @@ def _run(arguments: list[str]) -> int:
         _complain("interrupted")
         return INTERRUPTED
     return code
+
+
+def _output_for(arguments: list[str]) -> AbstractContextManager[None]:
+    if "--json" not in arguments or {"--help", "-h"} & set(arguments):
+        return nullcontext()
+    from paxos_des.cli.console import only_json  # noqa: PLC0415 - `--help` does without
+
+    return only_json()
 
 
 def _dispatch(arguments: list[str]) -> int:

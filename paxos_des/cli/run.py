@@ -20,6 +20,7 @@ from paxos_des.cli.console import (
     verdict_rows,
 )
 from paxos_des.cli.files import scenario_of
+from paxos_des.cli.run_progress import RunProgress
 from paxos_des.cluster.check_selection import checks_of
 from paxos_des.errors import InputError, short_repr
 from paxos_des.failure.fresh_process import RunRequest
@@ -59,6 +60,7 @@ def run(  # noqa: PLR0913 - one for each option
             seed=seed,
             record="digest" if part is None else "trace",
             checks=tuple(checks) or CHECKS,
+            observe=RunProgress,
         )
         wall_s = time.perf_counter() - began
         if part is not None:

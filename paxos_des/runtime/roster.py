@@ -6,7 +6,7 @@ from functools import lru_cache
 from inspect import signature
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.errors import describe_exception, mismatch
+from paxos_des.errors import RunawayError, describe_exception, mismatch
 from paxos_des.names import NodeId, did_you_mean, invariant_name
 from paxos_des.runtime.events import ErrorEvent
 from paxos_des.runtime.mistakes import refuse_result
@@ -32,6 +32,8 @@ class Roster:
         self.copied_types: set[type] = set()
         # Called with a node, and with the name of what it stores.
         self.on_write: Callable[[NodeId, str], object] | None = None
+        # Called before a node sends, writes, sets a timer or reports something.
+        self.on_action: Callable[[], object] | None = None
         # Each with its dict, if it wants one.
         self.invariants: dict[Callable[..., object], tuple[Any, ...]] = {}
         self._targets: dict[object, tuple[NodeId, ...]] = {}
@@ -73,7 +75,7 @@ class Roster:
                 found = function(nodes, *seen)
                 if found is not None:
                     refuse_result(function, found)
-            except KeyboardInterrupt:
+            except (KeyboardInterrupt, RunawayError):
                 raise
             except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
                 _, text, calls = describe_exception(error)

@@ -158,6 +158,8 @@ class Runtime:
 
     def send(self, to: Any, message: Any) -> None:
         """Send a message, as soon as all that the node has written before is durable."""
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         if type(message) not in CONSTANT_STRUCTS:
             message = self._copy_to_send(message)
         if type(to) is str and not self.is_strict:
@@ -194,15 +196,21 @@ class Runtime:
 
     def reply(self, request: Request, result: Any) -> None:
         refuse_no_request("reply", request)
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         result = recorded(copy_of(result, "reply"))
         self._post((request.client,), messages.Reply(request.number, result=result))
 
     def redirect(self, request: Request, node: str) -> None:
         refuse_no_request("redirect", request)
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         self.roster.require_known("redirect", node)
         self._post((request.client,), messages.Redirect(request.number, node))
 
     def write(self, write: Write) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         item, key, value, _ = write[0]
         is_constant = type(value) in CONSTANT_STRUCTS or type(value) in SIMPLE
         is_simple = is_constant and type(item) is str and type(key) in SIMPLE and len(write) == 1
@@ -214,6 +222,8 @@ class Runtime:
         self.platform.write(write)
 
     def set_timer(self, timer: Any, low_us: int, high_us: int, *, is_steady: bool) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         if self.is_strict or type(timer) is not Timer:
             refuse_wrong_time(timer, low_us, high_us, self.roster.horizon_us)
             if high_us == 0:
@@ -230,6 +240,8 @@ class Runtime:
             raise ValueError(message)
 
     def set_random_timer(self, timer: Any, delay: Any) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         self.platform.set_random_timer(self.timer_names.timer_of(timer), delay)
 
     def cancel_timer(self, timer: Any) -> None:
@@ -245,6 +257,8 @@ class Runtime:
             platform.record(kind, fields)
 
     def emit(self, event: Any) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         platform, event = self.platform, copy_of(event, "emit")
         if platform.outbox is not None and platform.outbox.is_pending:
             platform.outbox.hold(platform.record_emitted, event)
@@ -252,6 +266,8 @@ class Runtime:
             platform.record_emitted(event)
 
     def learned(self, index: int, value: Any) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
         if type(index) is not int or not 0 <= index < INDEX_END or value is None:
             expected = f"an index from 0 to {INDEX_END - 1:,} and a value"
             refuse_argument("learned", expected, (index, value))

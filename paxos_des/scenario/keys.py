@@ -50,6 +50,12 @@ class CommonKeys:
     """Whether `Node.random` differs between nodes and lives where no seed or schedule decides it.
     Failures that were saved without this key replay with `same`.
     """
+    handler_cpu_limit_us: Duration = 3_000_000
+    """CPU time after which a handler of your own protocol counts as endless."""
+    event_limit: Annotated[int, Meta(ge=1, le=10**15)] = 100_000
+    """Messages, or events, within one simulated second that count as a storm in your own protocol.
+    An allowance for the number of nodes and requests is added.
+    """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0

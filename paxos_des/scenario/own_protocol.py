@@ -8,7 +8,7 @@ import os
 import re
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, redirect_stdout, suppress
 from functools import reduce
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
@@ -232,7 +232,7 @@ def load_file(path: Path, given: str, where: str = "protocol") -> ModuleType:
     sys.path.append(str(path.resolve().parent))
     _BEING_IMPORTED.append(path)
     try:
-        with _without_bytecode():
+        with _without_bytecode(), redirect_stdout(sys.stderr):
             spec.loader.exec_module(module)
     except _StopImportError:
         pass
@@ -265,7 +265,7 @@ def _import(name: str) -> ModuleType:
         spec = find_spec(name)
         if spec is not None and spec.origin is not None:
             _require_protocol(name, Path(spec.origin))
-        with _without_bytecode():
+        with _without_bytecode(), redirect_stdout(sys.stderr):
             return import_module(name)
     except ScenarioError:
         raise

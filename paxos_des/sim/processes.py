@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from simpy import Event, Interrupt
 from simpy.events import PENDING
 
-from paxos_des.errors import InputError, describe_exception, mismatch, short_repr
+from paxos_des.errors import InputError, RunawayError, describe_exception, mismatch, short_repr
 from paxos_des.node import Node, Sleep
 from paxos_des.runtime.timers import Timer
 from paxos_des.sim.events import DuplicateEvent, ErrorEvent, SendEvent, TimerEvent
@@ -79,7 +79,7 @@ class Processes:
 
     def _on_error(self, error: BaseException) -> None:
         """Add to the trace that the node has raised an exception, which violates a check."""
-        if isinstance(error, InputError | KeyboardInterrupt):
+        if isinstance(error, InputError | KeyboardInterrupt | RunawayError):
             raise error  # it is for the caller: a run is too long, for example
         self._machine.record(ErrorEvent, ("no-exceptions", *describe_exception(error)))
 

@@ -183,7 +183,7 @@ class Run:
         self.checks = checks
         self.extend = extend
         cluster, suite, choices, collector, self.leader_histories, self._faults = self._simulate(
-            record, observe=observe
+            record, observe=observe, is_first=True
         )
         self.digest = cluster.trace.digest()
         self.verdicts: dict[str, Verdict] = suite.verdicts
@@ -337,12 +337,16 @@ class Run:
         record: Recording,
         remember: RecordChoices = "nothing",
         observe: Callable[[Cluster, ChosenValues], object] | None = None,
+        *,
+        is_first: bool = False,
     ) -> _Finished:
         choices = ChoiceSource(self.seed, self.overrides, remember=remember)
         for override in self.overrides:
             check_choice(override, self.scenario)
         trace, faults = Trace(record), _FaultChecksum()
-        simulation = Simulation(self.scenario, choices, trace, self.checks, stop_at=self.stop_at)
+        simulation = Simulation(
+            self.scenario, choices, trace, self.checks, stop_at=self.stop_at, is_quiet=not is_first
+        )
         cluster, suite = simulation.cluster, simulation.suite
         collector = StatsCollector(trace, suite.votes)
         if self.extend is not None:

@@ -5,8 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import make_check_suite
-from paxos_des.cluster.cluster import Cluster, prepare
-from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
@@ -15,6 +14,14 @@ from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.guard.guard import Guard
+from paxos_des.values.classes import is_of_package
+
+
+@once_per_scenario
+def _has_users_code(scenario: Scenario) -> bool:
+    classes = scenario.definition.classes
+    return bool(prepare(scenario).replacements) or not all(map(is_of_package, classes))
 
 
 class Simulation:
@@ -22,7 +29,7 @@ class Simulation:
 
     By default, the simulation is *timed*: delays determine the order of events. In a
     `ScheduledEnvironment`, any enabled event can be the next one, also a crash or a restart.
-    For `checks` and `stop_at`, see `simulate`.
+    For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
     """
 
     def __init__(
@@ -34,13 +41,14 @@ class Simulation:
         *,
         env: DeterministicEnvironment | None = None,
         stop_at: Collection[str] | None = None,
+        is_quiet: bool = False,
     ) -> None:
         self.scenario, self.choices, self.trace = scenario, choices, trace
         self.suite = make_check_suite(scenario, checks, trace)
         self.cluster = Cluster(scenario, choices, trace, env)
         self.env = self.cluster.env
         self.suite.stop_on_violation(self.env.stop, stop_at)
-        self._replacements = prepare(scenario).replacements
+        self._guard = Guard(self.cluster, is_quiet=is_quiet) if _has_users_code(scenario) else None
 
     def run(self) -> None:
         """Simulate from the start up to a violation, the stop condition or the horizon."""
@@ -91,6 +99,7 @@ class Simulation:
                 expected = "no arguments, or an event of a scheduled simulation"
                 raise InputError(mismatch("step", expected, f"{event} and {action!r}"))
             return env.step_event(until_us, (action, event))
+        return None  # the guard has stopped the run
 
     def finish(self) -> None:
         """End the trace, and run the checks that need the whole run."""
@@ -101,10 +110,12 @@ class Simulation:
         """Free the nodes. The trace and the verdicts remain."""
         self.cluster.break_cycles()
         self.suite.break_cycles()
+        if self._guard is not None:
+            self._guard.break_cycles()
 
     def guarded(self) -> AbstractContextManager[None]:
-        """Return the context for anything that runs code of the protocol: see `forbidden_calls`."""
-        return forbidden_calls(self._replacements) if self._replacements else nullcontext()
+        """Return the context for anything that runs code of the protocol: see `Guard`."""
+        return self._guard or nullcontext()
 
     def _enable_crash(self, env: ScheduledEnvironment, name: NodeId) -> None:
         """Let the scheduler crash a node; once that has happened, it can restart the node."""

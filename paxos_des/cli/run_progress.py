@@ -1,0 +1,60 @@
+"""Tells how far a long run is, and warns of the memory that it takes."""
+
+import sys
+import time
+
+from paxos_des.cli.console import TELL_EVERY_S, Progress
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import InvokeEvent
+
+QUIET_S = 5.0
+"""A shorter run shows nothing."""
+MANY_REQUESTS = 1_000_000
+MUCH_MEMORY_BYTES = 10**9
+
+
+class RunProgress:
+    """Writes to standard error. Pass the class to `simulate` as `observe`."""
+
+    def __init__(self, cluster: Cluster, _: object) -> None:
+        self._cluster = cluster
+        self._tell = Progress("events").tell
+        self._began_s = time.monotonic()
+        self._next_s = self._began_s + QUIET_S
+        self._warn_at_bytes = MUCH_MEMORY_BYTES
+        self._requests = 0
+        cluster.trace.observe(InvokeEvent, self._on_request)
+        cluster.trace.block_observers.append(self._report)
+        if (requests := cluster.scenario.total_requests) >= MANY_REQUESTS:
+            self._tell(f"warning: {requests:,} requests can take minutes, and gigabytes of memory")
+
+    def _on_request(self, _: InvokeEvent) -> None:
+        self._requests += 1
+
+    def _report(self, _: object) -> None:
+        now_s, cluster = time.monotonic(), self._cluster
+        if now_s < self._next_s:
+            return
+        self._next_s = now_s + min(now_s - self._began_s, TELL_EVERY_S)
+        self._tell(
+            f"{self._requests:,} of {cluster.scenario.total_requests:,} requests sent, "
+            f"{cluster.trace.events:,} events, {format_duration(cluster.env.now)} of at most "
+            f"{format_duration(cluster.scenario.horizon_us)} simulated"
+        )
+        if (used := _peak_memory_bytes()) >= self._warn_at_bytes:
+            self._warn_at_bytes = 2 * used
+            self._tell(
+                f"warning: the run has taken {used / 1e9:.1f} GB of memory so far; "
+                "fewer requests or a shorter horizon take less"
+            )
+
+
+def _peak_memory_bytes() -> int:
+    """Return 0 if the system does not say."""
+    try:
+        import resource  # noqa: PLC0415 - Windows does not have it
+    except ImportError:
+        return 0
+    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    return peak if sys.platform == "darwin" else peak * 1024

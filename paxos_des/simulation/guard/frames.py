@@ -1,0 +1,87 @@
+"""Reads the call stack of a node: which handler runs, and in which loop."""
+
+import ast
+import linecache
+import os
+from collections.abc import Sequence
+from functools import lru_cache
+from pathlib import Path
+from types import FrameType
+
+from paxos_des.names import NodeId
+from paxos_des.sim import network, processes, trace
+from paxos_des.sim.environment import DeterministicEnvironment
+from paxos_des.sim.node_process import NodeProcess
+
+_PACKAGE = f"{Path(__file__).parents[2]}{os.sep}"
+
+
+def active_node(env: DeterministicEnvironment) -> NodeId:
+    """Return the node whose code runs; an empty name if there is none."""
+    process = env.active_process
+    return process.name.partition("/")[0] if isinstance(process, NodeProcess) else ""
+
+
+def handler_stack(frame: FrameType | None) -> list[FrameType]:
+    """Return the calls that a node's process has made to get to a frame, the innermost last. The
+    first one is a new object for each event.
+    """
+    frames: list[FrameType] = []
+    depth = 0
+    while frame is not None:
+        if frame.f_globals is vars(processes):
+            depth = len(frames)
+        frames.append(frame)
+        frame = frame.f_back
+    return frames[:depth][::-1]
+
+
+def package_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def users_frames(frames: Sequence[FrameType]) -> list[FrameType]:
+    return [
+        frame
+        for frame in frames
+        if not frame.f_code.co_filename.startswith(_PACKAGE) and package_of(frame) != "simpy"
+    ]
+
+
+def is_adding_event(frames: Sequence[FrameType]) -> bool:
+    """Return whether an event is being added to the trace, or passed to its observers."""
+    return any(one.f_globals is vars(trace) or one.f_globals is vars(network) for one in frames)
+
+
+def loop_line(frame: FrameType) -> int | None:
+    """Return the first line of the loop that a frame is in, if there is one.
+
+    The answer must not depend on the moment at which the loop is interrupted. So of nested loops,
+    it is the outermost `while` that does not wait; failing that, another outermost loop.
+    """
+    code, line = frame.f_code, frame.f_lineno
+    if line is None:  # some jumps have no line
+        lines = [at for start, _, at in code.co_lines() if at and start <= frame.f_lasti]
+        line = lines[-1]
+    source = "".join(linecache.getlines(code.co_filename, frame.f_globals))
+    around = (
+        first for first, last in _loops(source) if code.co_firstlineno < first <= line <= last
+    )
+    return next(around, None)
+
+
+@lru_cache(maxsize=32)
+def _loops(source: str) -> list[tuple[int, int]]:
+    """Return the first and last line of each loop, those first that are likely to be endless."""
+
+    def rank(loop: ast.While | ast.For) -> tuple[bool, bool, int]:
+        waits = any(
+            isinstance(one, ast.Yield | ast.YieldFrom | ast.Await) for one in ast.walk(loop)
+        )
+        return waits, isinstance(loop, ast.For), loop.lineno
+
+    try:
+        loops = [one for one in ast.walk(ast.parse(source)) if isinstance(one, ast.While | ast.For)]
+    except (SyntaxError, ValueError):  # the file has changed since it was imported
+        return []
+    return [(loop.lineno, loop.end_lineno or loop.lineno) for loop in sorted(loops, key=rank)]

@@ -1,0 +1,127 @@
+"""The context in which a user's protocol runs.
+
+A protocol that exceeds a limit is ended by a RunawayError. The guard catches it, adds it to the
+trace like any exception of a node, and stops the run.
+"""
+
+import sys
+from threading import get_ident
+from types import FrameType
+
+from paxos_des.cluster.cluster import Cluster, prepare
+from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.errors import RunawayError, describe_call
+from paxos_des.names import NodeId
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import ErrorEvent
+from paxos_des.simulation.guard.endless_handlers import HandlerTimer
+from paxos_des.simulation.guard.frames import (
+    active_node,
+    handler_stack,
+    is_adding_event,
+    users_frames,
+)
+from paxos_des.simulation.guard.node_output import NodeOutput
+from paxos_des.simulation.guard.storms import COUNT_EVERY, StormDetector
+from paxos_des.simulation.guard.unwinding import Unwinding
+from paxos_des.simulation.guard.watchdog import WATCHDOG, raise_in
+
+_active: dict[int, "Guard"] = {}  # by thread
+
+
+class Guard:
+    """A context that can be entered many times. If it `is_quiet`, output of nodes is dropped."""
+
+    def __init__(self, cluster: Cluster, *, is_quiet: bool) -> None:
+        self._cluster, self._is_quiet = cluster, is_quiet
+        self._storms = StormDetector(cluster)
+        self._timer: HandlerTimer | None = None
+        self._actions = 0
+        self._finding: tuple[NodeId, str, str, tuple[str, ...]] | None = None
+        self._unwinding: Unwinding | None = None
+
+    def __enter__(self) -> None:
+        self._forbidden = forbidden_calls(prepare(self._cluster.scenario).replacements)
+        self._forbidden.__enter__()
+        self._thread = get_ident()
+        self._outer = _active.get(self._thread)
+        _active[self._thread] = self
+        self._cluster.roster.on_action = self._count
+        _OUTPUT.open()
+        WATCHDOG.watch(self._look)
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> bool:
+        WATCHDOG.watch(None if self._outer is None else self._outer._look)
+        if self._unwinding is not None:
+            self._unwinding.close()
+        _OUTPUT.close()
+        trace, env = self._cluster.trace, self._cluster.env
+        self._cluster.roster.on_action = None
+        if self._outer is None:
+            del _active[self._thread]
+        else:
+            _active[self._thread] = self._outer
+        self._forbidden.__exit__(None, None, None)
+        finding, self._finding, self._unwinding, self._timer = self._finding, None, None, None
+        if finding is None:
+            return False
+        node, handler, text, calls = finding
+        text = f"{RunawayError.__name__}: {text}"
+        trace.add(ErrorEvent, env.now, node, "no-exceptions", handler, text, calls)
+        env.has_stopped = True
+        return isinstance(error, RunawayError)
+
+    def break_cycles(self) -> None:
+        """Break reference cycles, so that the run is freed without a garbage collection."""
+        vars(self._storms).clear()
+
+    def _count(self) -> None:
+        """Count an action of a node, and stop a storm."""
+        self._actions += 1
+        if self._actions % COUNT_EVERY or not (storm := self._storms.find(self._actions)):
+            return
+        cluster = self._cluster
+        node, frames = active_node(cluster.env), users_frames(handler_stack(sys._getframe()))
+        more = 10 * cluster.scenario.event_limit
+        text = f"{storm}; if that is intended, set event_limit={more}"
+        calls = tuple(describe_call(frame.f_code, frame.f_lineno) for frame in frames)
+        self._finding = node, frames[0].f_code.co_name if frames else "", text, calls
+        raise _UncatchableError
+
+    def _look(self, frame: FrameType, cpu_s: float) -> bool:
+        """Stop a handler that does not return. The watchdog's thread calls this."""
+        cluster, stack = self._cluster, handler_stack(frame)
+        timer = self._timer = self._timer or HandlerTimer(cluster.scenario)
+        if found := timer.sample(stack, cpu_s, self._actions):
+            limit_us = cluster.scenario.handler_cpu_limit_us
+            text = (
+                f"does not return within {format_duration(limit_us)} of CPU time; if it needs "
+                f"longer, set handler_cpu_limit={max(1, limit_us // 100_000)}s"
+            )
+            # The thread may have gone on meanwhile. Half an event would damage the trace.
+            now = handler_stack(sys._current_frames()[self._thread])
+            if now[:1] != stack[:1] or is_adding_event(now[timer.depth :]):
+                return True
+            self._finding = self._finding or (active_node(cluster.env), found[0], text, found[1])
+            self._timer = None
+            raise_in(self._thread, _UncatchableError)
+        return timer.is_suspicious
+
+
+class _UncatchableError(RunawayError):
+    """Python creates it in the thread that simulates, before any `except` clause runs."""
+
+    def __init__(self) -> None:
+        guard = _active[get_ident()]
+        if guard._unwinding is None:
+            guard._unwinding = Unwinding(users_frames(handler_stack(sys._getframe())))
+
+
+def _label() -> str | None:
+    guard = _active.get(get_ident())
+    if guard is None or not (node := active_node(env := guard._cluster.env)):
+        return ""
+    return None if guard._is_quiet else f"[{format_duration(env.now)} {node}] "
+
+
+_OUTPUT = NodeOutput(_label)

@@ -1,0 +1,119 @@
+"""Endless handlers and storms are findings, and output of nodes has a label."""
+
+import bdb
+import json
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from paxos_des import Scenario, simulate
+from paxos_des.cli import run_progress
+from tests import runaway_nodes as nodes
+from tests.shell import in_process
+
+
+def scenario(protocol, **keys):
+    small = {"handler_cpu_limit": "50ms", "event_limit": 100, "requests": 1, "delay": "5ms"}
+    return Scenario(protocol=protocol, **small | keys)
+
+
+@pytest.mark.parametrize(
+    ("name", "handler"),
+    [
+        ("Loop", "on_request"),
+        ("Catches", "on_start"),
+        ("InHelper", "on_start"),
+        ("InProcess", "tick"),
+        ("InInvariant", "never_ends"),
+    ],
+)
+def test_an_endless_loop_is_a_violation_that_replays(name, handler):
+    lines = Path(nodes.__file__).read_text().splitlines()
+    (line,) = (at for at, text in enumerate(lines, 1) if text.endswith(f"# {name}"))
+    before = sys.gettrace(), sys.stdout
+
+    run = simulate(scenario(getattr(nodes, name)), seed=1)
+
+    message = run.first_violation.message
+    assert message.startswith("node-")
+    assert f", {handler}: RunawayError" in message
+    assert f"handler_cpu_limit=1s (runaway_nodes.py, line {line}," in message
+    assert simulate(run.scenario, seed=1).digest == run.digest
+    assert (sys.gettrace(), sys.stdout) == before
+
+
+@pytest.mark.parametrize("has_thread_clock", [True, False])
+def test_loops_end_in_any_thread(has_thread_clock, monkeypatch):
+    if not has_thread_clock:
+        monkeypatch.delattr(time, "pthread_getcpuclockid", raising=False)
+    scenarios = [scenario(one) for one in (nodes.Catches, nodes.Answers, nodes.Loop)]
+    with ThreadPoolExecutor(3) as pool:
+        verdicts = [run.verdict for run in pool.map(simulate, scenarios)]
+    assert verdicts == ["violated", "ok", "violated"]
+
+
+@pytest.mark.parametrize("name", ["Storm", "ToItself", "SendsForever", "Ticks"])
+def test_a_storm_is_a_violation_that_replays(name):
+    run = simulate(scenario(getattr(nodes, name), grace_period="1s", handler_cpu_limit="3s"))
+
+    assert ("timers" if name == "Ticks" else "Ping messages") in run.first_violation.message
+    assert "event_limit=1000 " in run.first_violation.message
+    assert simulate(run.scenario, schedule=run.schedule).digest == run.digest
+
+
+def test_a_higher_limit_lets_the_run_end():
+    busy = scenario(nodes.Ticks, delay="1ms")
+    assert simulate(busy).verdict == "violated"
+    assert simulate(busy.replace(event_limit=10_000)).verdict == "ok"
+
+
+def test_many_requests_and_many_short_handlers_are_no_runaway():
+    busy = scenario(nodes.Works, requests=3_000, nodes=1, delay="1us", params={"rounds": 3_000})
+    assert simulate(busy).verdict == "ok"
+
+
+def test_time_without_the_processor_does_not_count():
+    assert simulate(scenario(nodes.Waits)).verdict == "ok"
+
+
+def test_time_under_a_debugger_does_not_count():
+    slow = scenario(nodes.Works, handler_cpu_limit="1ms", params={"rounds": 300_000})
+    before = sys.gettrace()
+    try:
+        assert bdb.Bdb().runcall(simulate, slow).verdict == "ok"
+    finally:
+        sys.settrace(before)
+
+
+def test_output_has_node_and_time_and_appears_once(capsys, caplog):
+    run = simulate(scenario(nodes.Talks, nodes=1))
+    assert run.trace
+
+    assert capsys.readouterr() == ("", "[5 ms node-0] got 0\n")
+    assert caplog.messages == ["[5 ms node-0] logs 0"]
+
+
+def test_prints_never_break_json(tmp_path):
+    file = tmp_path / "loud.py"
+    file.write_text(Path(nodes.__file__).read_text() + "print('imported')\n")
+
+    code, out, error = in_process("run", "--protocol", f"{file}:Talks", "--json")
+
+    assert (code, json.loads(out)["verdict"]) == (0, "ok")
+    assert "imported" in error
+    assert "] got 1\n" in error
+
+
+def test_a_long_run_shows_progress_and_warns_of_memory(monkeypatch):
+    assert in_process("run", "--set", "requests=100", "--json")[2] == ""
+    for name in ("QUIET_S", "MANY_REQUESTS", "MUCH_MEMORY_BYTES"):
+        monkeypatch.setattr(run_progress, name, 0)
+
+    _, out, error = in_process("run", "--set", "requests=100", "--json")
+
+    assert json.loads(out)["verdict"] == "ok"
+    for words in ("gigabytes of memory", "of 100 requests sent", "GB of memory so far"):
+        assert words in error
