@@ -119,6 +119,12 @@ RUN = LazyCommand(
     example="paxos-des run duel --seed 7 --set drop=0.2 --trace duel.jsonl",
 )
 
+_DASK = Option(
+    ["--dask"],
+    metavar="ADDRESS",
+    help="Run on a Dask cluster: its scheduler's address, e.g. tcp://host:8786, or `local` to "
+    "start a cluster of --jobs processes here.",
+)
 _SEEDS = "Half-open range of seeds, e.g. 0:1000."
 _FUZZ_OUT = "Folder where failures are saved. The same command continues an interrupted run."
 FUZZ = LazyCommand(
@@ -134,6 +140,7 @@ FUZZ = LazyCommand(
         _CHECKS,
         SETTINGS,
         JOBS,
+        _DASK,
         Option(["--out"], type=options.folder, metavar="DIR", help=_FUZZ_OUT),
         Option(
             ["--max-failures"],
@@ -235,10 +242,6 @@ SCENARIOS = LazyCommand(
     "scenarios", "List the built-in scenarios.", [], example="paxos-des scenarios --json"
 )
 
-_DASK = (
-    "Run on a Dask cluster: its scheduler's address, e.g. tcp://host:8786, or `local` to start a "
-    "cluster of --jobs processes here."
-)
 SWEEP = LazyCommand(
     "sweep",
     "Run every combination of some scenario keys, and save a table of what was measured.",
@@ -272,7 +275,7 @@ SWEEP = LazyCommand(
         Option(["--warm-up"], metavar="TIME", help="Leave out earlier requests.  [default: 0ms]"),
         Option(["--deadline"], metavar="TIME", help="Time for an answer.  [default: 1s]"),
         JOBS,
-        Option(["--dask"], metavar="ADDRESS", help=_DASK),
+        _DASK,
         PLUGIN,
     ],
     example="paxos-des sweep --vary acceptors=3,5,7 --vary failed_acceptors=0:5 --out DIR --plot",

@@ -142,11 +142,13 @@ def limited_time() -> Iterator[None]:
 
 def changed_rows(failure: Failure) -> list[tuple[str, str]]:
     """Return the row of a table that says what shrinking has changed in the scenario, if any."""
-    changes = [
-        f"{key} {_brief(old)} → {_brief(new)}"
-        for key, (old, new) in failure.scenario_changes.items()
-    ]
-    return [("changed", ", ".join(changes))] if changes else []
+    return rows_of_changes("changed", failure.scenario_changes)
+
+
+def rows_of_changes(heading: str, values: dict[str, tuple[Any, Any]]) -> list[tuple[str, str]]:
+    """Return a row with the old and the new value of some keys, if there are any."""
+    changes = [f"{key} {_brief(old)} → {_brief(new)}" for key, (old, new) in values.items()]
+    return [(heading, ", ".join(changes))] if changes else []
 
 
 def _brief(value: object) -> str:

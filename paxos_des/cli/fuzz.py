@@ -17,7 +17,7 @@ from paxos_des.cli.console import (
     progress,
     rate,
 )
-from paxos_des.cli.files import changed_rows, save_with_test, scenario_of
+from paxos_des.cli.files import changed_rows, rows_of_changes, save_with_test, scenario_of
 from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
@@ -26,6 +26,7 @@ from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import describe
 from paxos_des.simulation.untested import why_skipped
+from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
 OVERRIDES_SHOWN = 12
 """Overrides of a failure that are printed; its file has all."""
@@ -42,12 +43,13 @@ def fuzz(  # noqa: PLR0913 - one for each option
     checks: Sequence[str],
     settings: Sequence[str],
     jobs: int | None,
+    dask: str | None,
     out: Path | None,
     max_failures: int | None,
     as_json: bool,
 ) -> int:
     wanted = scenario_of(scenario, settings, protocol)
-    with progress("schedules") as line:
+    with progress("schedules") as line, requested_executor(dask, jobs, line.tell) as executor:
 
         def on_progress(now: FuzzProgress) -> None:
             shrinking = " (shrinking)" if now.is_shrinking else ""
@@ -59,7 +61,8 @@ def fuzz(  # noqa: PLR0913 - one for each option
             seeds,
             strategy=strategy,
             checks=tuple(checks) or CHECKS,
-            jobs=jobs or 1,
+            jobs=jobs if executor is None else count_workers(executor),
+            executor=executor,
             max_failures=max_failures,
             folder=out,
             save=save_with_test,
@@ -80,7 +83,7 @@ def _write(report: FuzzReport, folder: Path | None) -> None:
     print_table(_counts(report))
     for bug in report.bugs:
         print_text("", f"{bug.failure.check} is violated: {bug.failure.message}")
-        print_table(_bug(bug))
+        print_table(_bug(bug, report))
         if folder is not None:
             file = quote(str(folder / bug.report.file)) + options_to_open(scenario.protocol)
             page = (folder / bug.report.file).with_suffix(".html")
@@ -112,6 +115,10 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     if report.unanswered and expects_answers and scenario.liveness_deadline_us is None:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
+    if report.varied:
+        yield "varied", ", ".join(report.varied)
+    if report.never_ran:
+        yield "never ran", ", ".join(report.never_ran)
     yield from _skipped(report)
     now = max(0, done - report.before)  # before, more schedules may have been tried
     speed = f", {rate(now, report.seconds)} schedules/s" if now else ""
@@ -149,13 +156,16 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
         yield "unanswered", f"requests in {pluralize(report.unanswered, 'schedule')}"
 
 
-def _bug(bug: Bug) -> Iterator[Row]:
+def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
     """Yield how often a failure occurred, and the schedule that reproduces it."""
     failure = bug.failure
     yield "found", f"{pluralize(bug.count, 'time')}, first with seed {bug.report.seed}"
     core = "" if failure.core is None else f"; causal core: {pluralize(len(failure.core), 'event')}"
     more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"
     overrides = pluralize(len(failure.schedule), "override")
+    given, found = report.scenario.to_dict(), (failure.original or failure).scenario.to_dict()
+    varied = {key: (given[key], found[key]) for key in report.varied if given[key] != found[key]}
+    yield from rows_of_changes("variant", varied)
     yield from changed_rows(failure)
     yield "schedule", f"{overrides}, {bug.report.before:,} before shrinking{core}{more}"
     for override in failure.schedule[:OVERRIDES_SHOWN]:
@@ -201,6 +211,8 @@ def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
         "violated": report.violated,
         "unknown": report.unknown,
         "not_checked": report.skipped,
+        "varied": report.varied,
+        "never_ran": report.never_ran,
         "errors": report.errors,
         "behaviours": report.behaviours,
         "behaviours_once": report.once,

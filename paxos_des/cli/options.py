@@ -89,7 +89,9 @@ SCENARIO = Argument(
     "for a protocol of your own]",
 )
 JSON = Option(["--json", "as_json"], is_flag=True, help="Print one JSON document.")
-JOBS = Option(["--jobs"], type=count, metavar="N", help="Number of processes.  [default: 1]")
+JOBS = Option(
+    ["--jobs"], type=count, metavar="N", help="Number of processes.  [default: all cores]"
+)
 PROTOCOL = Option(
     ["--protocol"],
     metavar="NAME",

@@ -1,9 +1,7 @@
 """`paxos-des sweep`: run every combination of some scenario keys, and draw what clients see."""
 
 import warnings
-from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Executor
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Iterator, Sequence
 from math import isnan
 from pathlib import Path
 from shlex import quote
@@ -29,7 +27,7 @@ from paxos_des.sweep.plan import DEFAULT, parse_vary, read_plan
 from paxos_des.sweep.provenance import has_closed_loop, provenance
 from paxos_des.sweep.runner import sweep as run_sweep
 from paxos_des.sweep.store import EARLIER, FAILURES, FIGURE, TABLE
-from paxos_des.workers.dask_cluster import dask_executor
+from paxos_des.workers.dask_cluster import requested_executor
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -70,7 +68,7 @@ def sweep(  # noqa: PLR0913 - one for each option
         from paxos_des.sweep.plot import plot_service, save  # noqa: PLC0415
     with (
         progress("runs") as line,
-        _cluster(dask, jobs, line.tell) as executor,
+        requested_executor(dask, jobs, line.tell) as executor,
         warnings.catch_warnings(record=True) as left_out,
     ):
 
@@ -78,9 +76,7 @@ def sweep(  # noqa: PLR0913 - one for each option
             line.show(done, runs, f"{violated:,} violated")
 
         warnings.simplefilter("always")
-        table = run_sweep(
-            **wanted, out=out, jobs=jobs or 1, executor=executor, on_progress=on_progress
-        )
+        table = run_sweep(**wanted, out=out, jobs=jobs, executor=executor, on_progress=on_progress)
     varied = list(wanted["vary"])
     counts = {str(name): int((table["verdict"] == name).sum()) for name in EXIT_CODES}
     failures = [out / FAILURES / name for name in table["failure"].dropna()]
@@ -134,17 +130,6 @@ def _arguments(
         message = "--vary: expected each key once, with all its values: KEY=VALUE,VALUE"
         raise InputError(message)
     return {"vary": values, "scenario": scenario_of(scenario or DEFAULT, settings, protocol)}
-
-
-def _cluster(
-    address: str | None, jobs: int | None, tell: Callable[[str], object]
-) -> AbstractContextManager[Executor | None]:
-    if address is None:
-        return nullcontext()
-    if address != "local" and jobs is not None:
-        message = "--jobs: expected --dask local or no --dask: a cluster has its own processes"
-        raise InputError(message)
-    return dask_executor(address, jobs or 1, tell)
 
 
 def _earlier(out: Path) -> set[str]:

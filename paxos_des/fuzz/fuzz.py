@@ -5,7 +5,8 @@ if the run is interrupted or killed.
 
 Workers try chunks of seeds in any order. Their results are processed in the order of the seeds. So
 bugs, counts and behaviours do not depend on the number of processes, or on how often the run was
-interrupted and continued. `coverage-guided` is an exception: what it tries depends on earlier runs.
+interrupted and continued. `coverage-guided` learns within rounds of seeds, so its workers get whole
+rounds.
 """
 
 import time
@@ -42,8 +43,8 @@ from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.untested import warn_of_unused_classes
-from paxos_des.workers.pool import worker_pool
-from paxos_des.workers.shipment import OtherRunError
+from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
+from paxos_des.workers.shipment import OtherRunError, UnsendableError
 
 CHUNKS_AHEAD = 4
 """Chunks per process that are tried while a failure is shrunk."""
@@ -64,7 +65,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     *,
     strategy: str = DEFAULT,
     checks: Collection[str] = CHECKS,
-    jobs: int = 1,
+    jobs: int | None = 1,
     executor: Executor | None = None,
     max_failures: int | None = None,
     folder: Path | None = None,
@@ -84,7 +85,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         Names of the checks that judge the runs.
     jobs
         Number of processes; with 1, everything runs in this process. With more, each process
-        imports the main module, which therefore needs `if __name__ == "__main__":`.
+        imports the main module, which therefore needs `if __name__ == "__main__":`. None: this
+        process starts alone, and all cores join if the search is long.
     executor
         What tries the seeds instead, for example that of a Dask client; `jobs` is then the number
         of its workers.
@@ -107,12 +109,15 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         cannot explore the scenario, or a worker process dies.
     """
     stop_import()
+    starts_alone = jobs is None and executor is None
+    jobs = usable_cores() if jobs is None else jobs
     _check_arguments(scenario, seeds, checks, jobs)
     warn_of_unused_classes(scenario)
     config = FuzzConfig(
         scenario=scenario,
         strategy=strategy,
         checks=checks_of(scenario) if tuple(checks) == CHECKS else tuple(checks),
+        first_seed=seeds.start,
     )
     with ExitStack() as stack:
         worker = stack.enter_context(closing(Worker(config)))
@@ -132,6 +137,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         fuzzer = _Fuzzer(
             config=config, worker=worker, journal=journal, folder=folder, save=save,
             on_progress=on_progress, tell=tell, report=report, executor=executor,
+            starts_alone=starts_alone,
         )  # fmt: skip
         return fuzzer.run(max_failures)
 
@@ -183,6 +189,7 @@ class _Fuzzer:
     tell: Callable[[str], object]
     report: FuzzReport
     executor: Executor | None
+    starts_alone: bool
     bugs: dict[str, Bug] = field(default_factory=dict)
     throttles: defaultdict[str, ShrinkThrottle] = field(
         default_factory=lambda: defaultdict(ShrinkThrottle)
@@ -208,35 +215,56 @@ class _Fuzzer:
 
     def _chunks(self) -> Generator[Chunk]:
         """Yield the results of all seeds in their order: first those from the journal."""
-        seeds, jobs = self.report.seeds, self.report.jobs
+        seeds = self.report.seeds
         for chunk in () if self.journal is None else self.journal.chunks:
             if chunk.start < seeds.stop:
                 yield chunk
         untried = seeds[self.report.before :]
         if not untried:
             return
-        new = (
-            _try_here(self.worker, untried)
-            if jobs == 1 and self.executor is None
-            else self._try_in_workers(untried)
-        )
-        with closing(new):
+        with closing(self._try(untried)) as new:
             for chunk in new:
                 if self.journal is not None:
                     self.journal.add(chunk)
                 yield chunk
 
+    def _try(self, seeds: range) -> Generator[Chunk]:
+        """Yield the results of some seeds, from this process or from workers."""
+        jobs, spent_s = self.report.jobs, 0.0
+        if self.executor is not None or (jobs > 1 and not self.starts_alone):
+            yield from self._try_in_workers(seeds)
+            return
+        self.report.jobs = 1
+        for chunk in _try_here(self.worker, seeds):
+            yield chunk
+            spent_s += chunk.seconds
+            rest = range(chunk.stop, seeds.stop)
+            shared = len(rest) - self._left_in_round(rest.start)
+            shared_s = spent_s * shared / (chunk.stop - seeds.start)
+            if jobs > 1 and min(spent_s, shared_s) > ALONE_S:
+                self.report.jobs = min(jobs, 1 + -(-shared // self.worker.round_size))
+                yield from self._try_in_workers(rest)
+                return
+
+    def _left_in_round(self, seed: int) -> int:
+        """Return how many seeds there are from this one to the start of a round."""
+        return -self.worker.place_in_round(seed) % self.worker.round_size
+
     def _try_in_workers(self, seeds: range) -> Generator[Chunk]:
         """Yield the results of some seeds in their order; workers try them in any order."""
         scenario, jobs = self.config.scenario, self.report.jobs
-        size, unsent, files = 1, seeds, hashes_of(scenario.protocol)
+        begun = seeds[: self._left_in_round(seeds.start) if self.starts_alone else 0]
+        size, unsent, files = 1, seeds[len(begun) :], hashes_of(scenario.protocol)
         results: deque[Future[Chunk]] = deque()
         try:
             with worker_pool(RemoteWorker(self.config), [scenario], jobs, self.executor) as submit:
                 while seeds:
                     while unsent and len(results) < jobs * CHUNKS_AHEAD:
-                        results.append(submit(unsent[:size]))
-                        unsent = unsent[size:]
+                        count = size + self._left_in_round(unsent.start + size)
+                        results.append(submit(unsent[:count]))
+                        unsent = unsent[count:]
+                    yield from _try_here(self.worker, begun)
+                    seeds, begun = seeds[len(begun) :], range(0)
                     chunk = results.popleft().result()
                     size, seeds = _next_size(chunk), range(chunk.stop, seeds.stop)
                     # The worker has run the code of this process, whatever its own files hold.
@@ -247,6 +275,10 @@ class _Fuzzer:
             self.tell(
                 "a worker does not reproduce the runs of this process: going on without workers"
             )
+        except UnsendableError:
+            if not self.starts_alone:
+                raise
+        if seeds:
             self.report.jobs = 1
             yield from _try_here(self.worker, seeds)
 
@@ -262,15 +294,20 @@ class _Fuzzer:
                 report.errors += [] if finding.error is None else [(finding.seed, finding.error)]
                 continue
             report.violated += 1
-            if not self.throttles[finding.check].is_next() or finding.replay is None:
+            is_next = self.throttles[finding.check].is_next()
+            if not is_next or (whole := self.worker.with_schedule(finding)).replay is None:
                 report.not_shrunk[finding.check] += 1
                 continue
-            self._process_failure(finding, finding.check)
+            self._process_failure(whole, finding.check)
             if len(self.bugs) == max_failures:
                 stop, is_over = finding.seed + 1, True
         self.behaviours.append(chunk.behaviours[: BYTES_PER_BEHAVIOUR * (stop - chunk.start)])
         report.steps = max(report.steps, chunk.steps)
-        report.unanswered += chunk.unanswered
+        report.unanswered += chunk.unanswered.count("1", 0, stop - chunk.start)
+        earlier = report.never_ran if report.schedules else chunk.never_ran
+        report.never_ran = (
+            () if is_over else tuple(one for one in earlier if one in chunk.never_ran)
+        )
         for check, digits in chunk.skipped.items():
             report.skipped += Counter({check: digits.count("1", 0, stop - chunk.start)})
         report.schedules = stop - report.seeds.start

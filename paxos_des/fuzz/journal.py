@@ -2,7 +2,7 @@
 
 The file has JSON lines, and only grows. The first line says what is fuzzed. Every other line is the
 result of a chunk of seeds, in the order of the seeds, or of shrinking one failure. Results depend
-on the first line alone (except for a strategy that learns), so a run that continues can use them
+on the first line alone, so a run that continues can use them
 instead of computing them again.
 
 If the process is killed, at most the last line is incomplete; the next run removes it. Lines reach
@@ -18,6 +18,7 @@ from typing import Any, NoReturn
 import msgspec
 
 from paxos_des.errors import InputError, short_repr
+from paxos_des.fuzz.variation import varied_keys
 from paxos_des.fuzz.worker import Chunk, FuzzConfig, ShrinkReport
 from paxos_des.scenario.keys import FIELDS, format_keys
 from paxos_des.scenario.user_code import hash_of
@@ -39,6 +40,7 @@ def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
         "strategy": config.strategy,
         "checks": list(config.checks),
         "first seed": first_seed,
+        "varied": varied_keys(config.scenario, config.strategy),
         "code": _hash_of_code(config.scenario.protocol),
     }
 
@@ -159,7 +161,7 @@ class Journal:
             written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
             if name == "code":
                 self.has_other_code = written != wanted or wanted is None
-            elif (name, written) == ("version", 4):
+            elif (name, written) in (("version", 4), ("varied", None)):
                 continue  # other code wrote it, so its results are computed again
             elif written != wanted:
                 values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"

@@ -14,7 +14,8 @@ from typing import NamedTuple
 
 from paxos_des.checks.check import Verdict
 from paxos_des.failure import Failure
-from paxos_des.fuzz.strategies.pct import pct_bound
+from paxos_des.fuzz.strategies.pct import is_schedulable, pct_bound
+from paxos_des.fuzz.variation import varied_keys
 from paxos_des.fuzz.worker import ShrinkReport
 from paxos_des.scenario.scenario import Scenario
 
@@ -82,6 +83,13 @@ class FuzzReport:
     difference: str | None = None
     """Why a schedule that passed is not reproducible; None if all that were repeated are."""
     seconds: float = 0.0
+    never_ran: tuple[str, ...] = ()
+    """Functions of the user's protocol that no schedule called; empty after `max_failures`."""
+
+    @property
+    def varied(self) -> list[str]:
+        """The keys of the scenario that differ between schedules."""
+        return varied_keys(self.scenario, self.strategy)
 
     @property
     def verdict(self) -> Verdict:
@@ -121,8 +129,8 @@ class FuzzReport:
 
     @property
     def depths(self) -> tuple[PctGuarantee, ...]:
-        """The guarantees of PCT from depth 1 on; empty for other strategies."""
-        if self.strategy != "pct" or not self.steps:
+        """The guarantees of PCT from depth 1 on; empty for other strategies and timed runs."""
+        if self.strategy != "pct" or not self.steps or not is_schedulable(self.scenario):
             return ()
         bounds = pct_bound(len(self.scenario.node_names), self.steps)
         return tuple(

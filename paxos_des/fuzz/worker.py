@@ -13,7 +13,9 @@ from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import explain, why_not_reproducible
 from paxos_des.fuzz.strategies import make_strategy
+from paxos_des.fuzz.strategies.coverage_guided import CoverageGuided
 from paxos_des.fuzz.strategies.random_delays import Attempt
+from paxos_des.fuzz.unused_functions import UnusedFunctions
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
 from paxos_des.shrink.shrink import Shrunk, shrink, signature
@@ -24,6 +26,7 @@ SCHEDULES_SAVED = 64
 
 After the first 64 failures of a check, one in 64 is saved: the others are most likely the same bug.
 """
+SAVED_IN_LATER_ROUNDS = 4
 
 BYTES_PER_BEHAVIOUR = 8
 MESSAGE_MAX = 200
@@ -45,6 +48,7 @@ class FuzzConfig:
     scenario: Scenario
     strategy: str
     checks: tuple[str, ...]
+    first_seed: int = 0  # where the first round starts
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -66,12 +70,13 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     steps: int  # events in the longest run
     behaviours: bytes  # that of each seed, in 8 bytes, little-endian
     findings: list[Finding] = []
-    unanswered: int = 0  # runs in which some request had no answer at the end
+    unanswered: str = ""  # a digit for each seed: 1 if some request had no answer at the end
     files: Hashes = {}
     """The hashes of the user's files on which the results depend, without those of earlier chunks
     of the same worker."""
     skipped: dict[str, str] = {}
     """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
+    never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
 
     def __post_init__(self) -> None:
         """Reject what this package did not write: msgspec raises a ValidationError."""
@@ -113,6 +118,10 @@ class Worker:
         self._failures: dict[str, int] = {}
         self._is_users = bool(user_modules(config.scenario.protocol))
         self._modules = 0
+        self._unused = UnusedFunctions(config.scenario)
+        self._learner = self._strategy if isinstance(self._strategy, CoverageGuided) else None
+        self._next_seed = config.first_seed
+        self.round_size = 1 if self._learner is None else self._learner.round_size
         self._files: Hashes = {}
         self._fresh_process = FreshProcess(config.scenario.protocol)
 
@@ -125,13 +134,28 @@ class Worker:
         self._fresh_process.close()
 
     def try_seeds(self, seeds: range) -> Chunk:
-        """Run the schedules of some seeds."""
+        """Run the schedules of some seeds. The results do not depend on earlier calls."""
+        with self._unused.watching():
+            if seeds.start != self._next_seed and (done := self.place_in_round(seeds.start)):
+                self._try(range(seeds.start - done, seeds.start))  # to learn from them again
+            chunk = self._try(seeds)
+        self._next_seed = seeds.stop
+        return msgspec.structs.replace(chunk, files=self._new_files(), never_ran=self._unused.names)
+
+    def place_in_round(self, seed: int) -> int:
+        """Return on how many seeds before it the schedule of a seed depends."""
+        return (seed - self._config.first_seed) % self.round_size
+
+    def _try(self, seeds: range) -> Chunk:
         began_s = time.perf_counter()
         behaviours = bytearray()
         findings: list[Finding] = []
-        steps = unanswered = 0
+        steps, unanswered = 0, set[int]()
         skipped: dict[str, set[int]] = {}
         for seed in seeds:
+            if self._learner is not None and self.place_in_round(seed) == 0:
+                self._learner.start_round()
+                self._failures.clear()
             try:
                 attempt = self._strategy.attempt(seed)
             except AssertionError as error:
@@ -141,7 +165,8 @@ class Worker:
                 continue
             behaviours += attempt.behaviour.to_bytes(BYTES_PER_BEHAVIOUR, "little")
             steps = max(steps, attempt.steps)
-            unanswered += isinstance(attempt, Attempt) and attempt.unanswered > 0
+            if isinstance(attempt, Attempt) and attempt.unanswered:
+                unanswered.add(seed)
             for check in self._config.checks:
                 if attempt.verdicts.get(check, "not checked") == "not checked":
                     skipped.setdefault(check, set()).add(seed)
@@ -154,12 +179,11 @@ class Worker:
             steps=steps,
             behaviours=bytes(behaviours),
             findings=findings,
-            unanswered=unanswered,
+            unanswered="".join("01"[seed in unanswered] for seed in seeds).rstrip("0"),
             skipped={
                 check: "".join("01"[seed in found] for seed in seeds)
                 for check, found in skipped.items()
             },
-            files=self._new_files(),
         )
 
     def _new_files(self) -> Hashes:
@@ -177,10 +201,17 @@ class Worker:
             return Finding(seed)
         check = attempt.violation.check
         count = self._failures[check] = self._failures.get(check, 0) + 1
-        if count > SCHEDULES_SAVED and count % SCHEDULES_SAVED:
+        is_later = self._learner is not None and seed >= self._config.first_seed + self.round_size
+        saved = SAVED_IN_LATER_ROUNDS if is_later else SCHEDULES_SAVED
+        if count > saved and count % SCHEDULES_SAVED:
             return Finding(seed, check)
-        schedule = [override.to_dict() for override in attempt.schedule()]
-        return Finding(seed, check, (attempt.scenario.to_dict(), schedule))
+        return _with_replay(seed, check, attempt)
+
+    def with_schedule(self, finding: Finding) -> Finding:
+        """Return a finding with its schedule, if that was saved or depends on its seed alone."""
+        if finding.replay is not None or self._learner is not None:
+            return finding
+        return _with_replay(finding.seed, finding.check, self._strategy.attempt(finding.seed))
 
     def repeat(self, finding: Finding) -> Failure | str:
         """Repeat the run of a finding, and return its failure; or the reason if the check is not
@@ -209,6 +240,11 @@ class Worker:
         return RunRequest.of(self._config.scenario, seed=seed, checks=self._config.checks)
 
 
+def _with_replay(seed: int, check: str | None, attempt: Attempt | ScheduledRun) -> Finding:
+    schedule = [override.to_dict() for override in attempt.schedule()]
+    return Finding(seed, check, (attempt.scenario.to_dict(), schedule))
+
+
 def shrink_within_budget(failure: Failure) -> tuple[ShrinkReport, Shrunk]:
     """Shrink a failure, for at most `SHRINK_S`."""
     events = failure.replay("nothing").stats.events
@@ -230,11 +266,14 @@ class RemoteWorker:
     def __init__(self, config: FuzzConfig) -> None:
         self._fields = {one.name: getattr(config, one.name) for one in fields(config)}
         self._scenario = self._fields.pop("scenario").to_dict()
+        self._given_keys = sorted(config.scenario.given_keys)
 
     @cached_property
     def _worker(self) -> Worker:
         scenario = Scenario.from_dict(self._scenario, where="scenario")
-        return Worker(FuzzConfig(scenario=scenario, **self._fields))
+        return Worker(
+            FuzzConfig(scenario=scenario.with_given_keys(self._given_keys), **self._fields)
+        )
 
     def __call__(self, seeds: range) -> Chunk:
         return self._worker.try_seeds(seeds)

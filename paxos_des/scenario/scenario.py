@@ -86,7 +86,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         }
         if isinstance(keys.get("settings"), ProtocolSettings):  # `dataclasses.replace` passes them
             values["settings"] = keys.pop("settings")
-        self._set(values, ("", keys))
+        self._set(values | {"given_keys": frozenset()}, ("", keys))
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - of any key
         """Return a setting of the protocol, or else the default of one of the default protocol."""
@@ -100,7 +100,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     def __getstate__(self) -> dict[str, Any]:
         """Return the values of the keys, without what was computed from them."""
-        return {name: getattr(self, name) for name in (*FIELDS, "settings")}
+        return {name: getattr(self, name) for name in (*FIELDS, "settings", "given_keys")}
 
     def __repr__(self) -> str:
         """Return code that makes this scenario, if possible from the preset of the same name."""
@@ -139,7 +139,18 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             known = f"{', '.join(cls.names())}, or a TOML file"
             message = f"unknown scenario {short_repr(name)}{hint}; known are {known}"
             raise ScenarioError(message)
-        return cls.load(SHIPPED / f"{name}.toml")
+        return cls.load(SHIPPED / f"{name}.toml").with_given_keys(())
+
+    @cached_property
+    def given_keys(self) -> frozenset[str]:
+        """The keys that a user has set, to whatever value. Fuzzing does not vary them."""
+        return frozenset(self.to_dict())  # only for an old pickle: `_change` keeps the value
+
+    def with_given_keys(self, keys: Iterable[str]) -> "Scenario":
+        """Return an equal scenario with other `given_keys`."""
+        scenario = self.__class__.__new__(self.__class__)
+        vars(scenario).update(self.__getstate__(), given_keys=frozenset(keys))
+        return scenario
 
     @classmethod
     def names(cls) -> tuple[str, ...]:
@@ -407,6 +418,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """Change some keys. Settings that a new protocol does not have are dropped."""
         values, given = vars(self), self.parse(keys, where)
         values |= {name: value for name, value in given.items() if name in FIELDS}
+        values["given_keys"] |= {name.removesuffix("_us") for name in given}
         protocol = self.definition
         declared, settings = declared_keys(protocol.settings_type), vars(self.settings) | given
         values["settings"] = protocol.settings_type(

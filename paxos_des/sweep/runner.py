@@ -3,9 +3,9 @@
 import math
 import time
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from concurrent.futures import Executor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from hashlib import sha256
 from itertools import groupby
@@ -28,8 +28,8 @@ from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
 from paxos_des.sweep.plan import DEFAULT, Cell, Point, Settings, Vary, points_of
 from paxos_des.sweep.provenance import provenance_text
 from paxos_des.sweep.store import ResultStore
-from paxos_des.workers.pool import worker_pool
-from paxos_des.workers.shipment import hashes_in_memory
+from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
+from paxos_des.workers.shipment import UnsendableError, hashes_in_memory
 
 RUNS_PER_TASK = 25
 """Enough to make up for the cost of a task, and few enough to keep all processes busy."""
@@ -63,7 +63,7 @@ def sweep(
     metrics: OwnMetrics | None = None,
     extend: Callable[[Cluster], object] | None = None,
     out: str | Path | None = None,
-    jobs: int = 1,
+    jobs: int | None = 1,
     executor: Executor | None = None,
     on_progress: OnProgress | None = None,
     **settings: object,
@@ -87,7 +87,7 @@ def sweep(
         stopped continues there with the points that are not finished. The table and the figure of
         another sweep move to `earlier/`.
     jobs
-        Number of processes.
+        Number of processes. None: this process starts alone, and all cores join in a long sweep.
     executor
         What runs the tasks instead, for example that of a Dask client.
     on_progress
@@ -110,7 +110,7 @@ def sweep(
     scenario = Scenario.named(scenario) if isinstance(scenario, str) else scenario
     if not isinstance(scenario, Scenario):
         parse.reject("scenario", scenario, "a Scenario, or the name of one")
-    if type(jobs) is not int or jobs < 1:
+    if jobs is not None and (type(jobs) is not int or jobs < 1):
         parse.reject("jobs", jobs, "an integer from 1")
     wanted: Settings = parse.convert(settings, Settings, "sweep")
     points, left_out = points_of(vary, scenario, wanted.replications)
@@ -176,9 +176,14 @@ def _key(point: Point, settings: Settings, code: dict[str, Hashes]) -> str:
 
 @contextmanager
 def _results(
-    tasks: list[Task], jobs: int, executor: Executor | None
+    tasks: list[Task], jobs: int | None, executor: Executor | None
 ) -> Iterator[Iterator[list[Row]]]:
     """Run tasks, and give their results in the same order."""
+    if jobs is None and executor is None:
+        with closing(_alone_at_first(tasks)) as results:
+            yield results
+        return
+    jobs = jobs or 1
     if not tasks or (executor is None and jobs == 1):
         yield map(run_task, tasks)
         return
@@ -193,6 +198,20 @@ def _results(
         )
         futures = list(map(submit, sent))[::-1]
         yield (futures.pop().result() for _ in tasks)
+
+
+def _alone_at_first(tasks: list[Task]) -> Generator[list[Row]]:
+    """Yield the results of tasks: from this process, and from all cores once that pays."""
+    began_s, done = time.perf_counter(), 0
+    while done < len(tasks) and time.perf_counter() - began_s < ALONE_S:
+        yield run_task(tasks[done])
+        done += 1
+    jobs = min(usable_cores(), len(tasks) - done)
+    with suppress(UnsendableError), _results(tasks[done:], jobs, None) as results:
+        for rows in results:
+            yield rows
+            done += 1
+    yield from map(run_task, tasks[done:])
 
 
 def _run_sent(

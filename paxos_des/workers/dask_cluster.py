@@ -5,17 +5,36 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any
 
 from paxos_des.errors import InputError, short_repr
 from paxos_des.support.child_processes import ignore_sigint_in_children
 from paxos_des.support.extras import require_packages
+from paxos_des.workers.pool import usable_cores
 
 CONNECT_S = 5.0
 """The time that a scheduler has to answer."""
 WATCH_EVERY_S = 1.0
 GREETING_BYTES_MAX = 65_536
+
+
+def requested_executor(
+    address: str | None, jobs: int | None, tell: Callable[[str], object]
+) -> AbstractContextManager[Executor | None]:
+    """Give the executor that `--dask` and `--jobs` ask for; None without `--dask`."""
+    if address is None:
+        return nullcontext()
+    if address != "local" and jobs is not None:
+        message = "--jobs: expected --dask local or no --dask: a cluster has its own processes"
+        raise InputError(message)
+    return dask_executor(address, jobs or usable_cores(), tell)
+
+
+def count_workers(executor: Any) -> int:  # noqa: ANN401 - Dask has no types
+    """Return the number of workers behind an executor of Dask, once there is one."""
+    executor.submit(int).result()
+    return max(1, len(executor._client.nthreads()))
 
 
 @contextmanager

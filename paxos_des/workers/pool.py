@@ -1,6 +1,7 @@
 """The workers of sweeps and of fuzzing: processes of this machine, or any executor."""
 
 import multiprocessing
+import os
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import BrokenExecutor, CancelledError, Executor, Future
 from contextlib import contextmanager, nullcontext
@@ -11,6 +12,15 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.child_processes import process_pool
 from paxos_des.workers.shipment import Function, run_shipped, shipping
+
+ALONE_S = 1.0
+"""Unless a number of processes is given, workers start only after this much work."""
+
+
+def usable_cores() -> int:
+    if hasattr(os, "sched_getaffinity"):
+        return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1
 
 
 @contextmanager

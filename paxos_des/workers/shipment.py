@@ -44,6 +44,10 @@ class OtherRunError(InputError):
     """A worker does not reproduce a run of its client."""
 
 
+class UnsendableError(InputError):
+    """The user's code cannot be sent to a worker."""
+
+
 class Shipment(NamedTuple):
     """What a worker gets with each task."""
 
@@ -170,7 +174,7 @@ def _unpack(shipment: Shipment) -> tuple[_Code, Function]:
 
 
 def _cannot_send(problem: str) -> InputError:
-    return InputError(f"cannot send your code to a worker ({problem}): use --jobs 1")
+    return UnsendableError(f"cannot send your code to a worker ({problem}): use --jobs 1")
 
 
 @contextmanager

@@ -7,17 +7,19 @@ Prefixes that were replayed less often come first, and those that end where ther
 values, or where only one leader has learned a value.
 
 This finds bugs that need three competing ballots. But controlled scheduling has no clocks and no
-injected faults, so every other seed has random delays. They find most bugs.
+injected faults, so every other seed has random delays. They find most bugs, and run the
+variants of `variation`. If timers have to fire on time, `branching` makes the guided runs.
 """
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from paxos_des.errors import ScenarioError
+from paxos_des.fuzz.strategies.branching import Branching
 from paxos_des.fuzz.strategies.overlapping_rounds import OverlappingRounds
+from paxos_des.fuzz.strategies.pct import is_schedulable
 from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.fuzz.variation import Variation
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
@@ -29,6 +31,10 @@ CANDIDATES = 24
 """So many prefixes are drawn, and the best of them is replayed."""
 PREFIXES_MAX = 4096
 """Size of the corpus; the oldest prefixes are removed."""
+
+ROUND_WORK = 2**16
+"""Seeds of a round, times requests, times nodes. A round then takes a few seconds."""
+ROUND_MIN, ROUND_MAX = 32, 4096
 
 MUTATIONS = ("splice", "change", "cut", "extend", "extend", "extend", "extend", "extend")
 """What is done with a prefix. In each case, another scheduler continues at its end."""
@@ -128,19 +134,34 @@ class CoverageGuided:
     """Continues earlier runs from where they reached a new state; every other run is random."""
 
     def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
-        self._random_delays = RandomDelays(scenario, checks)
         self._checks = checks
+        self._variation = Variation(scenario)
+        self._scenario = limit_requests(scenario) if is_schedulable(scenario) else None
+        work = (scenario.total_requests or Scenario.requests) * len(scenario.node_names)
+        self.round_size = min(max(ROUND_WORK // work, ROUND_MIN), ROUND_MAX)
+        self.start_round()
+
+    def start_round(self) -> None:
+        """Discard what was learned. Rounds are independent, so any process can try any of them."""
         self.corpus = Corpus()
-        self._scenario: Scenario | None = None
-        with suppress(ScenarioError):  # then, all runs are random
-            self._scenario = limit_requests(scenario)
+        self._branching = Branching(self._checks)
+        self._random_runs = 0
+
+    def _attempt_random(self, seed: int) -> Attempt:
+        scenario = self._variation.scenario_of(seed, self._random_runs)
+        self._random_runs += 1
+        if self._scenario is None:
+            return self._branching.attempt(scenario, seed)
+        return RandomDelays(scenario, self._checks).attempt(seed)
 
     def attempt(self, seed: int) -> Attempt | ScheduledRun:
-        if self._scenario is None:
-            return self._random_delays.attempt(seed)
         own_seed, is_guided = divmod(seed, 2)
+        if self._scenario is None:
+            if is_guided and self._branching.routes:
+                return self._branching.continue_rare(Random(seed, "branching"))
+            return self._attempt_random(seed)
         if not is_guided:
-            return self._random_delays.attempt(own_seed)
+            return self._attempt_random(own_seed)
         random = Random(own_seed, "coverage-guided")
         prefix = mutate(self.corpus, random)
         scheduler = PrefixScheduler(prefix, OverlappingRounds(random.getrandbits64()))

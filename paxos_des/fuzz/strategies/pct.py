@@ -10,6 +10,13 @@ also fire early, messages are lost, and nodes crash. The guarantee does not need
 most bugs do.
 """
 
+from functools import partial
+
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import checks_of
+from paxos_des.errors import ScenarioError
+from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.fuzz.strategies.timed_pct import prioritize
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
@@ -82,13 +89,29 @@ class PctStrategy:
     """Random priorities of nodes, of which some drop at random steps."""
 
     def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
-        self._scenario = limit_requests(scenario)
-        self._checks = checks
-        self._steps_max = steps_of(self._scenario)[1]
+        self._timed: RandomDelays | None = None
+        if is_schedulable(scenario):
+            self._scenario = limit_requests(scenario)
+            self._checks = checks
+            self._steps_max = steps_of(self._scenario)[1]
+        else:  # a deadline does not allow for a node that is slow on purpose
+            checks = checks_of(scenario) if checks == CHECKS else checks
+            self._timed = RandomDelays(scenario, tuple(one for one in checks if one != "liveness"))
 
-    def attempt(self, seed: int) -> ScheduledRun:
+    def attempt(self, seed: int) -> Attempt | ScheduledRun:
+        if self._timed is not None:
+            return self._timed.attempt(seed, partial(prioritize, seed, DEPTH_MAX))
         scheduler = Pct(seed, self._steps_max)
         return run_scheduled(self._scenario, scheduler, self._checks, seed=seed)
+
+
+def is_schedulable(scenario: Scenario) -> bool:
+    """Whether a scheduler may pick the order of all events, including timers."""
+    try:
+        limit_requests(scenario)
+    except ScenarioError:
+        return False
+    return True
 
 
 def pct_bound(nodes: int, steps: int) -> tuple[float, ...]:

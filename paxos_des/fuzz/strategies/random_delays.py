@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from paxos_des.checks.check import Verdict, Violation
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.run import simulate
@@ -31,14 +32,20 @@ class RandomDelays:
     scenario: Scenario
     checks: tuple[str, ...]
 
-    def attempt(self, seed: int) -> Attempt:
+    def attempt(self, seed: int, steer: Callable[[Cluster], object] = id) -> Attempt:
+        """Run a seed. `steer` may change how the choices of the cluster are drawn."""
         behaviour = TraceSignature()
+
+        def extend(cluster: Cluster) -> None:
+            behaviour.observe(cluster)
+            steer(cluster)
+
         run = simulate(
             self.scenario,
             seed=seed,
             record="nothing",
             checks=self.checks,
-            extend=behaviour.observe,
+            extend=extend,
         )
         return Attempt(
             run.verdict,

@@ -5,7 +5,7 @@ from hashlib import sha256
 import pytest
 from failures import violated_by
 
-from paxos_des.errors import InputError, ScenarioError
+from paxos_des.errors import InputError
 from paxos_des.fuzz.strategies import DEFAULT, STRATEGIES, make_strategy
 from paxos_des.scenario.scenario import Scenario
 
@@ -17,7 +17,7 @@ LEASES = DUEL.replace(reads="lease", phase1="stable", state_machine="kv", max_sl
 BEHAVIOURS = {
     "random-delays": "11da0d8b6b96cf8b",
     "pct": "485132d8e623806d",
-    "coverage-guided": "5014006d6952371b",
+    "coverage-guided": "097b3346e542d2f5",
 }
 """Digests of what the first seeds do. Reports and journals identify failures by strategy and
 seed.
@@ -69,15 +69,14 @@ def test_the_schedule_of_a_seed_does_not_depend_on_earlier_runs() -> None:
 
 def test_coverage_guided_search_has_random_delays_in_every_other_run() -> None:
     """Controlled scheduling ignores faults and cannot run leases, so others are needed."""
-    with pytest.raises(ScenarioError, match="lease"):
-        make_strategy("pct", LEASES, CHECKS)
     lossy = Scenario.named("lossy")
     for scenario, own_seeds in (
         (DUEL, {0: 0, 2: 1, 4: 2, 20: 10}),
         (lossy, {0: 0, 2: 1, 4: 2, 20: 10}),
-        (LEASES, {0: 0, 1: 1, 2: 2, 3: 3}),
+        (LEASES, {0: 0, 2: 2, 4: 4, 20: 20}),
     ):
-        guided = make_strategy("coverage-guided", scenario, CHECKS)
+        fixed = scenario.with_given_keys(scenario.to_dict())
+        guided = make_strategy("coverage-guided", fixed, CHECKS)
         random_delays = make_strategy("random-delays", scenario, CHECKS)
         for seed, own_seed in own_seeds.items():
             attempt, expected = guided.attempt(seed), random_delays.attempt(own_seed)

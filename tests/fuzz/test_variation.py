@@ -1,0 +1,49 @@
+"""Variants differ from a scenario only where its user and its assumptions allow it."""
+
+import pickle
+
+from paxos_des import Scenario
+from paxos_des.fuzz.variation import SMALL_FIRST, Variation, alternatives
+from paxos_des.sim.delays import ALL, quantile_function
+
+OWN = Scenario.named("own")
+
+
+def variants(scenario):
+    variation = Variation(scenario)
+    return [variation.scenario_of(seed, seed) for seed in range(24)]
+
+
+def test_small_runs_come_first_and_the_scenario_itself_follows():
+    found = variants(OWN)
+
+    assert {one.requests for one in found[:SMALL_FIRST]} == {6}
+    assert found[SMALL_FIRST] is OWN
+    for key in ("requests", "think_max_us", "drop", "duplicate", "delay", "nemesis"):
+        assert len({getattr(one, key) for one in found}) > 1, key
+
+
+def test_a_key_that_was_set_stays_even_if_it_has_the_value_of_the_preset(tmp_path):
+    (tmp_path / "own.toml").write_text(
+        'max_in_flight = 1\ndrop = 0.01\nthink_max = "100ms"\n[nemesis]\n'
+    )
+    for scenario in (
+        OWN.with_settings(["drop=0.01", "think_max=100ms", "nemesis.every=50ms"]),
+        OWN.replace(drop=0.01).replace(think_max_us=100_000, nemesis=OWN.nemesis),
+        Scenario(max_in_flight=1, drop=0.01, think_max="100ms", nemesis={}),
+        Scenario.load(tmp_path / "own.toml"),
+    ):
+        for one in (scenario, pickle.loads(pickle.dumps(scenario))):  # noqa: S301
+            assert alternatives(one).keys() - {"duplicate", "delay"} == {"requests"}
+
+
+def test_no_fault_is_added_and_no_delay_leaves_its_range():
+    assert list(alternatives(Scenario())) == ["requests"]
+    for one in variants(OWN):
+        sample = quantile_function(one.delay).sample
+        assert 1_000 <= sample(0) <= sample(ALL - 1) <= 1_000_000
+        assert one.nemesis is None or one.nemesis.kinds == OWN.nemesis.kinds
+
+
+def test_with_a_deadline_only_the_number_of_requests_varies():
+    assert list(alternatives(OWN.replace(liveness_deadline="2s"))) == ["requests"]
