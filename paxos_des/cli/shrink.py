@@ -50,6 +50,7 @@ def shrink(*, file: Path, out: Path | None, trust: bool, as_json: bool) -> int:
                 "core": None if small.core is None else len(small.core),
                 "changes": small.scenario_changes,
                 "runs": shrunk.runs,
+                "passes": shrunk.statistics,
                 "is_minimal": shrunk.is_minimal,
                 "failure": small.to_dict(),
                 "version": __version__,

@@ -294,11 +294,17 @@ def exception_of(message: str) -> tuple[str, ...]:
     empty if there is none.
     """
     found = _EXCEPTION.fullmatch(message)
-    return () if found is None else (found[1] or "", found[2])
+    return () if found is None else (found[1] or "", found[3])
+
+
+def cause_of(message: str) -> tuple[str, ...]:
+    """Return `exception_of` with the line, which tells bugs apart while the code is the same."""
+    found = _EXCEPTION.fullmatch(message)
+    return () if found is None else found.groups("")
 
 
 _EXCEPTION = re.compile(
-    r"(?:[\w-]+, \w+: (?:([A-Z]\w*(?:Error|Exception)): )?)?.*\(\S+, line \d+, in (\w+)\)"
+    r"(?:[\w-]+, \w+: (?:([A-Z]\w*(?:Error|Exception)): )?)?.*\(\S+, line (\d+), in (\w+)\)"
 )
 
 

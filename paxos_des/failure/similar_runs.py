@@ -5,6 +5,7 @@ from itertools import count
 import msgspec
 
 from paxos_des.failure.failure import Failure, is_same_bug
+from paxos_des.failure.possible_runs import is_possible
 from paxos_des.failure.size_limits import fault_of, limit_trace
 from paxos_des.sim.choices import Choice, Random
 from paxos_des.simulation.run import simulate
@@ -44,9 +45,11 @@ def find_again(failure: Failure, events: int) -> Failure | None:
             extend=limit_trace,
         )
         if is_same_bug(run.first_violation, failure):
-            return Failure.of(
+            similar = Failure.of(
                 failure.scenario, run.unverified_schedule(), failure.check, failure.found
             )
+            if similar is not None and is_possible(similar):
+                return similar
         events -= run.stats.events + EVENTS_PER_START
     return None
 

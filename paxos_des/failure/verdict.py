@@ -8,6 +8,7 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.errors import InputError, short_repr
 from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
+from paxos_des.failure.possible_runs import is_possible
 from paxos_des.failure.reproducibility import why_not_reproducible
 from paxos_des.failure.similar_runs import with_current_code
 from paxos_des.failure.size_limits import limit_trace
@@ -80,11 +81,11 @@ def _in_other_runs(failure: Failure, run: Run) -> Replayed | None:
         (original, SIMILAR_EVENTS // 2, "in a run similar to the one that was found"),
     ):
         similar = None if start is None else with_current_code(start, events)
-        if similar is not None:
+        if similar is not None and is_possible(similar):
             reason = f"{failure.check} is violated {where}: {similar.message}"
             return Replayed(failure, "violated", reason, run, similar)
     other = None if original is None else original.replay("nothing").first_violation
-    if other is None or run.first_violation is not None:
+    if other is None or is_same_bug(other, failure) or run.first_violation is not None:
         return None
     reason = f"this bug does not occur, but the schedule that was found violates {other.check}"
     return Replayed(failure, "unknown", f"{reason}: {other.message}", run)

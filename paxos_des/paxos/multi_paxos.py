@@ -71,7 +71,7 @@ class Paxos(ProtocolDefinition):
     view: str = field(default="paxos_des.paxos.view.paxos_view:PAXOS_VIEW", kw_only=True)
 
     preset = "2009"
-    is_asynchronous = True  # leases read clocks, and do not rely on timers
+    is_asynchronous = True  # except with leases, which have a `tolerated_drift`
     settings_type = PaxosSettings
     fault_mix = FaultMix(swarms=False, crashes_after_send=False, pauses_everyone=False)
     trace_types = TRACE_TYPES

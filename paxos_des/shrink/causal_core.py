@@ -13,13 +13,14 @@ makes the script shorter.
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import islice, permutations
+from math import inf
+from time import process_time
 
 from paxos_des.checks.check import Violation
-from paxos_des.errors import ScenarioError
 from paxos_des.failure import Failure
+from paxos_des.failure.failure import cause_of
 from paxos_des.names import NodeId, client_name, index_of, leader_name
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scheduled_run import schedulable, scheduled_choices
 from paxos_des.shrink.event_script import (
     EventName,
     ScriptedEnvironment,
@@ -30,6 +31,7 @@ from paxos_des.shrink.executed_events import executed_events
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation import Simulation
+from paxos_des.simulation.scheduled_run import scheduled_choices, without_timed_faults
 
 RUNS_MAX = 1_000
 """Runs that the search takes by default."""
@@ -42,7 +44,11 @@ Core = tuple[EventName, ...]
 
 
 def causal_core(
-    failure: Failure, *, runs_max: int = RUNS_MAX, events: Sequence[EventName] | None = None
+    failure: Failure,
+    *,
+    runs_max: int = RUNS_MAX,
+    events: Sequence[EventName] | None = None,
+    ends_at_s: float = inf,
 ) -> Core:
     """Return the causal core of a failure; only the violated check is run.
 
@@ -52,13 +58,14 @@ def causal_core(
     The core is 1-minimal: no single event can be removed (Zeller and Hildebrandt, *Simplifying and
     Isolating Failure-Inducing Input*, IEEE TSE 2002). That is a local minimum. So the search is
     repeated from scripts without detours, and the smallest core is returned. After `runs_max` runs,
-    it is the best one so far. The search starts with `events`, or with those of the failing run.
+    or when `process_time` reaches `ends_at_s`, it is the best one so far. The search starts with
+    `events`, or with those of the failing run.
     """
-    try:
-        scenario = schedulable(failure.scenario)
-    except ScenarioError:
+    scenario = failure.scenario
+    if process_time() >= ends_at_s or scenario.definition.tolerated_drift(scenario) is not None:
         return ()
-    search = CausalCoreSearch(scenario, failure, runs_max)
+    scenario = without_timed_faults(scenario)
+    search = CausalCoreSearch(scenario, failure, runs_max, ends_at_s)
     past = search.start(executed_events(failure) if events is None else events)
     if past is None:
         return ()
@@ -75,16 +82,21 @@ class CausalCoreSearch:
     same requests as in the failure's schedule. The search is over after `runs_max` runs.
     """
 
-    def __init__(self, scenario: Scenario, failure: Failure, runs_max: int) -> None:
+    def __init__(
+        self, scenario: Scenario, failure: Failure, runs_max: int, ends_at_s: float = inf
+    ) -> None:
         self.scenario = scenario
-        self._check = failure.check
-        self._requests = tuple(one for one in failure.schedule if one.key.kind == "operation")
+        self._check, self._cause = failure.check, cause_of(failure.message)
+        self._requests = tuple(
+            one for one in failure.schedule if one.key.kind in ("operation", "random")
+        )
         self.runs_max = runs_max
+        self._ends_at_s = ends_at_s
         self.runs = 0
 
     @property
     def is_over(self) -> bool:
-        return self.runs >= self.runs_max
+        return self.runs >= self.runs_max or process_time() >= self._ends_at_s
 
     def start(self, script: Sequence[EventName]) -> list[EventName] | None:
         """Return the causal past of a script's violation; None if there is no violation."""
@@ -151,6 +163,7 @@ class CausalCoreSearch:
         scheduler = ScriptedScheduler(script, trace)
         env = ScriptedEnvironment(scheduler, len(script))
         choices = scheduled_choices(self.scenario, None, self._requests)
+        choices.keyed_places = frozenset(one.key.place for one in self._requests)
         simulation = Simulation(self.scenario, choices, trace, (self._check,), env=env)
         try:
             simulation.run()
@@ -159,7 +172,11 @@ class CausalCoreSearch:
             # violation that we look for.
             return None
         simulation.break_cycles()
-        violations = (one for one in simulation.suite.violations if one.check == self._check)
+        violations = (
+            one
+            for one in simulation.suite.violations
+            if one.check == self._check and cause_of(one.message) == self._cause
+        )
         violation = next(violations, None)
         return None if violation is None else (env, scheduler, violation)
 

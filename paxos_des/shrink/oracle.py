@@ -3,22 +3,54 @@
 Only the violated check is run, and nothing is random: choices without an override have their
 default. The run ends with the violation. Overrides that the run did not use are removed
 from the result at once. Answers are cached.
+
+Runs advance in slices. So one ends early if it cannot win any more, or if the time is up.
 """
 
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from math import inf
 from typing import Any
 
 import msgspec
 
+from paxos_des.checks.check import Violation
+from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import InputError, short_repr
-from paxos_des.failure import Failure, is_same_bug, limit_trace, replay
-from paxos_des.run import simulate
+from paxos_des.failure import Failure, is_same_bug
+from paxos_des.failure.failure import cause_of
+from paxos_des.failure.possible_runs import WatchedChoices, allows_any_timing, could_be_drawn
+from paxos_des.failure.size_limits import ENTRIES_MAX
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.choice_passes import complexity
 from paxos_des.shrink.scenario_passes import Schedule, changed_numbers, size_of
+from paxos_des.sim.choices import Choice
+from paxos_des.sim.trace import Trace
+from paxos_des.simulation import Simulation
+
+SLICE_EVENTS = 25
+"""A slice of a run has about so many events."""
+LONGER_FACTOR, LONGER_EVENTS = 4, 2_000
+"""A run is given up if it has so many times the events of the failure that was found, and more."""
+START_EVENTS = 25
+"""Starting a run takes as long as so many events."""
+
+
+class _PassStalledError(Exception):
+    """A pass has used its allowance."""
+
+
+@dataclass(slots=True)
+class PassStatistics:
+    """What a pass has cost and achieved."""
+
+    calls: int = 0
+    runs: int = 0
+    events: int = 0
+    shrinks: int = 0  # how often it found a new smallest failure
+    removed: int = 0  # overrides
 
 
 class BudgetExhaustedError(Exception):
@@ -51,8 +83,19 @@ def measure(failing: FailingSchedule) -> tuple[Any, ...]:
     )
 
 
+def smaller_of(one: FailingSchedule, other: FailingSchedule) -> FailingSchedule:
+    counts = [len(it.schedule) + len(it.scenario.faults) for it in (one, other)]
+    if counts[0] != counts[1]:  # measuring a long schedule takes as long as its run
+        return one if counts[0] < counts[1] else other
+    return min(one, other, key=measure)
+
+
+ShrinkPass = Callable[[FailingSchedule], FailingSchedule]
+"""Returns a failing schedule from which the search goes on; the same one if it finds none."""
+
+
 class Oracle:
-    """Runs schedules, counts the runs, and remembers the smallest schedule that fails in `best`.
+    """Runs passes and schedules, counts their cost, and remembers the smallest failure in `best`.
 
     `failure` tells which violations are the same bug. If its schedule does not violate its check,
     it is an InputError. The number of runs and the seconds of CPU time can be limited: then, a
@@ -62,33 +105,62 @@ class Oracle:
     def __init__(
         self, failure: Failure, runs_max: int | None = None, seconds_max: float | None = None
     ) -> None:
+        began_s, scenario = time.process_time(), failure.scenario
         self.failure = failure
-        self.runs = 1
+        self.runs, self.events = 1, 0
+        self.statistics: dict[str, PassStatistics] = {}
+        self.is_final = is_final_check(scenario, failure.check)
         self._runs_max = inf if runs_max is None else runs_max
-        self._ends_at_s = inf if seconds_max is None else time.process_time() + seconds_max
+        self.ends_at_s = self._stalls_at = inf
+        self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
-        self._scenarios: dict[Scenario, Scenario] = {failure.scenario: failure.scenario}
+        self._scenarios: dict[Scenario, Scenario] = {scenario: scenario}
         self._known: dict[tuple[Scenario, Schedule], FailingSchedule | None] = {}
-        failing = self._run(failure.scenario, failure.schedule)
-        if failing is None:
+        self._valid_faults: dict[Scenario, set[Choice]] = {}
+        self._checked = set(failure.schedule)
+        self.is_strict = False
+        choices = WatchedChoices(None, failure.schedule)
+        violation, events = self._simulate(scenario, choices, ENTRIES_MAX)
+        if violation is None or not is_same_bug(violation, failure):
             message = f"cannot shrink: the schedule does not violate {short_repr(failure.check)}"
             raise InputError(message)
-        self.best = failing
+        self._cause = cause_of(violation.message)
+        self._events_max = LONGER_FACTOR * events + LONGER_EVENTS
+        # Whether only runs count that could occur in the scenario: see `possible_runs`.
+        self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
+        used = _used(failure.schedule, choices)
+        self.best = self._latest = FailingSchedule(scenario, used, violation.time_us, events)
+        if seconds_max is not None:  # a last run with a digest needs time, too
+            self.ends_at_s = began_s + seconds_max - 2 * (time.process_time() - began_s)
+
+    def run_pass(
+        self, name: str, shrink_pass: ShrinkPass, failing: FailingSchedule, events_max: float = inf
+    ) -> FailingSchedule:
+        """Run a pass. If its runs reach `events_max` events, return the best that it has found."""
+        self._pass = self.statistics.setdefault(name, PassStatistics())
+        self._pass.calls += 1
+        self._stalls_at, self._latest = self.events + events_max, failing
+        try:
+            return shrink_pass(failing)
+        except _PassStalledError:
+            return self._latest
+        finally:
+            self._stalls_at = inf
 
     def still_fails(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
         """Return a schedule without unused overrides; None if it does not violate the check."""
         scenario = self._scenarios.setdefault(scenario, scenario)
         if (scenario, schedule) not in self._known:
-            self._count_run()
-            try:
-                failing = self._run(scenario, schedule)
-            except Exception:  # noqa: BLE001 - an exception in the protocol is another failure
-                failing = None
-            self._known[scenario, schedule] = failing
-            if failing is not None:
-                self._known[scenario, failing.schedule] = failing
-                self.best = min(self.best, failing, key=measure)
-        return self._known[scenario, schedule]
+            self._known[scenario, schedule] = self._run(scenario, schedule)
+        failing = self._known[scenario, schedule]
+        if failing is not None:
+            self._known[scenario, failing.schedule] = failing
+            self._latest = smaller_of(self._latest, failing)
+            if smaller_of(self.best, failing) is not self.best:
+                self._pass.shrinks += 1
+                self._pass.removed += len(self.best.schedule) - len(failing.schedule)
+                self.best = failing
+        return failing
 
     def first_failing(
         self, candidates: Iterable[tuple[Scenario, Schedule]]
@@ -103,28 +175,91 @@ class Oracle:
         not violate the check, or only after more than `events_max` events.
         """
         scenario = self._scenarios.setdefault(scenario, scenario)
-        self._count_run()
-        try:
-            run = simulate(
-                scenario, seed=seed, record="nothing", checks=(self.failure.check,),
-                extend=limit_trace,
-            )  # fmt: skip
-        except Exception:  # noqa: BLE001 - an exception in the protocol is another failure
+        result = self._try(scenario, WatchedChoices(seed), events_max)
+        if result is None or result[1] > events_max:
             return None
-        if run.first_violation is None or run.stats.events > events_max:
-            return None
-        return self.still_fails(scenario, run.unverified_schedule())
+        schedule = self.sample(scenario, WatchedChoices(seed, remember="schedule"), events_max)
+        return None if schedule is None else self.still_fails(scenario, schedule)
 
-    def _count_run(self) -> None:
-        if self.runs >= self._runs_max or time.process_time() >= self._ends_at_s:
-            raise BudgetExhaustedError
-        self.runs += 1
+    def sample(
+        self, scenario: Scenario, choices: WatchedChoices, events_max: int
+    ) -> Schedule | None:
+        """Return the schedule that some choices record; None if the check is not violated within
+        about `events_max` events.
+        """
+        return tuple(choices.remembered) if self._try(scenario, choices, events_max) else None
 
     def _run(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
-        run = replay(scenario, schedule, self.failure.check, "nothing")
-        violation = run.first_violation
-        if violation is None or not is_same_bug(violation, self.failure):
+        if not self._is_allowed(scenario, schedule):
             return None
-        unused = set(run.unused_overrides)
-        used = tuple(override for override in schedule if override not in unused)
-        return FailingSchedule(scenario, used, violation.time_us, run.stats.events)
+        choices = WatchedChoices(None, schedule)
+        result = self._try(scenario, choices, self._events_max)
+        if result is None or result[1] > self._events_max:
+            return None
+        return FailingSchedule(scenario, _used(schedule, choices), *result)
+
+    def _is_allowed(self, scenario: Scenario, schedule: Schedule) -> bool:
+        valid = self._valid_faults.setdefault(scenario, set())
+        try:
+            for override in schedule:
+                if override.key.kind in ("fault", "nemesis") and override not in valid:
+                    check_choice(override, scenario)
+                    valid.add(override)
+        except InputError:
+            return False
+        new = [one for one in schedule if one not in self._checked] if self.is_strict else []
+        if not could_be_drawn(scenario, new):
+            return False
+        self._checked.update(new)
+        return True
+
+    def _try(
+        self, scenario: Scenario, choices: WatchedChoices, events_max: int
+    ) -> tuple[int, int] | None:
+        """Return the time of the violation and the number of events, if a run has the bug."""
+        if self.runs >= self._runs_max or time.process_time() >= self.ends_at_s:
+            raise BudgetExhaustedError
+        if self.events >= self._stalls_at:
+            raise _PassStalledError
+        self.runs += 1
+        self._pass.runs += 1
+        try:
+            violation, events = self._simulate(scenario, choices, events_max)
+        except BudgetExhaustedError:
+            raise
+        except Exception:  # noqa: BLE001 - an exception in the protocol is another failure
+            violation, events = None, 0
+        self.events += events + START_EVENTS
+        self._pass.events += events
+        if violation is None or violation.check != self.failure.check:
+            return None
+        return (violation.time_us, events) if cause_of(violation.message) == self._cause else None
+
+    def _simulate(
+        self, scenario: Scenario, choices: WatchedChoices, events_max: int
+    ) -> tuple[Violation | None, int]:
+        simulation = Simulation(scenario, choices, Trace("nothing"), (self.failure.check,))
+        env, slice_us, slices, events = simulation.env, 1_000, 0, 0
+        choices.now_us = lambda: env.now
+        try:
+            simulation.start()
+            while not env.has_stopped and env.now < scenario.horizon_us and events <= events_max:
+                if time.process_time() >= self.ends_at_s:
+                    raise BudgetExhaustedError
+                simulation.advance(min(env.now + slice_us, scenario.horizon_us))
+                before, events = events, env.executed_calls - slices  # each ends with a call
+                slices += 1
+                slice_us = 2 * slice_us if events - before < SLICE_EVENTS else slice_us // 2 + 1
+                if self.is_strict and choices.is_mistimed:
+                    return None, events
+            if events > events_max and self.is_final:
+                return None, events
+            simulation.finish()
+            return next(iter(simulation.suite.violations), None), events
+        finally:
+            simulation.break_cycles()
+
+
+def _used(schedule: Schedule, choices: WatchedChoices) -> Schedule:
+    unused = set(choices.unused_overrides)
+    return tuple(override for override in schedule if override not in unused)

@@ -11,11 +11,11 @@ Failures are compared by these criteria, in this order (`oracle.measure`):
 
 Every pass makes a failure smaller in this order, so shrinking ends.
 
-If the run is long, the search starts from the shortest failing run of some random seeds. If
-that is long too, smaller scenarios are tried. Most of a long run cannot be removed step by step,
-because later messages name its slots and ballots. The new run may violate the check for another
-reason than the given one. If many overrides are left, the search starts again from the second
-shortest run.
+Every pass is a `ShrinkPass`, which the oracle runs and counts. Large cuts come first: the end of
+the run, whole kinds of fault, requests. While a failure is large, each pass has an allowance of
+events. Then `alignment` removes most overrides of the same run. If many remain, `resampling`
+searches for the violation in shorter runs. These may violate the check for another reason, so the
+result keeps its `original`.
 
 Passes are repeated until none helps. Then no override can be removed or replaced by a simpler one,
 and none of the smaller scenarios that are tried violates the check. To leave a local minimum, the
@@ -24,24 +24,35 @@ the causal cores of the first schedule and of the best one, and from the best sc
 two overrides. The smallest result is returned.
 """
 
-from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import blake2b
 from itertools import combinations
+from math import inf
 from typing import Any
 
 import msgspec
 
 from paxos_des.cluster.fault_injector import NOTHING
 from paxos_des.errors import InputError
-from paxos_des.failure import Failure, exception_of, shift_times
-from paxos_des.scheduled_run import run_scheduled
+from paxos_des.failure import Failure
+from paxos_des.failure.failure import cause_of
+from paxos_des.shrink.alignment import Aligner
 from paxos_des.shrink.causal_core import Core, causal_core
 from paxos_des.shrink.choice_passes import simpler
+from paxos_des.shrink.cuts import cut_run, cut_workload, remove_kinds, replace_nemesis
 from paxos_des.shrink.ddmin import ORDERS, Order, ddmin, remove_faults, remove_groups, without
 from paxos_des.shrink.event_script import ScriptedScheduler
-from paxos_des.shrink.oracle import BudgetExhaustedError, FailingSchedule, Oracle, measure
+from paxos_des.shrink.oracle import (
+    BudgetExhaustedError,
+    FailingSchedule,
+    Oracle,
+    PassStatistics,
+    ShrinkPass,
+    measure,
+)
+from paxos_des.shrink.resampling import Resampler
 from paxos_des.shrink.scenario_passes import (
     SHORTENING,
     ended_after,
@@ -51,8 +62,9 @@ from paxos_des.shrink.scenario_passes import (
     schedule_within,
     with_simpler_faults,
 )
-from paxos_des.sim.choices import Choice, Random
+from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.scheduled_run import run_scheduled
 
 HORIZON_FACTOR = 2
 """How many times as long as the violation a run may take.
@@ -73,8 +85,14 @@ RANDOM_RUNS, SEEDS_PER_SCENARIO = 200, 10
 OTHER_FAILURES = 4
 """The search starts again from so many failing runs of random seeds, if these runs are short."""
 
-RETIMED_RUNS = 1_000
-"""Runs in a row with fewer overrides and other times that may pass before the search ends."""
+ALLOWANCE = 16_000
+"""Events that a pass may simulate in one call while a failure is large."""
+
+STALLED_ROUNDS, STALLED_ROUNDS_IF_READABLE = 16, 1
+"""Rounds of the random passes that may bring no progress before they are given up."""
+
+READABLE = 12
+"""A schedule with more overrides does not fit on a screen."""
 
 FEW = 8
 """A schedule with so few overrides is easy enough to read."""
@@ -92,6 +110,7 @@ class Shrunk:
     is_minimal: bool  # the search was complete: see the module's docstring
     before: int  # overrides before shrinking
     was_interrupted: bool = False  # by Ctrl-C
+    statistics: dict[str, PassStatistics] = field(default_factory=dict)  # by pass
 
 
 def shrink(
@@ -123,6 +142,7 @@ def shrink(
         is_minimal=is_minimal,
         before=len(failure.schedule),
         was_interrupted=was_interrupted,
+        statistics=shrinker.oracle.statistics,
     )
 
 
@@ -134,8 +154,8 @@ def signature(failure: Failure) -> str:
     same signature, and one bug may have several.
     """
     parts: list[Any] = [failure.scenario.protocol, sorted(set(map(_label, failure.schedule)))]
-    if failure.scenario.is_own:  # where its code says that something is wrong
-        parts[1] = exception_of(failure.message)
+    if not failure.scenario.definition.is_asynchronous:  # its schedules shrink to many forms
+        parts[1] = cause_of(failure.message)
     elif failure.core is not None:
         parts = [failure.scenario.protocol, _core_labels(failure.core)]
     digest = blake2b(msgspec.json.encode(parts), digest_size=5).hexdigest()
@@ -163,9 +183,9 @@ def _core_labels(core: Iterable[dict[str, Any]]) -> list[str]:
     return sorted(labels)
 
 
-def _core_of(failure: Failure, events: Core | None = None) -> Core:
+def _core_of(failure: Failure, ends_at_s: float, events: Core | None = None) -> Core:
     try:
-        return causal_core(failure, events=events)
+        return causal_core(failure, events=events, ends_at_s=ends_at_s)
     except Exception:  # noqa: BLE001 - the protocol may raise anything if events come in a new order
         return ()
 
@@ -177,31 +197,90 @@ class _Shrinker:
         self.oracle = oracle
         self.cores: dict[FailingSchedule, Core] = {}  # also those of earlier results
         self.second: FailingSchedule | None = None  # the shortest failing run but one
+        self._aligner = Aligner(oracle)
+        self._may_change_timing = oracle.failure.scenario.definition.is_asynchronous
 
     def shrink(self) -> None:
-        oracle = self.oracle
-        first = self._find_shorter(self._shorten_run(oracle.best))
-        self._run_passes(first, ORDERS[0])
-        for other in self._other_failures():
-            self._run_passes(other, ORDERS[0])
-        self._run_passes(self._remove_and_retime(oracle.best), ORDERS[0])
-        if len(first.schedule) > LARGE:
-            first = oracle.best
-        for order in ORDERS[1:] if oracle.best.events <= LONG else ORDERS[1:2]:
-            best = oracle.best
-            if len(best.schedule) <= 1:
-                break  # only an empty schedule would be smaller, and that was tried
-            schedule = schedule_within(first.schedule, best.scenario)
-            self._run_passes(oracle.still_fails(best.scenario, schedule) or first, order)
-        self._start_from_core(first)
-        self._start_from_core(oracle.best)
+        oracle, run = self.oracle, self.oracle.run_pass
+        found = oracle.best
+        first = run("end of the run", self._shorten_run, found)
+        if self._may_change_timing or oracle.is_final:
+            first = run("other seeds", self._find_shorter, first, 4 * ALLOWANCE)
+        if first.events > LONG:
+            self._reduce(first)
+        else:
+            self._run_passes(first, ORDERS[0])
+        self._search_randomly(found)
+        if self._may_change_timing:
+            self._start_again(first)
         before = None
         while oracle.best != before:
             before = oracle.best
             self._run_passes(before, ORDERS[0])
-            self._remove_pair()
-            self._simplify_faults()
-            self._change_numbers()
+            run("pairs", self._remove_pair, oracle.best)
+            run("simpler faults", self._simplify_faults, oracle.best)
+            if self._may_change_timing:
+                run("numbers", self._change_numbers, oracle.best)
+
+    def _cut(self, failing: FailingSchedule) -> FailingSchedule:
+        for name, cut in (
+            ("nemesis", replace_nemesis), ("end of the run", cut_run), ("kinds", remove_kinds),
+            ("workload", cut_workload),
+        ):  # fmt: skip
+            failing = self.oracle.run_pass(name, partial(cut, self.oracle), failing, ALLOWANCE)
+        return failing
+
+    def _reduce(self, failing: FailingSchedule) -> None:
+        """Cut a large failure down for as long as each call of the pass removes a third of it."""
+        failing, before = self._cut(failing), inf
+        while 0 < 3 * len(failing.schedule) <= 2 * before:
+            before = len(failing.schedule)
+            failing = self.oracle.run_pass("aligned cuts", self._aligner.shrink, failing, ALLOWANCE)
+
+    def _search_randomly(self, found: FailingSchedule) -> None:
+        """Alternate the random passes until few overrides are left, or they stop helping."""
+        oracle, resampler, stalled = self.oracle, Resampler(self.oracle, found), 0
+        while (size := len(oracle.best.schedule)) > FEW:
+            if stalled >= (STALLED_ROUNDS if size > READABLE else STALLED_ROUNDS_IF_READABLE):
+                return
+            if size <= 2 * READABLE and stalled <= 1:
+                oracle.run_pass("other times", resampler.perturb, oracle.best, ALLOWANCE)
+            best = oracle.best
+            # A run that is cut short says nothing about a final check.
+            if len(best.schedule) > FEW and not oracle.is_final:
+                other = oracle.run_pass(
+                    "short runs",
+                    resampler.resample,
+                    best,
+                    4 * ALLOWANCE if size > READABLE else ALLOWANCE,
+                )
+                if other is not best:
+                    self._reduce(other)
+            if len(oracle.best.schedule) > FEW and (stalled <= 1 or oracle.is_final):
+                self._reduce(oracle.best)
+            stalled = 0 if len(oracle.best.schedule) < size else stalled + 1
+
+    def _start_again(self, first: FailingSchedule) -> None:
+        """Leave a local minimum: start from other failures, in other orders, and from cores."""
+        oracle = self.oracle
+        self._run_passes(oracle.best, ORDERS[0])
+        for other in self._other_failures():
+            self._run_passes(other, ORDERS[0])
+        if len(first.schedule) > LARGE:
+            first = oracle.best
+        for order in ORDERS[1:] if oracle.best.events <= LONG else ORDERS[1:2]:
+            if len(oracle.best.schedule) <= 1:
+                break  # only an empty schedule would be smaller, and that was tried
+            self._run_passes(oracle.run_pass("scenario", self._in_best_scenario, first), order)
+        self._start_from_core(first)
+        self._start_from_core(oracle.best)
+
+    def _in_best_scenario(self, failing: FailingSchedule) -> FailingSchedule:
+        scenario = self.oracle.best.scenario
+        return (
+            self.oracle.still_fails(scenario, schedule_within(failing.schedule, scenario))
+            or failing
+        )
 
     def smallest_core(self, small: Failure) -> Core:
         """Return the causal core of the best result.
@@ -209,9 +288,9 @@ class _Shrinker:
         The schedule with the fewest overrides need not have the core with the fewest events. So the
         search also starts from the smaller cores of other results.
         """
-        core = self.cores.get(self.oracle.best) or _core_of(small)
+        core = self.cores.get(self.oracle.best) or _core_of(small, self.oracle.ends_at_s)
         smaller = (one for one in self.cores.values() if one and (not core or len(one) < len(core)))
-        found = (core, *(_core_of(small, events) for events in smaller))
+        found = (core, *(_core_of(small, self.oracle.ends_at_s, events) for events in smaller))
         return min(filter(None, found), key=len, default=())
 
     def to_failure(self, failing: FailingSchedule) -> Failure:
@@ -224,39 +303,24 @@ class _Shrinker:
 
     def _run_passes(self, failing: FailingSchedule, order: Order) -> None:
         """Repeat all passes until none helps."""
-        steps: list[Callable[[FailingSchedule], FailingSchedule]] = [
-            self._shorten_run,
-            partial(remove_groups, self.oracle, order=order),
-            partial(ddmin, self.oracle, order=order),
-            self._simplify,
+        steps: list[tuple[str, ShrinkPass]] = [
+            ("end of the run", self._shorten_run),
+            ("groups", partial(remove_groups, self.oracle, order=order)),
+            ("overrides", partial(ddmin, self.oracle, order=order)),
+            ("simpler overrides", self._simplify),
         ]
-        steps.insert(2 if order.scenario == "first" else len(steps), self._shrink_scenario)
+        steps.insert(
+            2 if order.scenario == "first" else len(steps), ("scenario", self._shrink_scenario)
+        )
         before = None
         while failing != before:
             before = failing
-            for step in steps:
-                failing = step(failing)
+            for name, step in steps:
+                failing = self.oracle.run_pass(name, step, failing)
             if failing == before:
-                failing = self._end_after(failing, failing.at_us)
-
-    def _remove_and_retime(self, failing: FailingSchedule) -> FailingSchedule:
-        """Remove one or two random overrides while the times of the others change, too.
-
-        In a long run, each override may need the others at their exact times, so that none can be
-        removed alone.
-        """
-        random = Random(0, "remove and retime")
-        tries = 0
-        while tries < RETIMED_RUNS and len(failing.schedule) > FEW:
-            left = list(failing.schedule)
-            for _ in range(1 + random.randrange(2)):
-                left.pop(random.randrange(len(left)))
-            share = random.choice((50, 10, 3))
-            schedule = tuple(shift_times(one, share, random) for one in left)
-            shorter = self.oracle.still_fails(failing.scenario, schedule)
-            tries = tries + 1 if shorter is None else 0
-            failing = shorter or failing
-        return failing
+                failing = self.oracle.run_pass(
+                    "end of the run", partial(self._end_after, at_us=failing.at_us), failing
+                )
 
     def _find_shorter(self, failing: FailingSchedule) -> FailingSchedule:
         """Replace a long run by the shortest failing run of some random seeds, if there is one."""
@@ -291,20 +355,24 @@ class _Shrinker:
             if len(self.oracle.best.schedule) > FEW:
                 yield self.second
             return
-        scenario, found = self.oracle.failure.scenario, 0
+        found = 0
         for seed in range(RANDOM_RUNS):
             if found == OTHER_FAILURES or len(self.oracle.best.schedule) <= 1:
                 return
-            failing = self.oracle.random_failure(scenario, seed, LONG)
-            if failing is not None:
+            best = self.oracle.best
+            failing = self.oracle.run_pass("other seeds", partial(self._with_seed, seed), best)
+            if failing is not best:
                 found += 1
                 yield failing
+
+    def _with_seed(self, seed: int, failing: FailingSchedule) -> FailingSchedule:
+        return self.oracle.random_failure(self.oracle.failure.scenario, seed, LONG) or failing
 
     def _start_from_core(self, failing: FailingSchedule) -> None:
         """Run the passes on a run in which only the events of a causal core happen."""
         if len(self.oracle.best.schedule) <= 1:
             return
-        core = self.cores[failing] = _core_of(self.to_failure(failing))
+        core = self.cores[failing] = _core_of(self.to_failure(failing), self.oracle.ends_at_s)
         if not core:
             return
         try:
@@ -313,30 +381,30 @@ class _Shrinker:
             schedule = run.schedule()
         except Exception:  # noqa: BLE001 - as in `_core_of`
             return
-        again = self.oracle.still_fails(run.scenario, schedule)
-        if again is not None:
+        again = self.oracle.run_pass(
+            "causal core", lambda it: self.oracle.still_fails(run.scenario, schedule) or it, failing
+        )
+        if again is not failing:
             self._run_passes(again, ORDERS[0])
 
-    def _remove_pair(self) -> None:
-        """Remove two overrides at once from the best result, if that is possible."""
-        best = self.oracle.best
-        if len(best.schedule) <= PAIRS_MAX_OVERRIDES:
-            self.oracle.first_failing(
-                (best.scenario, without(best.schedule, pair))
-                for pair in combinations(reversed(best.schedule), 2)
-            )
+    def _remove_pair(self, failing: FailingSchedule) -> FailingSchedule:
+        """Remove two overrides at once, if that is possible."""
+        if len(failing.schedule) > PAIRS_MAX_OVERRIDES:
+            return failing
+        pairs = combinations(reversed(failing.schedule), 2)
+        candidates = ((failing.scenario, without(failing.schedule, pair)) for pair in pairs)
+        return self.oracle.first_failing(candidates) or failing
 
-    def _simplify_faults(self) -> None:
+    def _simplify_faults(self, failing: FailingSchedule) -> FailingSchedule:
         """Replace faults of the scenario by simpler ones, until none can be replaced."""
-        better: FailingSchedule | None = self.oracle.best
-        while better is not None:
-            better = self.oracle.first_failing(
-                with_simpler_faults(better.scenario, better.schedule)
-            )
+        while better := self.oracle.first_failing(
+            with_simpler_faults(failing.scenario, failing.schedule)
+        ):
+            failing = better
+        return failing
 
-    def _change_numbers(self) -> None:
+    def _change_numbers(self, failing: FailingSchedule) -> FailingSchedule:
         """Change numbers of the scenario if the run becomes shorter, or they become the default."""
-        failing = self.oracle.best
         for key in numeric_keys(failing.scenario):
             for scenario in other_numbers(failing.scenario, key):
                 other = self.oracle.still_fails(scenario, failing.schedule)
@@ -347,6 +415,7 @@ class _Shrinker:
                     break
                 if (other.events, other.at_us) == (failing.events, failing.at_us):
                     break  # the number has no effect
+        return failing
 
     def _shorten_run(self, failing: FailingSchedule) -> FailingSchedule:
         """End the run some time after the violation, so that runs that pass end sooner."""

@@ -197,7 +197,7 @@ class ChoiceSource:
         self._numbered: dict[_Number, list[Choice]] = {}
         for one in overrides:
             if one.key.number:
-                number = (one.key.place, _category_of(one.key.what), one.key.number)
+                number = (one.key.place, category_of(one.key.what), one.key.number)
                 self._numbered.setdefault(number, []).append(one)
         self._remember = remember
         self.on_used: Callable[[ChoiceKey], object] = lambda _: None  # when an override is used
@@ -237,7 +237,7 @@ class ChoiceSource:
         fields = _sorted_json(what)
         copy = self._copies[place, fields] = self._copies.get((place, fields), 0) + 1
         if self._has_overrides:
-            category = _category_of(what)
+            category = category_of(what)
             number = self._category_counts.get((place, category), 0) + 1
             self._category_counts[place, category] = self._numbers[place, fields, copy] = number
             for one in self._numbered.pop((place, category, number), ()):
@@ -345,7 +345,7 @@ class ChoiceSource:
 _Number = tuple[tuple[NodeId, ...], str, int]
 
 
-def _category_of(what: str) -> str:
+def category_of(what: str) -> str:
     """Return what is numbered together: messages of one type, timers, or writes."""
     first, _, rest = what.partition(":")
     return rest.partition(",")[0].rstrip("}") if first == '{"type"' else first

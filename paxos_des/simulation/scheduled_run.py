@@ -65,6 +65,11 @@ def schedulable(scenario: Scenario) -> Scenario:
     ScenarioError: a timer may fire at any time.
     """
     scenario.definition.require_schedulable(scenario)
+    return without_timed_faults(scenario)
+
+
+def without_timed_faults(scenario: Scenario) -> Scenario:
+    """Do what `schedulable` does, for any protocol. A script says when its timers fire."""
     disks = "on" if scenario.has_disks else scenario.disks
     left_out = {
         "faults": (), "nemesis": "none", "random_failures": (), "clocks": (),

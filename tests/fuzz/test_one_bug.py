@@ -7,7 +7,7 @@ from shell import assert_refuses, in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.failure import Failure
-from paxos_des.shrink.shrink import shrink
+from paxos_des.shrink.shrink import shrink, signature
 from paxos_des.testing.failures import assert_fixed
 
 
@@ -77,3 +77,41 @@ def test_a_damaged_original_is_refused(swapped, end):
     swapped.write_text(json.dumps(document | {"original": document["original"][:end]}))
 
     assert_refuses("original: expected a compressed failure", in_process("replay", str(swapped)))
+
+
+class Expiring(Node):
+    """Correct if its timers fire within their ranges, and `longest` is below 0.18 s."""
+
+    longest = 0.199
+
+    def on_start(self):
+        self.holds = True
+        self.set_timer("give up", 0.1, self.longest)
+        self.set_timer("expired", 0.18)
+
+    def on_timer(self, name):
+        assert name == "give up" or not self.holds
+        self.holds = False
+
+
+def test_a_timer_stays_within_its_range():
+    small = shrink(first_failure(Scenario(protocol=Expiring, nodes=1))).failure
+
+    assert [one.answer for one in small.schedule] == [190_000]  # 200 ms would be rounder
+
+
+class TwoLines(Node):
+    def on_start(self):
+        self.set_timer("tick", 0.1, 0.2)
+
+    def on_timer(self, _):
+        assert self.now > 0.11
+        assert self.now < 0.11
+
+
+def test_two_assertions_of_one_function_stay_apart():
+    scenario = Scenario(protocol=TwoLines, nodes=1)
+    late, early = first_failure(scenario), Failure.of(scenario, (), "no-exceptions")
+
+    assert shrink(late).failure.message == late.message != early.message
+    assert signature(late) != signature(early)

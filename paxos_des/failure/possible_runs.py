@@ -1,0 +1,70 @@
+"""Tells whether a run with a changed schedule could also occur in its scenario.
+
+An override can make a timer fire at any time, or lose a message on a reliable link. A protocol with
+leases, or one that is made for reliable links, may then fail although it has no bug.
+"""
+
+from collections.abc import Callable, Iterable
+from functools import lru_cache
+
+from paxos_des.failure.failure import Failure
+from paxos_des.names import NodeId
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice, ChoiceSource
+from paxos_des.sim.delays import ALL, Delay, quantile_function
+from paxos_des.sim.trace import Trace
+from paxos_des.simulation import Simulation
+
+
+class WatchedChoices(ChoiceSource):
+    """Notes whether an override has moved a timer out of the range that its node asked for."""
+
+    is_mistimed = False
+    now_us: Callable[[], int]  # whoever starts the run sets it
+
+    def timer_us(self, node: NodeId, name: object, low_us: int, high_us: int) -> int:
+        time_us = super().timer_us(node, name, low_us, high_us)
+        self.is_mistimed |= not low_us <= time_us <= high_us
+        return time_us
+
+
+def could_be_drawn(scenario: Scenario, overrides: Iterable[Choice]) -> bool:
+    """Return whether the links and disks of a scenario can do what some overrides say."""
+    return all(_could_be_drawn(scenario, override) for override in overrides)
+
+
+def _could_be_drawn(scenario: Scenario, override: Choice) -> bool:
+    match override.key.kind:
+        case "drop":
+            return scenario.link_model(*override.key.place).drop > 0
+        case "delay" | "duplicate-delay":
+            return override.answer in range_of(scenario.link_model(*override.key.place).delay)
+        case "fsync":
+            return override.answer in range_of(scenario.fsync)
+    return True
+
+
+@lru_cache(maxsize=256)
+def range_of(delay: Delay) -> range:
+    sample = quantile_function(delay).sample
+    return range(sample(0), sample(ALL - 1) + 2)  # with the end, which no sample quite reaches
+
+
+def allows_any_timing(scenario: Scenario) -> bool:
+    """Return whether the protocol is known to be safe in impossible runs, too."""
+    return (
+        scenario.definition.is_asynchronous
+        and scenario.definition.tolerated_drift(scenario) is None
+    )
+
+
+def is_possible(failure: Failure) -> bool:
+    """Return whether the run of a failure is one that its protocol has to survive."""
+    scenario = failure.scenario
+    if allows_any_timing(scenario):
+        return True
+    choices = WatchedChoices(None, failure.schedule)
+    simulation = Simulation(scenario, choices, Trace("nothing"), (failure.check,))
+    simulation.run()
+    simulation.break_cycles()
+    return not choices.is_mistimed and could_be_drawn(scenario, failure.schedule)

@@ -1,0 +1,261 @@
+"""Removes overrides and whole periods from a run, while the rest of the run keeps its times.
+
+A schedule names messages by their fields, and gives them delays. If an early override is removed,
+all later events move, messages get other fields, and the rest of the schedule no longer fits. Here,
+an override applies to the message of the same type and link that is nearest in time, and lets it
+arrive when it did before. So the run returns to its course, and the cause of the failure is kept.
+"""
+
+from bisect import bisect_left
+from collections.abc import Callable, Sequence
+from functools import cache
+from operator import attrgetter
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from paxos_des.failure import fault_of
+from paxos_des.failure.possible_runs import WatchedChoices, range_of
+from paxos_des.names import NodeId
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.shrink.cuts import cut_run
+from paxos_des.shrink.oracle import FailingSchedule, Oracle
+from paxos_des.shrink.scenario_passes import Schedule
+from paxos_des.sim.choices import Answer, Choice, ChoiceKey, Random, category_of
+
+SLACK_EVENTS = 30
+"""A choice may move by the time that so many events take, and still be the same one."""
+_NEIGHBOURS = 3
+_TIMED = frozenset(("drop", "duplicate", "delay", "duplicate-delay", "fsync", "timer"))
+
+_Stream = tuple[tuple[NodeId, ...], str]
+"""The messages of one type on a link, one timer of a node, or its writes."""
+
+
+class _Occasion(NamedTuple):
+    """A message, timer or write, and its overrides by kind."""
+
+    at_us: int
+    stream: _Stream
+    what: str
+    overrides: dict[str, Choice]
+
+
+_time_of = attrgetter("at_us")
+
+
+class AlignedChoices(WatchedChoices):
+    """Follows a schedule, and the occasions of another run. Records the occasions of this one."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        schedule: Schedule,
+        wanted: Sequence[_Occasion] = (),
+        slack_us: int = 0,
+    ) -> None:
+        super().__init__(None, schedule, remember="schedule")
+        self.occasions: list[_Occasion] = []
+        self.deviations_us: dict[Choice, int] = {}  # from the default
+        self._wanted: dict[_Stream, list[_Occasion]] = {}
+        for occasion in wanted:
+            self._wanted.setdefault(occasion.stream, []).append(occasion)
+        self._slack_us = slack_us
+        self._delays = cache(
+            lambda place: range_of(
+                scenario.link_model(*place).delay if place[1:] else scenario.fsync
+            )
+        )
+        self._timer_range: range | None = None
+        self._name: object = None
+        self._match: _Occasion | None = None
+        self._timers: dict[_Stream, tuple[int, _Occasion]] = {}
+        self._needless: set[Choice] = set()
+
+    @property
+    def schedule(self) -> Schedule:
+        """The overrides of the run, but none of timers that were set again before they mattered."""
+        return tuple(one for one in self.remembered if one not in self._needless)
+
+    def timer_us(self, node: NodeId, name: object, low_us: int, high_us: int) -> int:
+        self._timer_range = range(low_us, high_us + 1)
+        time_us = super().timer_us(node, name, low_us, high_us)
+        self._timer_range = None
+        return time_us
+
+    def resolve(
+        self,
+        key: ChoiceKey,
+        drawn: Answer,
+        default: Answer,
+        *,
+        among: Sequence[Answer] | None = None,
+    ) -> Answer:
+        if key.kind not in _TIMED:
+            return super().resolve(key, drawn, default, among=among)
+        if (name := (key.place, key.what, key.copy)) != self._name:
+            self._name = name
+            self._begin(key)
+        occasion, match = self.occasions[-1], self._match
+        if match is not None and key.kind in match.overrides:
+            drawn = self._aligned(match.overrides[key.kind], match.at_us - occasion.at_us)
+        answer = super().resolve(key, drawn, default)
+        if answer != default:
+            override = occasion.overrides[key.kind] = Choice(key, answer)
+            if type(answer) is int:
+                self.deviations_us[override] = abs(answer - int(default))
+            if key.kind == "timer":
+                due_us = occasion.at_us + min(int(answer), int(default))
+                self._timers[occasion.stream] = due_us, occasion
+        return answer
+
+    def _begin(self, key: ChoiceKey) -> None:
+        """Record an occasion, and find the one of the other run that matches it."""
+        now_us, is_timer = self.now_us(), key.kind == "timer"
+        stream = key.place, key.what if is_timer else category_of(key.what)
+        self.occasions.append(_Occasion(now_us, stream, key.what, {}))
+        if stream in self._timers:
+            due_us, earlier = self._timers.pop(stream)
+            if now_us < due_us:
+                self._needless.add(earlier.overrides.pop("timer"))
+        wanted, best, least = self._wanted.get(stream, []), None, 2 * self._slack_us
+        middle = bisect_left(wanted, now_us, key=_time_of)
+        for place in range(max(0, middle - _NEIGHBOURS), min(len(wanted), middle + _NEIGHBOURS)):
+            one = wanted[place]
+            distance = abs(one.at_us - now_us) + self._slack_us * (one.what != key.what)
+            if is_timer and not one.overrides and distance:
+                continue  # any setting of a timer may be the last one before it fires
+            if distance < least:
+                best, least = place, distance
+        self._match = None if best is None else wanted[best]
+        if best is not None and not (is_timer and wanted[best].overrides):
+            del wanted[best]
+
+    def _aligned(self, override: Choice, earlier_us: int) -> Answer:
+        """Return the answer with which an event happens at the same time as before, if possible."""
+        key, answer = override.key, override.answer
+        possible = self._timer_range if key.kind == "timer" else self._delays(key.place)
+        if type(answer) is not int or possible is None or answer not in possible:
+            return answer
+        return min(max(answer + earlier_us, possible[0]), possible[-1])
+
+
+class _Cut(NamedTuple):
+    removed: Schedule = ()
+    start_us: int = 0
+    length_us: int = 0
+
+
+class Aligner:
+    """Tries random cuts. Those of one kind grow after a success, and else become smaller."""
+
+    def __init__(self, oracle: Oracle) -> None:
+        self._oracle = oracle
+        self._random = Random(0, "align")
+        self._kinds: tuple[Callable[[FailingSchedule, AlignedChoices, float], _Cut], ...] = (
+            self._mildest, self._mildest, self._adjacent, self._faults, self._period,
+        )  # fmt: skip
+
+    def shrink(self, failing: FailingSchedule) -> FailingSchedule:
+        oracle, scenario = self._oracle, failing.scenario
+        run = AlignedChoices(scenario, failing.schedule)
+        if oracle.sample(scenario, run, 2 * failing.events) is None:
+            return failing
+        failing = oracle.still_fails(scenario, run.schedule) or failing
+        shares, misses = dict.fromkeys(self._kinds, 0.5), 0
+        while misses < 4 * len(failing.schedule):
+            misses += 1
+            kind = self._random.choice(self._kinds)
+            cut = kind(failing, run, shares[kind])
+            if not (cut.removed or cut.length_us):
+                continue
+            other, smaller = _after(cut, failing, run), None
+            is_failing = (
+                oracle.sample(scenario, other, failing.events + failing.events // 8) is not None
+            )
+            if is_failing and len(other.schedule) <= len(failing.schedule):
+                smaller = oracle.still_fails(scenario, other.schedule)
+            if smaller is None:
+                shares[kind] *= 0.7
+                if 4 * shares[kind] * len(failing.schedule) < 1:  # single ones have had their turn
+                    shares[kind] = 0.25
+                continue
+            if len(smaller.schedule) < len(failing.schedule):
+                misses = 0
+            shares[kind] = min(2 * shares[kind], 0.75)
+            failing, run = smaller, other
+            if cut.length_us:
+                failing = cut_run(oracle, failing)
+                scenario = failing.scenario
+        return failing
+
+    def _some_of(self, overrides: Sequence[Choice], share: float) -> Schedule:
+        size = max(1, int(share * len(overrides)))
+        start = self._random.randrange(len(overrides) + size // 2) - size // 4
+        start = max(0, min(start, len(overrides) - size))
+        return tuple(overrides[start : start + size])
+
+    def _adjacent(self, failing: FailingSchedule, _: AlignedChoices, share: float) -> _Cut:
+        return _Cut(self._some_of(failing.schedule, share))
+
+    def _faults(self, failing: FailingSchedule, _: AlignedChoices, share: float) -> _Cut:
+        return _Cut(
+            self._some_of([one for one in failing.schedule if one.key.kind not in _TIMED], share)
+        )
+
+    def _mildest(self, failing: FailingSchedule, run: AlignedChoices, share: float) -> _Cut:
+        """Remove, of some adjacent times, those that are nearest to their defaults."""
+        times = [one for one in failing.schedule if one in run.deviations_us]
+        some = sorted(
+            self._some_of(times, share * self._random.choice((1.3, 2, 4))),
+            key=run.deviations_us.__getitem__,
+        )
+        return _Cut(tuple(some[: max(1, int(share * len(times)))]))
+
+    def _period(self, failing: FailingSchedule, *_: object) -> _Cut:
+        length_us = self._random.randrange(failing.at_us) >> self._random.choice((0, 1, 2, 3))
+        return _Cut(
+            (),
+            self._random.randrange(failing.at_us - length_us) >> self._random.choice((0, 0, 2)),
+            length_us,
+        )
+
+
+def _after(cut: _Cut, failing: FailingSchedule, run: AlignedChoices) -> AlignedChoices:
+    """Return the choices that follow a run, except for a cut."""
+    removed, end_us, wanted = set(cut.removed), cut.start_us + cut.length_us, []
+    for at_us, stream, what, overrides in run.occasions:
+        if not cut.start_us <= at_us < end_us:
+            left = overrides and {
+                kind: one for kind, one in overrides.items() if one not in removed
+            }
+            wanted.append(_Occasion(at_us - cut.length_us * (at_us >= end_us), stream, what, left))
+    named = tuple(
+        one for one in failing.schedule if one.key.kind not in _TIMED and one not in removed
+    )
+    if cut.length_us:
+        named = without_period(named, cut.start_us, cut.length_us)
+    slack_us = SLACK_EVENTS * failing.at_us // max(failing.events, 1) + 1
+    return AlignedChoices(failing.scenario, named, wanted, slack_us)
+
+
+def without_period(schedule: Schedule, start_us: int, length_us: int) -> Schedule:
+    """Return a schedule in which the faults of a period are gone, and later ones come earlier."""
+
+    def moved(time_us: int) -> int:
+        return min(time_us, max(start_us, time_us - length_us))
+
+    left = []
+    for override in schedule:
+        fault = fault_of(override) if override.key.kind == "fault" else None
+        if fault is None:
+            left.append(override)
+            continue
+        at_us, duration_us = moved(fault.at_us), fault.duration_us
+        if duration_us is not None:
+            duration_us = moved(fault.at_us + duration_us) - at_us
+        if duration_us != 0:
+            left.append(
+                Choice(override.key, replace(fault, at_us=at_us, duration_us=duration_us).to_text())
+            )
+    return tuple(left)
