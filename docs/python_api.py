@@ -17,7 +17,7 @@ SECTIONS = {
         scenario.protocols.registered""",
     "Find, shrink and replay failures": """fuzz.fuzz.fuzz fuzz.report.FuzzReport failure.Failure
         failure.replay reproduction.replay_failure reproduction.Replayed shrink.shrink.shrink
-        shrink.shrink.Shrunk""",
+        shrink.shrink.Shrunk explore.explore explore.Exploration""",
     "Test with Hypothesis": """testing.runs testing.scenarios testing.assert_histories_agree
         testing.assert_safe testing.SafetyViolation testing.UntestedWarning testing.ClusterMachine
         testing.LiveCluster testing.failures.assert_fixed testing.profiles""",

@@ -153,6 +153,43 @@ FUZZ = LazyCommand(
     example="paxos-des fuzz duel --protocol accept-below-promise --seeds 0:1000 --out found",
 )
 
+EXPLORE = LazyCommand(
+    "explore",
+    "Try every schedule of a small cluster.",
+    [
+        options.SCENARIO,
+        PROTOCOL,
+        SETTINGS,
+        *(
+            Option([name], type=options.integer_option, default=0, metavar="N", help=text)
+            for name, text in (
+                ("--crashes", "Crashes in one schedule."),
+                ("--timeouts", "Timers that fire in one schedule."),
+                ("--duplicates", "Messages that arrive twice in one schedule."),
+            )
+        ),
+        Option(["--crashing"], default="*", metavar="NODES", help="Who may crash: 'acceptor-*'."),
+        Option(["--full"], is_flag=True, help="Use no reductions."),
+        Option(
+            ["--max-seconds"],
+            type=options.count,
+            default="600",
+            metavar="S",
+            help="Limit of CPU time.",
+        ),
+        Option(
+            ["--max-memory", "max_memory_mib"],
+            type=options.count,
+            default="4096",
+            metavar="MIB",
+            help="Limit of memory.",
+        ),
+        Option(["--out"], type=options.folder, metavar="DIR", help="Folder for the failure."),
+        PLUGIN,
+    ],
+    example="paxos-des explore duel --protocol accept-below-promise --out explored",
+)
+
 REPLAY = LazyCommand(
     "replay",
     "Run a failure again. The exit code is 1 if the same check is violated again, and 0 if the "
@@ -302,7 +339,7 @@ class Group(click.Group):
 PROGRAM = Group(
     "paxos-des",
     help="Simulate a whole Paxos system, check it, and find its bugs.",
-    commands=[RUN, FUZZ, REPLAY, SHRINK, SHOW, CHECK, MUTANTS, SCENARIOS, SWEEP],
+    commands=[RUN, FUZZ, EXPLORE, REPLAY, SHRINK, SHOW, CHECK, MUTANTS, SCENARIOS, SWEEP],
     no_args_is_help=False,
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
 )

@@ -166,15 +166,16 @@ def run_scheduled(
     steps_max: int | None = None,
     seed: int | None = None,
     extend: Callable[[Cluster], object] | None = None,
+    is_scripted: bool = False,
 ) -> ScheduledRun:
     """Simulate the `schedulable` part of a scenario once under controlled scheduling.
 
     The run ends when it reaches its stop condition or horizon, when a check is violated, when the
     scheduler picks nothing or no event is enabled, or after `steps_max` events (by default, see
     `steps_of`). The seed is that of the clients' operations; nothing else is random. `extend` is
-    called with the cluster before it starts.
+    called with the cluster before it starts. A scheduler that `is_scripted` can run any protocol.
     """
-    scenario = schedulable(scenario)
+    scenario = without_timed_faults(scenario) if is_scripted else schedulable(scenario)
     step_us, steps = steps_of(scenario)
     if steps_max is not None:
         steps = steps_max

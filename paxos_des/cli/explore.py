@@ -1,0 +1,77 @@
+"""`paxos-des explore`: try every schedule of a small scope."""
+
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from shlex import quote
+from typing import Any
+
+from paxos_des.cli.console import (
+    EXIT_CODES,
+    Progress,
+    print_command,
+    print_json,
+    print_table,
+    print_text,
+)
+from paxos_des.cli.files import save_with_test, scenario_of
+from paxos_des.explore import explore as search
+from paxos_des.report.failure_text import with_import
+from paxos_des.shrink.shrink import shrink, signature
+
+TELL_EVERY_S = 5
+SHRINK_RUNS = 2_000
+
+
+def explore(
+    *,
+    scenario: str | None,
+    settings: Sequence[str],
+    protocol: str | None,
+    out: Path | None,
+    as_json: bool,
+    **limits: Any,  # noqa: ANN401 - the other arguments of the search
+) -> int:
+    wanted = scenario_of(scenario, settings, protocol)
+    is_set = any(one.partition("=")[0].strip() == "requests" for one in settings)
+    line, told_s = Progress("states"), time.monotonic()
+
+    def on_progress(states: int) -> None:
+        nonlocal told_s
+        if time.monotonic() - told_s >= TELL_EVERY_S:
+            told_s = time.monotonic()
+            line.tell(f"{states:,} states")
+
+    if out is not None:
+        out.mkdir(parents=True, exist_ok=True)  # refused before the search, not after it
+    requests = wanted.requests if is_set else None
+    found = search(wanted, requests=requests, on_progress=on_progress, **limits)
+    file = None
+    if out is not None and found.failure is not None:
+        failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
+        file = out / f"{signature(failure)}.json"
+        save_with_test(failure, file)
+    if as_json:
+        names = "verdict", "reason", "complete", "states", "steps"
+        document = {name: getattr(found, name) for name in names}
+        document |= {"scope": str(found.scope), "not_covered": found.scope.not_covered}
+        print_json(document | {"failure": file and str(file)})
+        return EXIT_CODES[found.verdict]
+    print_table(
+        [
+            (found.verdict, found.reason),
+            ("scope", str(found.scope)),
+            ("states", f"{found.states:,}, {'complete' if found.complete else 'not complete'}"),
+            ("not covered", "; ".join(found.scope.not_covered)),
+            *((f"step {number}", step) for number, step in enumerate(found.steps, 1)),
+        ]
+    )
+    if file is not None:
+        print_text(f"To see how it happens, open {file.with_suffix('.html')} in a browser.")
+        command = f"paxos-des replay {quote(str(file))}{with_import(wanted.protocol)}"
+        print_command("To replay it", command)
+    elif found.failure is not None:
+        print_text("To save this failure and its page, add --out DIR.")
+    elif found.verdict == "violated":
+        print_text("The simulator could not take these steps, so there is no failure file.")
+    return EXIT_CODES[found.verdict]

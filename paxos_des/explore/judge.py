@@ -1,0 +1,64 @@
+"""The checks of a search. What they remember is a part of each state."""
+
+from copy import deepcopy
+from functools import cache
+from typing import Any
+
+from paxos_des.errors import InputError, short_repr
+from paxos_des.explore.local_states import LocalStates, Numbering
+from paxos_des.explore.scope import Scope
+from paxos_des.values import same_value, state_key
+
+
+class ViolatedError(Exception):
+    """Ends a search. Its arguments are the name of a check and a message."""
+
+
+class Judge:
+    """Checks agreement and invariants. Each method takes the number of what it remembers, which is
+    0 at the start, and returns the next one.
+    """
+
+    def __init__(self, scope: Scope, local: LocalStates) -> None:
+        self._local = local
+        self._roster = roster = local.new_roster()
+        roster.names = tuple(one for one in roster.names if one not in scope.scenario.failed_names)
+        for kind in scope.scenario.definition.classes:
+            roster.add_invariants(kind.invariants)
+        self.watched = roster.names if roster.invariants else ()
+        self.histories: Numbering[frozenset[int]] = Numbering()  # each is a set of facts
+        self.histories.number(frozenset(), frozenset())
+        self._seen: Numbering[dict[Any, tuple[Any, ...]]] = Numbering()
+        self._number_seen()
+        self._probe = cache(lambda state: local.probe(local.lives[state]))
+        self.learn, self.watch = cache(self._learn), cache(self._watch)
+
+    def _learn(self, history: int, facts: tuple[int, ...]) -> int:
+        known = self.histories[history].union(facts)
+        first: dict[int, tuple[str, Any]] = {}
+        for node, slot, value in (self._local.facts[fact] for fact in sorted(known)):
+            other, its = first.setdefault(slot, (node, value))
+            if not same_value(value, its):
+                check, values = "agreement", f"{short_repr(its)}, and {node} {short_repr(value)}"
+                raise ViolatedError(check, f"slot {slot}: {other} learned {values}")
+        return self.histories.number(known, known)
+
+    def _watch(self, seen: int, states: tuple[int, ...]) -> int:
+        probes = list(map(self._probe, states))
+        self._roster.runtimes = {probe.name: probe.runtime for probe in probes}
+        self._roster.invariants = deepcopy(self._seen[seen])
+        self._roster.check_invariants(probes[0])
+        if probes[0].error is not None:
+            raise ViolatedError(*probes[0].error)
+        return self._number_seen()
+
+    def _number_seen(self) -> int:
+        keys = []
+        for function, seen in self._roster.invariants.items():
+            try:
+                keys.append(state_key(seen))
+            except TypeError as error:
+                place = f"{function.__code__.co_filename}, line {function.__code__.co_firstlineno}"
+                message = f"cannot explore the dict of {function.__name__}: {error} ({place})"
+                raise InputError(message) from None
+        return self._seen.number(tuple(keys), self._roster.invariants)

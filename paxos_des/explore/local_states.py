@@ -1,0 +1,159 @@
+"""Numbers the states of single nodes, and works out each pair of a state and an input once.
+
+To get a node in some state, a new node handles the inputs that first led there. That is faster
+than a deep copy.
+"""
+
+from collections.abc import Callable, Hashable
+from functools import cache
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.explore.probe import Probe
+from paxos_des.explore.scope import Scope
+from paxos_des.names import NodeId
+from paxos_des.node import Node, Write
+from paxos_des.runtime.client import Client
+from paxos_des.runtime.roster import Roster
+from paxos_des.values import state_key, value_key
+
+T = TypeVar("T")
+
+
+class Numbering(list[T], Generic[T]):
+    """Things in the order in which they were met, one for each key."""
+
+    def __init__(self) -> None:
+        self._numbers: dict[Hashable, int] = {}
+
+    def number(self, key: Hashable, thing: T) -> int:
+        number = self._numbers.setdefault(key, len(self))
+        if number == len(self):
+            self.append(thing)
+        return number
+
+
+class Input(NamedTuple):
+    """A message or, without a sender, a timer."""
+
+    node: NodeId
+    sender: NodeId
+    content: Any
+
+
+class Life(NamedTuple):
+    """How a node gets into a state."""
+
+    node: NodeId
+    disk: tuple[Write, ...] | None  # with which it has restarted
+    inputs: tuple[int, ...] = ()
+
+
+class Effect(NamedTuple):
+    """What an event does. States, messages and facts are numbers."""
+
+    states: tuple[int, ...]  # through which the node goes: two if it crashes after a handler
+    sent: tuple[int, ...] = ()
+    facts: tuple[int, ...] = ()
+    writes: int = 0
+    has_answer: bool = False
+    error: tuple[str, str] | None = None
+
+
+class LocalStates:
+    """The states of the nodes of a cluster. `tick` is called before a node runs."""
+
+    def __init__(self, scope: Scope, cluster: Cluster, tick: Callable[[], object]) -> None:
+        self.lives: Numbering[Life] = Numbering()
+        self.inputs: Numbering[Input] = Numbering()
+        self.facts: Numbering[tuple[NodeId, int, Any]] = Numbering()  # who has learned what, where
+        self.timers: dict[int, list[int]] = {}  # by state
+        self.effect, self.crash = cache(self._effect), cache(self._crash)
+        self._cluster, self._scope, self._tick = cluster, scope, tick
+        self._operations = scope.operations(scope.seed)
+        self._roster = self.new_roster()
+
+    def new_roster(self) -> Roster:
+        roster = self._cluster.roster
+        return Roster(roster.names, roster.horizon_us, roster.params)
+
+    def probe(self, life: Life) -> Probe:
+        """Return a new node in a state."""
+        self._tick()
+        disk = list(life.disk or ())
+        probe = Probe(life.node, lambda: self._create(life.node), self._roster, disk)
+        runtime = probe.runtime
+        if life.disk is not None:
+            runtime.restore(life.disk)
+        probe.handle(runtime.start, is_restart=life.disk is not None)
+        for number in life.inputs:
+            _, sender, content = self.inputs[number]
+            if sender:
+                probe.handle(runtime.on_message, sender, content)
+            else:
+                probe.timers.pop(content, None)
+                probe.handle(runtime.on_timer, content)
+        return probe
+
+    def _create(self, name: NodeId) -> Node | type[Node]:
+        node = self._cluster.machines[name].create()
+        if isinstance(node, Client) and name in self._operations:
+            node.operation_of = self._operations[name].__getitem__
+            node.first_leader = tuple(map(node.first_leader, range(node.count))).__getitem__
+        return node
+
+    def last_effect(self, life: Life) -> Effect:
+        """Return the effect of the last input of a life, or of its start."""
+        probe, node = self.probe(life), life.node
+        if probe.error is not None:
+            return Effect((), error=probe.error)
+        stored = _key_of_disk(probe.disk) if self._scope.budget.crashes else None
+        state = self.lives.number((node, probe.key(), stored), life)
+        if state not in self.timers:
+            self.timers[state] = [
+                self._input(node, "", one) for one in sorted(probe.timers, key=repr)
+            ]
+        sent = tuple(self._input(to, node, message) for to, message in probe.sent)
+        facts = tuple(
+            self.facts.number((node, slot, value_key(value)), (node, slot, value))
+            for slot, value in probe.learned
+        )
+        return Effect((state,), sent, facts, len(probe.cuts), probe.has_answer)
+
+    def _input(self, node: NodeId, sender: NodeId, content: object) -> int:
+        return self.inputs.number((node, sender, state_key(content)), Input(node, sender, content))
+
+    def _longer(self, state: int, number: int) -> Life:
+        node, disk, inputs = self.lives[state]
+        return Life(node, disk, (*inputs, number))
+
+    def _effect(self, state: int, number: int) -> Effect:
+        return self.last_effect(self._longer(state, number))
+
+    def _crash(self, state: int, number: int | None = None, durable: int = 0) -> Effect:
+        """Return the effect of a crash and a restart. With an input, the node handles that first,
+        and only so many of its writes become durable.
+        """
+        if number is None:
+            probe = self.probe(self.lives[state])
+            return self.last_effect(Life(probe.name, tuple(probe.disk)))
+        whole, probe = self.effect(state, number), self.probe(self._longer(state, number))
+        sent, facts = probe.cuts[durable]
+        restart = self.last_effect(Life(probe.name, tuple(probe.disk[: durable - whole.writes])))
+        return restart._replace(
+            states=whole.states + restart.states,
+            sent=whole.sent[:sent] + restart.sent,
+            facts=whole.facts[:facts] + restart.facts,
+        )
+
+    def ignores(self, state: int, number: int) -> bool:
+        """Whether an input changes nothing. After a write, a crash could still show it."""
+        effect = self.effect(state, number)
+        may_tear = effect.writes > 1 and self._scope.budget.crashes
+        return effect.states == (state,) and not (effect.sent or effect.facts or may_tear)
+
+
+def _key_of_disk(disk: list[Write]) -> Hashable:
+    storage = Node().storage
+    storage.restore(disk)
+    return state_key(tuple(map(tuple, storage.content())))
