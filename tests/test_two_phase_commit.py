@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from experiments.two_phase_commit.protocol import (
@@ -11,6 +12,7 @@ from experiments.two_phase_commit.protocol import (
     Participant,
 )
 from paxos_des import Node, Scenario, simulate
+from paxos_des.checks.history_reader import read_history
 from paxos_des.failure import Failure
 from paxos_des.shrink.shrink import shrink
 
@@ -55,3 +57,15 @@ def test_a_planted_bug_is_found(coordinator: type[Node], participant: type[Node]
     scenario = CALM.replace(protocol={"coordinator": coordinator, "participant": participant})
 
     assert any(simulate(scenario, seed=seed).verdict == "violated" for seed in range(20))
+
+
+@pytest.mark.parametrize(("seen", "verdict"), [("commit", "ok"), ("abort", "violated")])
+def test_in_its_history_only_commits_have_an_effect(tmp_path, seen, verdict):
+    history = simulate(CALM.replace(clients=1), seed=1).client_history
+    _, key, value = [one for one in history if one.result == seen][-1].operation
+    read = {"client": "reader", "operation": ["get", key], "at_us": 10**9}
+    events = [*history, read | {"type": "invoke"}, read | {"type": "ok", "result": value}]
+    file = tmp_path / "history.json"
+    file.write_bytes(msgspec.json.encode(events))
+
+    assert read_history(file).check().verdict == verdict

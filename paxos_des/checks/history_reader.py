@@ -34,6 +34,7 @@ from paxos_des.checks.histories.semantics import (
     BuiltInModel,
     UserModel,
     guess_model,
+    is_aborted,
     is_reconfiguration,
 )
 from paxos_des.checks.linearizability.checker import STEPS_MAX, LinearizabilityResult, check_objects
@@ -70,7 +71,8 @@ class ClientHistory:
 
     def add(self, call: HistoryCall) -> None:
         pair = call.pair
-        if pair.end is not None and pair.end.type == "fail":
+        was_aborted = isinstance(self.semantics, BuiltInModel) and is_aborted(call)
+        if was_aborted or (pair.end is not None and pair.end.type == "fail"):
             self.failed += 1
             return
         operation, key, action, result = self.semantics.meaning_of(call)

@@ -61,7 +61,12 @@ def _empty_value(calls: Sequence[HistoryCall], *initial: Any) -> Any:
 
 
 def _is_success(result: object) -> bool:
-    return result is None or result is True or result in ("ok", "OK")
+    return result is None or result is True or result in ("ok", "OK", "commit")
+
+
+def is_aborted(call: HistoryCall) -> bool:
+    """Whether the answer says that a change had no effect, as in two-phase commit."""
+    return call.verb != "read" and call.result == "abort" and "abort" not in call.arguments
 
 
 class BuiltInModel:
