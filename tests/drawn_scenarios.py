@@ -72,6 +72,7 @@ def scenarios(draw: st.DrawFn) -> Scenario:
         }
     if acceptors % 4 == 0 and not scale.is_live:
         keys["client_retries"] = "off"
+    keys |= draw(_loads(keys, scale))
     scenario = Scenario(**keys)
     return scenario.replace(**draw(_keys_with_names(scenario, scale)))
 
@@ -220,6 +221,19 @@ def _workloads(draw: st.DrawFn, scale: Scale) -> Keys:
     return keys
 
 
+@st.composite
+def _loads(draw: st.DrawFn, others: Keys, scale: Scale) -> Keys:
+    """Draw ordered links, processor time and Poisson arrivals, where the other keys allow them."""
+    keys: Keys = {}
+    if others["pump"] == "plain" and draw(_COIN):
+        keys |= {"transport": "ordered", "transport_retry_us": draw(scale.time(5, 1, 1_000))}
+    if others["arrivals"] == "open" and draw(_COIN):
+        keys |= {"arrivals": "poisson", "arrival_rate": 10**6 / draw(scale.time(7, 1, 1_000))}
+    cost = unparse_duration(scale.unit_us // 10 if scale.is_live else scale.unit_us)
+    costs = ("0us", "0us", cost, f"uniform 0us {cost}", {"leader-*": cost})
+    return keys | {key: draw(st.sampled_from(costs)) for key in ("receive_cost", "send_cost")}
+
+
 def _ordered(key: str, one_us: int, other_us: int) -> Keys:
     """Return the two ends of a range of times."""
     return {f"{key}_min_us": min(one_us, other_us), f"{key}_max_us": max(one_us, other_us)}
@@ -304,6 +318,8 @@ def _keys_with_names(draw: st.DrawFn, scenario: Scenario, scale: Scale) -> Keys:
     if draw(_RARELY):
         keys["nemesis"] = model
     left_out = {*(PERMANENT if is_live else ()), *(() if scenario.clients else ("request",))}
+    left_out |= {"wipe"}  # Paxos does not survive it
+    left_out |= set() if scenario.transport == "ordered" else {"reset"}
     kinds = tuple(kind for kind in RULES if kind not in left_out)
     faults = _faults(scenario.roles, model, kinds)
     keys["faults"] = draw(st.lists(faults, max_size=5)) if draw(_COIN) else []

@@ -76,5 +76,6 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "event_limit",
         "handler_cpu_limit_us",
     }  # Paxos does not use them
-    assert {fault.kind for one in drawn for fault in one.faults} == set(get_args(FaultKind))
+    kinds = {fault.kind for one in drawn for fault in one.faults}
+    assert kinds == set(get_args(FaultKind)) - {"wipe"}  # Paxos does not survive it
     assert {one.acceptors for one in drawn} == set(range(1, 10))

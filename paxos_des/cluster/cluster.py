@@ -17,19 +17,21 @@ from paxos_des.protocol.topology import Topology
 from paxos_des.runtime.client import ClientConfig
 from paxos_des.runtime.roster import Roster
 from paxos_des.runtime.runtime import NodeFactory
+from paxos_des.scenario.costs import FREE, cost_of
 from paxos_des.scenario.faults import TRUE_RATE_PPM
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.clock import NodeClock
-from paxos_des.sim.delays import Constant
+from paxos_des.sim.delays import Constant, Delay
 from paxos_des.sim.disk import DiskFaultModel
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import event_of_call
 from paxos_des.sim.events import DropEvent, EndEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import LinkConfig, Network, NetworkPlan
+from paxos_des.sim.ordered_network import OrderedNetwork
 from paxos_des.sim.processes import ProcessTable
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.trace import Trace
@@ -64,6 +66,7 @@ class PreparedScenario(NamedTuple):
     plan: NetworkPlan
     client_config: ClientConfig
     params: dict[str, object]
+    costs: dict[NodeId, tuple[Delay, Delay]]  # of receiving and sending, if a node has any
     replacements: tuple[Replacement, ...]  # see `forbidden_calls`
 
 
@@ -76,6 +79,7 @@ def prepare(scenario: Scenario) -> PreparedScenario:
         _plan(scenario, topology),
         client_config(scenario),
         dict(scenario.params),
+        _costs(scenario),
         replacements_for(scenario.protocol),
     )
 
@@ -90,6 +94,16 @@ def assumptions_of(scenario: Scenario, model: NemesisConfig) -> FaultTolerance:
         None if drift is None else round(drift * TRUE_RATE_PPM),
         scenario.failed_names,
     )
+
+
+def _costs(scenario: Scenario) -> dict[NodeId, tuple[Delay, Delay]]:
+    if scenario.receive_cost == scenario.send_cost == FREE:
+        return {}
+    found = {
+        name: (cost_of(scenario.receive_cost, name), cost_of(scenario.send_cost, name))
+        for name in scenario.node_names
+    }
+    return {name: costs for name, costs in found.items() if costs != (FREE, FREE)}
 
 
 def _plan(scenario: Scenario, roles: Topology) -> NetworkPlan:
@@ -121,7 +135,11 @@ class Cluster:
         self.scenario = scenario
         self.trace = trace
         self.env = DeterministicEnvironment() if env is None else env
-        self.network = Network(self.env, trace, choices, prepared.plan)
+        parts = self.env, trace, choices, prepared.plan
+        self._connections = None
+        if scenario.transport == "ordered":
+            self._connections = OrderedNetwork(*parts, scenario.transport_retry_us)
+        self.network = self._connections or Network(*parts)
         self.stop_condition = StopCondition(
             scenario, self.env, trace, has_answers=protocol.client_habits.gets_answers
         )
@@ -131,6 +149,10 @@ class Cluster:
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:
             self._add(name, partial(self._create, name))
+        self.processors = {
+            name: self.machines[name].use_processor(*costs)
+            for name, costs in prepared.costs.items()
+        }
         self.fault_injector: FaultInjector | None = None
         self.nemesis: Nemesis | None = None
         has_faults = scenario.faults or scenario.random_failures or choices.injected_faults
@@ -154,6 +176,8 @@ class Cluster:
             return
         for machine in self.machines.values():
             machine.backlog.drop_unhandled()
+        if self._connections is not None:
+            self._connections.drop_unhandled()
         due = [call for call in self.env.calls() if call[0] == self.env.now]
         for call in sorted(due, key=itemgetter(1)):
             event = event_of_call(call)
@@ -164,6 +188,9 @@ class Cluster:
     def start(self) -> None:
         """Start all nodes."""
         self.network.connect(self.machines)
+        for name, (_, send_cost) in self._prepared.costs.items():
+            if send_cost != FREE:
+                self.network.charge_sending(name, self.processors[name].send)
         for name in self.scenario.failed_names:
             self.machines[name].fail()
         for machine in self.machines.values():
@@ -186,6 +213,8 @@ class Cluster:
             pump = partial(AdversarialPump, wait_us=scenario.pump_wait_us, skip=scenario.pump_skip)
         machine = Machine(name, create, self.network, self._on_change, pump, self.roster)
         self.machines[name] = machine
+        if self._connections is not None:
+            machine.connections = self._connections
         if scenario.has_disks:
             model = DiskFaultModel(fsync=scenario.fsync, torn=scenario.disk_faults.torn)
             disk = machine.use_disk(model)

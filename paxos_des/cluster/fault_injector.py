@@ -127,6 +127,10 @@ class FaultInjector:
                         self._end((kind, place))
                     if fault.kind == "heal-link":
                         self._network.heal(*place)  # a user's own process may have cut it too
+            case "reset":
+                self._reset(fault)
+            case "wipe":
+                self._wipe(fault)
             case "crash-loop" | "flap":
                 return self._repeat(fault)
             case "corrupt" | "misdirected-write" | "fsync-fails" | "clock-jump" | "request":
@@ -272,6 +276,19 @@ class FaultInjector:
                 machine.disk.fail_next()
         self.note(name, None, fault.kind, detail)
         return True
+
+    def _reset(self, fault: Fault) -> None:
+        for one, other in dict.fromkeys(tuple(sorted(link)) for link in self._places(fault)):
+            connections = self._machines[one].connections
+            assert connections is not None, one
+            self.note(one, other, "reset")
+            connections.reset(one, other)
+
+    def _wipe(self, fault: Fault) -> None:
+        for (name,) in self._places(fault):
+            self.apply(Fault(0, "crash", (name,), duration_us=fault.duration_us or RESTART_US))
+            self._machines[name].wipe()
+            self.note(name, None, "wipe")
 
     def _repeat(self, fault: Fault) -> bool:
         """Crash nodes or cut links several times, each time for half of the interval."""

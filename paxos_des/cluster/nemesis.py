@@ -58,7 +58,7 @@ def random_fault(
     if kind in ("crash-loop", "flap"):
         said["count"] = 2 + below("count", _TIMES_MAX - 1)
         said["interval_us"] = max(_EVERY_MIN_US, duration_us // said["count"])
-    elif kind != "clock-jump":
+    elif kind not in ("clock-jump", "reset"):
         said["duration_us"] = duration_us
     if kind in ("cut", "flap", "latency", "hold", "bandwidth"):
         said["ways"] = ("one", "both")[below("ways", 2)]
@@ -158,7 +158,7 @@ def _between(below: Below, name: str, low: int, high: int) -> int:
 
 
 PERMANENT: tuple[str, ...] = ("corrupt", "misdirected-write")
-WHILE_IT_LASTS: tuple[str, ...] = ("crash", "fail", "pause", "fsync-fails", "crash-loop")
+WHILE_IT_LASTS: tuple[str, ...] = ("crash", "fail", "pause", "fsync-fails", "crash-loop", "wipe")
 
 
 class FaultTolerance(NamedTuple):

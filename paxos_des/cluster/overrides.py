@@ -57,6 +57,7 @@ def _check_fault(choice: Choice, scenario: Scenario, where: str) -> None:
         raise ScheduleError(str(error)) from None
     for kinds, is_there, missing in (
         (NEEDS_DISK, scenario.has_disks, 'disks (set disks = "on")'),
+        ({"reset"}, scenario.transport == "ordered", 'connections (set transport = "ordered")'),
         (NEEDS_CLOCK, scenario.has_clocks, "clocks of their own (set clocks)"),
     ):
         if fault.kind in kinds and not is_there:

@@ -8,6 +8,7 @@ from paxos_des.node import Node
 from paxos_des.runtime.client import Client, ClientConfig, Workload
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.delays import PoissonGap
 
 
 def client_of(
@@ -48,6 +49,7 @@ def client_config(scenario: Scenario, settings: object = None) -> ClientConfig: 
         think_max_us=scenario.think_max_us,
         interarrival_min_us=scenario.interarrival_min_us,
         interarrival_max_us=scenario.interarrival_max_us,
+        interarrival=PoissonGap(scenario.arrival_rate),
         is_windowed=scenario.state_machine != "none",
         is_durable=scenario.has_disks,
         asks_any=scenario.definition.client_habits.asks_any,

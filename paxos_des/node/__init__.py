@@ -161,6 +161,11 @@ class Node:
     def on_resume(self) -> None:
         """Handle the end of a time in which the node was failed or paused."""
 
+    def on_connection_reset(self, peer: str) -> None:
+        """Handle the end of a connection, with `transport = "ordered"`. The last messages to and
+        from the peer, which may be a client, may be lost. Later ones use a new connection.
+        """
+
     def send(self, to: str | Iterable[str], message: Any) -> None:  # noqa: ANN401
         """Send a message to one node, or to each of several."""
         self.host.send(to, message)  # type: ignore[arg-type] # roles of Paxos pass tuples

@@ -15,7 +15,15 @@ if TYPE_CHECKING:
 Names = tuple[NodeId, ...]
 PRIMARY = "primary"
 """In place of a node's name: the leader that believes itself primary when the fault happens."""
-_NOT_OF_CLIENTS = ("fail", "heal", "corrupt", "fsync-fails", "misdirected-write", "disk-latency")
+_NOT_OF_CLIENTS = (
+    "fail",
+    "heal",
+    "corrupt",
+    "fsync-fails",
+    "misdirected-write",
+    "disk-latency",
+    "wipe",
+)
 _TYPES_OF_CLIENTS = {"to": ("Reply", "Redirect"), "from": ("Request",)}
 
 

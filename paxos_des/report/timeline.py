@@ -37,6 +37,7 @@ _OTHER_EFFECTS = {
 _OUTCOMES = {
     "loss": "lost", "partition": "lost: the link is cut",
     "down": "not received: the node is down", "stopped": "ignored: the node has failed",
+    "reset": "lost: the connection is reset",
 }  # fmt: skip
 _LEGEND = {
     "o": "sent", "*": "arrived", "x": "lost", "L": "learned", "!": "fault", "t": "timer",

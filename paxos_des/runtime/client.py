@@ -15,12 +15,12 @@ It still follows one redirect, which says that the request was not executed.
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
-from typing import Literal, assert_never
+from typing import Literal, assert_never, cast
 
 import msgspec
 
 from paxos_des.names import NodeId
-from paxos_des.node import Node
+from paxos_des.node import DrawingHost, Node
 from paxos_des.runtime.commands import Command, Operation
 from paxos_des.runtime.events import CompleteEvent, InvokeEvent
 from paxos_des.runtime.messages import ClientMessage, Redirect, Reply, Request
@@ -52,11 +52,13 @@ class ClientConfig:
     request_timeout_max_us: int = 0
     retries: bool = True
     retry_jitter: float = 0.0
-    arrivals: Literal["closed", "open"] = "closed"
+    arrivals: Literal["closed", "open", "poisson"] = "closed"
     think_min_us: int = 0
     think_max_us: int = 0
     interarrival_min_us: int = 1
     interarrival_max_us: int = 1
+    interarrival: object = None
+    """The distribution of the time before each arrival, with Poisson arrivals."""
     waits_us: tuple[int, ...] = ()
     """The time before each arrival of an open client, in place of a range."""
     is_windowed: bool = False
@@ -117,7 +119,7 @@ class Client(Node):
         self.config = config
         self.primary: NodeId | None = None  # of the last redirect, or the last answer
         self.asked = 0  # the next sequence number
-        self.arrived = 0 if config.arrivals == "open" else self.count
+        self.arrived = self.count if config.arrivals == "closed" else 0
         self.lowest = 0  # all below are answered; only up to date if `is_windowed`
         self.asking: dict[int, PendingRequest] = {}
         self.thinking: set[Timer] = set()  # each keeps one request from being open
@@ -293,6 +295,9 @@ class Client(Node):
 
     def _await_arrival(self) -> None:
         if self.arrived >= self.count:
+            return
+        if self.config.arrivals == "poisson":
+            cast("DrawingHost", self.host).set_random_timer(ARRIVAL_TIMER, self.config.interarrival)
             return
         low_us, high_us = self.config.interarrival_min_us, self.config.interarrival_max_us
         if self.config.waits_us:

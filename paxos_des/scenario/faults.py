@@ -29,10 +29,10 @@ FaultKind = Literal[
     "fail", "heal", "crash", "restart", "pause", "resume", "slow", "crash-loop",
     "cut", "heal-link", "latency", "hold", "release", "filter", "bandwidth", "flap", "partition",
     "corrupt", "fsync-fails", "misdirected-write", "disk-latency", "clock-rate", "clock-jump",
-    "heal-all", "request",
+    "heal-all", "request", "reset", "wipe",
 ]  # fmt: skip
 NEEDS_DISK: frozenset["FaultKind"] = frozenset(
-    ("crash", "crash-loop", "corrupt", "fsync-fails", "misdirected-write", "disk-latency")
+    ("crash", "crash-loop", "corrupt", "fsync-fails", "misdirected-write", "disk-latency", "wipe")
 )
 NEEDS_CLOCK: frozenset["FaultKind"] = frozenset(("clock-rate", "clock-jump"))
 """Kinds of fault for which nodes need a disk, or a clock of their own."""
@@ -145,8 +145,13 @@ RULES: dict[FaultKind, Rule] = {
     "bandwidth": Rule("bandwidth", "link", "The link carries one message at a time.",
                       ("amount",), _LINK),
     "flap": Rule("flap", "link", "The link fails and recovers repeatedly.", _LOOP, ("ways",)),
+    "reset": Rule("reset", "link",
+                  "The connection ends, and loses its messages. Needs ordered links."),
     "partition": Rule("partition", "parts", "Nodes in different groups cannot exchange messages.",
                       (), ("draw", "duration")),
+    "wipe": Rule("wipe", "node",
+                 "The node crashes, and restarts with an empty disk, by default after 1 ms.",
+                 (), _END),
     "corrupt": Rule("corrupt", "node", "A record on the node's disk is damaged.", (), _DAMAGE),
     "fsync-fails": Rule("fsync-fails", "node",
                         "The node's next fsync fails, and the node crashes.", (), _END),

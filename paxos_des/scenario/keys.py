@@ -15,6 +15,7 @@ from msgspec import Meta
 from paxos_des.errors import ScenarioError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.scenario import latency_matrix, parse, rules
+from paxos_des.scenario.costs import FREE, AnyCosts
 from paxos_des.scenario.delay_syntax import AnyDelay
 from paxos_des.scenario.faults import AnyFault
 from paxos_des.scenario.latency_matrix import AnyMatrix, Regions
@@ -78,8 +79,12 @@ class CommonKeys:
     """Number of keys that the operations on a key-value store use."""
     max_in_flight: Count | Literal["all"] = "all"
     """Number of unanswered requests that a client may have."""
-    arrivals: Literal["closed", "open"] = "closed"
-    """Whether a client waits for an answer before its next request (`closed`) or not (`open`)."""
+    arrivals: Literal["closed", "open", "poisson"] = "closed"
+    """Whether a client waits for an answer before its next request (`closed`) or not: requests then
+    arrive after the `interarrival` times (`open`), or at random with `arrival_rate` (`poisson`).
+    """
+    arrival_rate: Annotated[float, Meta(ge=0.001, le=10**6)] = 100.0
+    """Requests per second of each client, with Poisson arrivals."""
     think_min_us: DurationOrZero = 0
     """Shortest time between an answer and the next request, with closed arrivals."""
     think_max_us: DurationOrZero = 0
@@ -116,12 +121,22 @@ class CommonKeys:
     """Time that a message takes between two nodes in one region. If set, it overrides the
     diagonal of `latency_matrix`.
     """
+    transport: Literal["datagram", "ordered"] = "datagram"
+    """`ordered`: links as over TCP. Messages arrive once and in order, until a crash or a reset."""
+    transport_retry_us: Duration = 200_000
+    """Time after which an ordered link resends a lost message."""
     drop: Probability = 0.0
     """Probability that a message is lost."""
     duplicate: Probability = 0.0
     """Probability that a message arrives twice."""
     links: tuple[rules.LinkRule, ...] = ()
     """Links with a `delay`, `drop` or `duplicate` of their own, chosen by `from` and `to`."""
+    receive_cost: AnyCosts = FREE
+    """Processor time that a node needs to receive a message, written like `delay`; or a table of
+    these by node pattern. Clients need none, unless a pattern names them.
+    """
+    send_cost: AnyCosts = FREE
+    """Processor time that a node needs to send a message to one receiver, written likewise."""
     clocks: tuple[rules.ClockRule, ...] = ()
     """Clocks that are wrong: `node`, with an `offset`, a `rate`, or both."""
     disks: Literal["as-needed", "on"] = "as-needed"

@@ -18,7 +18,9 @@ DrawnKind = Literal[
 ]  # fmt: skip
 DRAWN: tuple[DrawnKind, ...] = get_args(DrawnKind)
 """The kinds of fault that a nemesis chooses from. Each fault ends by itself or at the end."""
-FAULT_LABELS: tuple[str, ...] = (*DRAWN, *(f"partition {shape}" for shape in SHAPES))
+ListedKind = Literal[DrawnKind, "reset", "wipe"]
+"""A nemesis draws the last two only if its `kinds` list them."""
+FAULT_LABELS: tuple[str, ...] = (*get_args(ListedKind), *(f"partition {shape}" for shape in SHAPES))
 Bounded = Literal["yes", "no", "drawn"]
 
 if TYPE_CHECKING:
@@ -30,9 +32,10 @@ else:
 class NemesisConfig(Table, frozen=True, kw_only=True):
     """What a nemesis does."""
 
-    kinds: Literal["all", "swarm"] | Annotated[tuple[DrawnKind, ...], Meta(min_length=1)] = "all"
+    kinds: Literal["all", "swarm"] | Annotated[tuple[ListedKind, ...], Meta(min_length=1)] = "all"
     """The kinds of fault that are on. With `swarm`, each is on with a probability of one half. So
-    it is always with a protocol of one's own: its runs differ more, and find more bugs."""
+    it is always with a protocol of one's own: its runs differ more, and find more bugs. `reset`
+    and `wipe` are on only if a list names them."""
     every_us: Duration = 250_000
     """There is one fault in each interval of this length, at a random time in it."""
     lasts_us: tuple[Duration, Duration] = (20_000, 500_000)

@@ -78,7 +78,7 @@ class FailureRepairRule(Table, frozen=True):
     node: Text
     time_to_failure: AnyDelay
     time_to_repair: AnyDelay
-    fault: Literal["crash", "fail", "pause"] = "crash"
+    fault: Literal["crash", "fail", "pause", "wipe"] = "crash"
     until_us: Duration | None = None  # no node fails after this time
 
     def __post_init__(self) -> None:

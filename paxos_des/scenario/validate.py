@@ -12,7 +12,9 @@ from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import freeze
+from paxos_des.scenario.costs import patterns_of
 from paxos_des.scenario.faults import RULES, Fault
+from paxos_des.scenario.keys import CommonKeys
 from paxos_des.scenario.latency_matrix import region_of_nodes
 from paxos_des.scenario.node_params import check_params
 from paxos_des.scenario.parse import located, reject, reject_missing, unparse_duration
@@ -45,10 +47,16 @@ def _check_contradictions(it: "Scenario") -> None:
         (it.pump_skip == 1, "pump_skip", "a number below 1, or no message is delivered"),
         (it.pump == "adversarial" and it.liveness_deadline_us is not None,
          "pump", "plain, where liveness_deadline is set: the other one has no longest delay"),
+        (it.pump == "adversarial" and it.transport == "ordered",
+         "pump", "plain with transport = 'ordered': the other one reorders messages"),
+        (it.arrivals != "poisson" and it.arrival_rate != CommonKeys.arrival_rate,
+         "arrival_rate", "no rate without arrivals = 'poisson'"),
+        (it.transport != "ordered" and _may_reset(it),
+         "transport", "ordered for the fault reset: other links have no connections"),
         (it.requests and not it.clients, "clients", f"1 or more, to send {it.requests} requests"),
         (it.key_count > 1 and (it.state_machine != "kv" or not it.operations.weights),
          "key_count", "1, except for the state machine 'kv' with a table of operations"),
-        (it.think_max_us and it.arrivals == "open",
+        (it.think_max_us and it.arrivals != "closed",
          "think_max_us", "0us with open arrivals: they do not wait"),
         (it.think_max_us and it.max_in_flight == "all",
          "think_max_us", "0us with all requests in flight at once: nobody waits for an answer"),
@@ -56,6 +64,11 @@ def _check_contradictions(it: "Scenario") -> None:
          f"0us, or from request_timeout, which is {unparse_duration(it.request_timeout_us)}"),
     ]  # fmt: skip
     check_rules(it, rules, ranges=("think", "interarrival"))
+
+
+def _may_reset(it: "Scenario") -> bool:
+    drawn = () if it.nemesis is None else it.nemesis.may_draw
+    return "reset" in (*drawn, *(fault.kind for fault in it.faults))
 
 
 def check_value(key: str, make: Callable[[], object]) -> None:
@@ -127,6 +140,8 @@ def _check_names(it: "Scenario") -> None:
     require_known("first_contact", it.first_contact, contacts)
     patterns = {
         "links": [name for rule in it.links for name in (rule.source, rule.target)],
+        "receive_cost": patterns_of(it.receive_cost),
+        "send_cost": patterns_of(it.send_cost),
         "clocks": [rule.node for rule in it.clocks],
         "random_failures": [rule.node for rule in it.random_failures],
     }

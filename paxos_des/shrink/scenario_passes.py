@@ -161,7 +161,8 @@ SIMPLE: tuple[dict[str, Any], ...] = (
     {"clocks": ()},
     {key: FIELDS[key].default for key in ("fsync", "disk_faults", "disks")},
     {"pump": "plain"},
-    {"arrivals": "closed"},
+    {key: FIELDS[key].default for key in ("arrivals", "arrival_rate")},
+    {key: FIELDS[key].default for key in ("receive_cost", "send_cost")},
     {"retry_jitter": 0.0},
     {"failed_nodes": 0},
     {"latency_matrix": None, "regions": ()},
@@ -351,6 +352,8 @@ _OTHER_PASSES = ("clients", "requests", "failed_nodes", "horizon_us", "liveness_
 def numeric_keys(scenario: Scenario) -> tuple[str, ...]:
     """Return the keys that hold a number, except for those that have passes of their own."""
     others = (*_OTHER_PASSES, *scenario.definition.reductions.numbers)
+    if scenario.transport != "ordered":
+        others += ("transport_retry_us",)
     keys = (key for key in scenario.fields if key not in others)
     return tuple(key for key in keys if type(getattr(scenario, key)) in (int, float))
 

@@ -21,13 +21,19 @@ class Backlog:
         self._processing: list[SendEvent] = []  # while it is slow
         self._processed: list[SendEvent] = []  # while it is slow and paused
 
+    @property
+    def _holds_messages(self) -> bool:
+        """On ordered links, a failed machine must not leave a gap in its messages."""
+        machine = self._machine
+        return machine.is_paused or (machine.is_failed and machine.connections is not None)
+
     def put(self, envelope: SendEvent) -> None:
         machine = self._machine
         if not machine.is_up:
             self._drop(envelope, "down")
-        elif machine.is_paused:
+        elif self._holds_messages:
             self._arrived.append(envelope)
-        elif self.slow_us:
+        elif self.slow_us or (self._processing and machine.connections is not None):
             env = machine.env
             self._busy_until_us = max(env.now, self._busy_until_us) + self.slow_us
             self._processing.append(envelope)
@@ -37,6 +43,8 @@ class Backlog:
 
     def resume(self) -> None:
         """Continue with the messages that have waited for the end of a pause."""
+        if self._holds_messages:
+            return
         processed, self._processed = self._processed, []
         for envelope in processed:
             self._deliver(envelope)
@@ -65,7 +73,7 @@ class Backlog:
         self._processing.remove(envelope)
         if crashes != self._crashes:
             self._drop(envelope, "down")
-        elif self._machine.is_paused:
+        elif self._holds_messages:
             self._processed.append(envelope)
         else:
             self._deliver(envelope)

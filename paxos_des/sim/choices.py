@@ -25,7 +25,7 @@ from paxos_des.support.files import convert_json
 Kind = Literal[
     "drop", "duplicate", "delay", "duplicate-delay",
     "timer", "delivery", "fsync", "torn-write",
-    "nemesis", "fault", "operation", "random",
+    "nemesis", "fault", "operation", "random", "cost",
 ]  # fmt: skip
 KINDS: tuple[Kind, ...] = get_args(Kind)
 NODE_CHOICE_KINDS = frozenset(KINDS[KINDS.index("timer") :])

@@ -299,6 +299,25 @@ class QuantileFunction:
         return self._lows[index] + (self._spans[index] * share >> 32)
 
 
+@dataclass(frozen=True, slots=True)
+class PoissonGap:
+    """The time between two events of a Poisson process with `rate` events per second.
+
+    The mean need not be whole microseconds: a time is rounded up or down at random.
+    """
+
+    rate: float
+
+    @property
+    def mean_us(self) -> int:
+        return round(1_000_000 / self.rate)
+
+    def sample(self, bits: int) -> int:
+        events, seconds = self.rate.as_integer_ratio()
+        at_rate_one_us = quantile_function(Exponential(mean_us=1_000_000)).sample(bits)
+        return ((at_rate_one_us * seconds << 16) // events + (bits & 0xFFFF)) >> 16
+
+
 def median_us(delay: Delay) -> int:
     """Return the median, of two the lower one. It is the default delay of a message."""
     middle = ALL // 2 - 1 if isinstance(delay, Bimodal | Empirical) else ALL // 2

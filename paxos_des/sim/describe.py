@@ -58,7 +58,7 @@ def describe_fault(table: Mapping[str, Any]) -> str:
         return f"{said} after a message, at its next write{within}, and restart it at once"
     if "duration" not in table:
         return said
-    is_hidden = action in ("corrupt", "misdirected-write")
+    is_hidden = action in ("corrupt", "misdirected-write", "wipe")
     return f"{said}{', and restart the node after' if is_hidden else ' for'} {words['duration']}"
 
 
@@ -67,6 +67,8 @@ _TEMPLATES = {
     "heal": "heal {aim}",
     "crash": "crash {aim}",
     "restart": "restart {aim}",
+    "wipe": "wipe the disk of {aim}",
+    "reset": "reset the connection {aim}",
     "pause": "pause {aim}",
     "resume": "resume {aim}",
     "slow": "slow {aim} down by {amount} per message",
@@ -113,12 +115,12 @@ def _aim(action: str, aim: object, table: Mapping[str, Any]) -> str:
             for group in aim
         )
     ends = ["the primary" if end == "primary" else str(end) for end in aim]
-    if table.get("ways") == "both":
+    if table.get("ways") == "both" or action == "reset":
         return f"between {' and '.join(ends)}"
     return f"from {' to '.join(ends)}"
 
 
-def describe(decision: Choice) -> str:
+def describe(decision: Choice) -> str:  # noqa: C901 - one case for each kind
     """Return a sentence: "lose the Accept of slot 4, ballot (2, 1) from node-1 to node-2"."""
     key, answer = decision.key, decision.answer
     what: dict[str, Any] = msgspec.json.decode(key.what)
@@ -139,6 +141,9 @@ def describe(decision: Choice) -> str:
             sentence = f"let {node}'s request {what.get('sequence')} be {answer}{again}"
         case "fsync":
             sentence = f"let {node}'s fsync of {_written(what)}{again} take {_time(answer)}"
+        case "cost":
+            message = f"its {_ordinal(key.copy)} message"
+            sentence = f"let {node} take {_time(answer)} to {what.get('work')} {message}"
         case "torn-write":
             sentence = f"let the crash{again} keep {answer} bytes on their way to {node}'s disk"
         case _:

@@ -198,6 +198,12 @@ class Disk:
         self._is_open = True
         return list(self._records)
 
+    def wipe(self) -> None:
+        """Lose all records, damaged ones too. The node is down."""
+        assert not self._is_open, f"{self.node} is wiped in the middle of a life"
+        self._records, self._survivors, self._damage = [], [], {}
+        self._marked = self.size = 0
+
     def slow_by(self, extra_us: int) -> None:
         """Let each fsync that starts from now on take longer by so much."""
         self._extra_us = extra_us

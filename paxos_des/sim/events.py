@@ -14,7 +14,7 @@ from paxos_des.runtime.events import LearnEvent as LearnEvent  # noqa: PLC0414
 from paxos_des.runtime.events import PrimaryEvent as PrimaryEvent  # noqa: PLC0414
 from paxos_des.runtime.events import TraceEvent as TraceEvent  # noqa: PLC0414
 
-DropReason = Literal["loss", "partition", "down", "stopped", "end"]
+DropReason = Literal["loss", "partition", "down", "stopped", "reset", "end"]
 
 
 def event_types() -> dict[str, type[TraceEvent]]:
@@ -53,7 +53,7 @@ class DeliverEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="d
 
 class DropEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="drop"):
     """A message does not reach `node`: the network lost it, a partition cut the link, the node is
-    down or stopped, or the run ended before it was handled.
+    down or stopped, its connection was reset, or the run ended before it was handled.
     """
 
     message_id: int

@@ -19,13 +19,15 @@ from paxos_des.runtime.runtime import NodeFactory, Runtime
 from paxos_des.sim import events
 from paxos_des.sim.backlog import Backlog
 from paxos_des.sim.clock import NodeClock, Timers
-from paxos_des.sim.delays import Delay, median_us, quantile_function
+from paxos_des.sim.delays import Delay, PoissonGap, median_us, quantile_function
 from paxos_des.sim.disk import CorruptDisk, Disk, DiskFaultModel
 from paxos_des.sim.environment import MAX_TIME_US
 from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.sim.events import DeliverEvent, SendEvent
 from paxos_des.sim.network import Network
+from paxos_des.sim.ordered_network import ConnectionReset, OrderedNetwork
 from paxos_des.sim.processes import Processes
+from paxos_des.sim.processor import Processor
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.storage import StableStorage, When
 
@@ -54,6 +56,8 @@ class Machine:
     _has_started = False
     _lives = 0
     pump: AdversarialPump | None = None
+    processor: Processor | None = None  # if messages cost time
+    connections: OrderedNetwork | None = None  # the network, if its links are ordered
     _traces_each_delivery = False
 
     def __init__(
@@ -130,7 +134,19 @@ class Machine:
         """Handle a message, and add to the trace that this happens now."""
         self._handled_us = self.env._now
         self._trace.add(DeliverEvent, self.env._now, self.name, envelope.index)
-        self.handle(envelope)
+        if type(envelope.message) is ConnectionReset:
+            self._on_reset(envelope.node, envelope.message)
+        else:
+            self.handle(envelope)
+
+    def _on_reset(self, peer: NodeId, reset: ConnectionReset) -> None:
+        """Tell the node. Its messages that still wait for the disk belong to the old connection."""
+        assert self.connections is not None, reset
+        if self.outbox is not None and self.outbox.is_pending:
+            self.outbox.hold(self.connections.reconnect, self.name, peer, reset)
+        else:
+            self.connections.reconnect(self.name, peer, reset)
+        self.handle(partial(self.runtime.call, self.node.on_connection_reset, peer))
 
     # What the runtime calls.
 
@@ -145,9 +161,12 @@ class Machine:
         self._deferred_timers.pop(timer, None)
         self.timers.set(timer, after_us, is_steady=is_steady)
 
-    def set_random_timer(self, timer: Any, delay: Delay) -> None:  # noqa: ANN401
-        sample = quantile_function(delay).sample
-        after_us = self.choices.random_timer_us(self.name, timer, median_us(delay), sample)
+    def set_random_timer(self, timer: Any, delay: Delay | PoissonGap) -> None:  # noqa: ANN401
+        if isinstance(delay, PoissonGap):
+            sample, default_us = delay.sample, delay.mean_us
+        else:
+            sample, default_us = quantile_function(delay).sample, median_us(delay)
+        after_us = self.choices.random_timer_us(self.name, timer, default_us, sample)
         self._deferred_timers.pop(timer, None)
         self.timers.set(timer, after_us)
 
@@ -222,6 +241,12 @@ class Machine:
         self.outbox = self.stable_storage.outbox
         return self.stable_storage.disk
 
+    def use_processor(self, receive_cost: Delay, send_cost: Delay) -> Processor:
+        """Take time for each message from now on."""
+        self.backlog = self.processor = Processor(self, receive_cost, send_cost)
+        self._update()
+        return self.processor
+
     def fail(self) -> None:
         """Ignore messages from now on."""
         if not self.is_failed:
@@ -235,6 +260,7 @@ class Machine:
             self.is_failed = False
             self._report(events.HealEvent)
             self._wake()
+            self.backlog.resume()
             self.on_change(self.name)
 
     def pause(self) -> None:
@@ -257,6 +283,8 @@ class Machine:
     def slow(self, by_us: int) -> None:
         """Take so long for each message from now on, one after another."""
         self.backlog.slow_us = by_us
+        if self.connections is not None:  # afterwards, no message may overtake the backlog
+            self._traces_each_delivery = True
         self._update()
 
     def crash(self, when: When = "now") -> None:
@@ -282,7 +310,15 @@ class Machine:
             self.pump.close()
         self.processes.crash()
         storage.crash()
+        if self.connections is not None:
+            self.connections.on_crash(self.name)
         self.on_change(self.name)
+
+    def wipe(self) -> None:
+        """Crash, and lose all that is on the disk."""
+        self.crash()
+        assert self.stable_storage is not None, self.name
+        self.stable_storage.wipe()
 
     def restart(self) -> None:
         """Begin another life with what the disk has kept, unless that cannot be relied on."""
@@ -301,6 +337,8 @@ class Machine:
             self.record(events.RecoverEvent, ((), (), self.refused))
             return
         self.is_up, self.refused = True, None
+        if self.connections is not None:
+            self.connections.on_restart(self.name)
         self._lives += 1
         self._has_started = False
         self.runtime.break_cycles()
@@ -330,7 +368,7 @@ class Machine:
     def _update(self) -> None:
         self.is_idle = self.is_failed or self.is_paused or not self.is_up
         # Whether a message is handled as soon as it arrives, and needs no `DeliverEvent`.
-        is_late = self.backlog.slow_us or self.pump or self._traces_each_delivery
+        is_late = self.backlog.slow_us or self.pump or self.processor or self._traces_each_delivery
         self._is_plain = not (self.is_idle or is_late)
 
     def trace_each_delivery(self) -> None:

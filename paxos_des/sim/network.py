@@ -152,6 +152,10 @@ class NetworkPlan:
 class Link:
     """What a link needs once it has a fault, or its first outcomes do not suffice."""
 
+    # If sending costs time: takes that time for one message, and returns `ready_us`.
+    occupy_sender: Callable[[], int] | None = None
+    ready_us = 0  # when the sender's processor is done with the last message
+
     def __init__(
         self,
         kind: LinkClass,
@@ -181,6 +185,19 @@ class Link:
             self.spare, self.spare_end = self.outcomes[:], self.drawn
         self.drawn -= len(self.outcomes)
         self.outcomes.clear()
+
+    def choose_singly(self) -> None:
+        self.rewind()
+        self.chooses_singly = True
+
+    def depart(self, now_us: int) -> int:
+        """Put a message on the link; return when its delay begins."""
+        faults, departure_us = self.faults, max(now_us, self.ready_us)
+        if faults is None:
+            return departure_us
+        if faults.wire_us:
+            departure_us = faults.free_at_us = max(departure_us, faults.free_at_us) + faults.wire_us
+        return departure_us + faults.latency_us
 
 
 @dataclass(slots=True)
@@ -247,6 +264,13 @@ class Network:
                 chooses_singly=self.choices.has_keys(place),
             )
         return self.links[place]
+
+    def charge_sending(self, source: NodeId, occupy: Callable[[], int]) -> None:
+        """Let each message of a node wait for its processor: see `Link.occupy_sender`."""
+        for target in self.plan.links[source]:
+            link = self.link(source, target)
+            link.choose_singly()
+            link.occupy_sender = occupy
 
     def _sender(self) -> Send:
         """Return the function that sends messages. It is the path of every message, so its
@@ -316,6 +340,8 @@ class Network:
         """Make the choices about one message one by one, by name where names are needed."""
         choices, place, kind = self.choices, link.place, link.kind
         name = choices.name_next(place, envelope.message, message_identity)
+        if link.occupy_sender is not None:
+            link.ready_us = link.occupy_sender()
         if link.faults is not None and link.faults.loses(envelope.message):
             self._drop(link, envelope, "partition")
             return None
@@ -355,14 +381,11 @@ class Network:
         """
         env, faults = self.env, link.faults
         departure_us = env._now
-        if faults is not None:
-            if faults.is_held:
-                faults.held.append((envelope, delay_us))
-                return None
-            if faults.wire_us:
-                departure_us = max(departure_us, faults.free_at_us) + faults.wire_us
-                faults.free_at_us = departure_us
-            departure_us += faults.latency_us
+        if faults is not None and faults.is_held:
+            faults.held.append((envelope, delay_us))
+            return None
+        if faults is not None or link.ready_us:
+            departure_us = link.depart(departure_us)
         receive = link.receiver.receive_late if is_late else link.receiver.receive
         env.schedule_call((departure_us + delay_us, env.next_arrival(), receive, envelope))
         return departure_us + delay_us - env._now

@@ -51,6 +51,10 @@ class StableStorage:
         self.outbox.clear()
         self.disk.crash()
 
+    def wipe(self) -> None:
+        self._finished.clear()
+        self.disk.wipe()
+
     def recover(self) -> Sequence[Write] | CorruptDisk:
         """Return what the disk has kept. A write that became durable just before the crash, or
         while the node was paused, was not reported before, so it is now.

@@ -18,6 +18,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.fault_injector import injection
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
@@ -59,7 +60,7 @@ def schedulable(scenario: Scenario) -> Scenario:
     - everything that happens to nodes and links at certain times (faults, the nemesis, random
     failures, clock errors), as the scheduler causes crashes, losses and delays itself;
     - the adversarial pump, which is a simpler form of controlled scheduling;
-    - the liveness deadline, as a scheduler may delay a node for any time.
+    - processor time and the liveness deadline, as a scheduler may delay a node for any time.
 
     If the nodes have disks, they keep them, and can crash. If safety depends on clocks, it is a
     ScenarioError: a timer may fire at any time.
@@ -70,10 +71,16 @@ def schedulable(scenario: Scenario) -> Scenario:
 
 def without_timed_faults(scenario: Scenario) -> Scenario:
     """Do what `schedulable` does, for any protocol. A script says when its timers fire."""
+    if scenario.transport == "ordered":
+        message = (
+            "cannot control the scheduling of a scenario with transport = 'ordered': messages "
+            "would arrive in any order"
+        )
+        raise ScenarioError(message)
     disks = "on" if scenario.has_disks else scenario.disks
     left_out = {
         "faults": (), "nemesis": "none", "random_failures": (), "clocks": (),
-        "liveness_deadline": "none",
+        "liveness_deadline": "none", "receive_cost": "0us", "send_cost": "0us",
     }  # fmt: skip
     return scenario.replace(**left_out, pump="plain", disks=disks)
 

@@ -285,7 +285,7 @@ class Story:
         return before
 
 
-_NO_FAULTS = ("operation", "timer", "delay", "duplicate-delay", "fsync", "random")
+_NO_FAULTS = ("operation", "timer", "delay", "duplicate-delay", "fsync", "cost", "random")
 """Kinds of override that change a request or a time. Others are faults."""
 _SHOWS = {"timer": "timer", "fsync": "durable", "operation": "invoke"}
 """By kind of override: the event in which its effect shows."""

@@ -1,0 +1,240 @@
+"""Links as over TCP: messages arrive once and in order, until their connection is reset.
+
+Two nodes share one *connection* at a time, and these are numbered. Of the messages that a node
+sends on a connection, its peer handles a prefix. A `ConnectionReset` follows that prefix on the
+link, so it comes before all messages of the next connection. A node that has not handled it yet
+still sends on the old connection, and these messages are lost.
+"""
+
+from collections import defaultdict, deque
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from itertools import dropwhile
+
+from paxos_des.names import NodeId
+from paxos_des.runtime.messages import Message
+from paxos_des.sim.choices import ChoiceSource, stream_id
+from paxos_des.sim.environment import DeterministicEnvironment
+from paxos_des.sim.event_kinds import Subject, event_of_kind
+from paxos_des.sim.events import DropReason, SendEvent
+from paxos_des.sim.network import Link, Network, NetworkPlan, Receiver
+from paxos_des.sim.trace import Trace
+from paxos_des.values.encoding import message_identity
+
+LOSSES_MAX = 10_000
+NEVER_US = 2**50
+"""The delay of a message that is lost `LOSSES_MAX` times: longer than any run."""
+
+
+class ConnectionReset(Message, frozen=True, gc=False):
+    """Tells a machine that its connection has ended, and the number of the next one."""
+
+    IDENTITY = ()
+
+    connection: int
+
+
+@dataclass(slots=True, eq=False)
+class _Transfer:
+    """A message that has not arrived yet."""
+
+    link: Link
+    envelope: SendEvent
+    delay_us: int
+    is_resent: bool  # it was lost, so it needs the sender and the link until it arrives
+    is_late: bool  # it does not arrive as its `SendEvent` says
+    due_us: int = 0
+    is_cancelled: bool = False
+
+    @property
+    def index(self) -> int:
+        return self.envelope.index
+
+    @property
+    def is_reset(self) -> bool:
+        return type(self.envelope.message) is ConnectionReset
+
+
+@dataclass(slots=True)
+class _Stream:
+    """One direction between two nodes."""
+
+    connection: int = 0
+    known_connection: int = 0  # the one on which the source sends
+    is_used: bool = False  # the source has sent on this connection
+    moving: deque[_Transfer] = field(default_factory=deque)
+    stalled: deque[_Transfer] = field(default_factory=deque)  # they come after those
+
+    def stall_from(self, is_first: Callable[[_Transfer], bool]) -> None:
+        """Stop the first moving message with a property, and all behind it."""
+        for _ in list(dropwhile(lambda one: not is_first(one), self.moving)):
+            last = self.moving.pop()
+            last.is_cancelled = True
+            self.stalled.appendleft(
+                _Transfer(last.link, last.envelope, last.delay_us, last.is_resent, is_late=True)
+            )
+
+
+class OrderedNetwork(Network):
+    """The links of a run with `transport = "ordered"`. Each loss of a message adds `retry_us`."""
+
+    def __init__(
+        self,
+        env: DeterministicEnvironment,
+        trace: Trace,
+        choices: ChoiceSource,
+        plan: NetworkPlan,
+        retry_us: int,
+    ) -> None:
+        super().__init__(env, trace, choices, plan)
+        self._retry_us = retry_us
+        self._streams: defaultdict[tuple[NodeId, NodeId], _Stream] = defaultdict(_Stream)
+        self._down: set[NodeId] = set()
+
+    def connect(self, receivers: Mapping[NodeId, Receiver]) -> None:
+        super().connect(receivers)
+        for source, targets in self.plan.links.items():
+            for target in targets:
+                self.link(source, target).choose_singly()
+
+    # Messages.
+
+    def _send_singly(self, link: Link, envelope: SendEvent, number: int) -> int | None:
+        stream, transfer = self._streams[link.place], self._choose(link, envelope, number)
+        if link.occupy_sender is not None and not transfer.is_reset:
+            link.ready_us = link.occupy_sender()
+        if transfer.is_reset:
+            transfer.is_late = True  # only that path of a machine looks for resets
+        elif stream.known_connection < stream.connection:
+            self._drop(link, envelope, "reset")
+            return None
+        else:
+            stream.is_used = True
+        if stream.stalled or _is_blocked(transfer):
+            transfer.is_late = True
+            stream.stalled.append(transfer)
+            return None
+        self._move(stream, transfer)
+        return transfer.due_us - self.env.now
+
+    def _choose(self, link: Link, envelope: SendEvent, number: int) -> _Transfer:
+        """Choose whether a message is lost, and its delay, which includes any further losses."""
+        choices, place, kind = self.choices, link.place, link.kind
+        name = choices.name_next(place, envelope.message, message_identity)
+        is_lost = choices.happens("drop", place, number, kind.drop_below, name)
+        drawn_us = kind.default_us
+        if choices.random is not None:
+            drawn_us = kind.delays.sample(choices.random.bits(stream_id("delay", place), number))
+            if is_lost:
+                bits = choices.random.bits(stream_id("drop", place, "again"), number)
+                drawn_us += self._further_losses_us(bits, kind.drop_below)
+        delay_us = choices.answer("delay", place, name, drawn_us, kind.default_us)
+        delay_us += is_lost * self._retry_us
+        return _Transfer(link, envelope, delay_us, is_resent=is_lost, is_late=False)
+
+    def _further_losses_us(self, bits: int, drop_below: int) -> int:
+        """Return the time for a number of losses with a geometric distribution."""
+        below = drop_below
+        for losses in range(LOSSES_MAX if drop_below < 2**64 else 0):
+            if bits >= below:
+                return min(losses * self._retry_us, NEVER_US)
+            below = below * drop_below >> 64
+        return NEVER_US
+
+    def _move(self, stream: _Stream, transfer: _Transfer) -> None:
+        env = self.env
+        transfer.due_us = transfer.link.depart(env.now) + transfer.delay_us
+        if stream.moving:
+            transfer.due_us = max(transfer.due_us, stream.moving[-1].due_us)
+        stream.moving.append(transfer)
+        env.schedule_call((transfer.due_us, env.next_arrival(), self._arrive, transfer))
+
+    def _delivery(self, transfer: _Transfer) -> Subject | None:
+        source, target = transfer.link.place
+        return None if transfer.is_cancelled else (target, source, transfer.envelope.message)
+
+    @event_of_kind("deliver", _delivery)
+    def _arrive(self, transfer: _Transfer) -> None:
+        if transfer.is_cancelled:
+            return
+        first = self._streams[transfer.link.place].moving.popleft()
+        assert first is transfer, f"{transfer.envelope} overtakes {first.envelope}"
+        receiver = transfer.link.receiver
+        (receiver.receive_late if transfer.is_late else receiver.receive)(transfer.envelope)
+
+    def set_faults(self, source: NodeId, target: NodeId, **faults: object) -> None:
+        super().set_faults(source, target, **faults)
+        self._streams[source, target].stall_from(lambda one: one.is_resent and _is_blocked(one))
+        self._continue(self._streams[source, target])
+
+    def _continue(self, stream: _Stream) -> None:
+        while stream.stalled and not _is_blocked(stream.stalled[0]):
+            self._move(stream, stream.stalled.popleft())
+
+    # Resets.
+
+    def reset(self, one: NodeId, other: NodeId) -> None:
+        """End the connection of two nodes, and lose all messages that are on their way."""
+        if self._is_open(one, other):
+            for place in ((one, other), (other, one)):
+                self._streams[place].stall_from(lambda transfer: not transfer.is_reset)
+                self._drop_stalled(self._streams[place], "reset")
+            self._renew(one, other)
+
+    def on_crash(self, node: NodeId) -> None:
+        """End the connections of a node. Messages that have left it for good still arrive."""
+        self._down.add(node)
+        for peer in self.plan.links[node]:
+            incoming, outgoing = self._streams[peer, node], self._streams[node, peer]
+            incoming.stall_from(lambda _: True)
+            self._drop_stalled(incoming, "down")
+            outgoing.stall_from(lambda one: one.is_resent and not one.is_reset)
+            self._drop_stalled(outgoing, "reset")
+            if peer != node and self._is_open(node, peer):
+                self._renew(node, peer)
+            outgoing.known_connection = outgoing.connection
+
+    def on_restart(self, node: NodeId) -> None:
+        """End the connections on which others have sent while a node was down."""
+        self.on_crash(node)
+        self._down.remove(node)
+
+    def reconnect(self, node: NodeId, peer: NodeId, reset: ConnectionReset) -> None:
+        """Let a node that has handled a reset send on the next connection."""
+        self._streams[node, peer].known_connection = reset.connection
+
+    def _is_open(self, one: NodeId, other: NodeId) -> bool:
+        return self._streams[one, other].is_used or self._streams[other, one].is_used
+
+    def _renew(self, one: NodeId, other: NodeId) -> None:
+        for source, target in ((one, other), (other, one)):
+            stream = self._streams[source, target]
+            stream.connection += 1
+            stream.is_used = False
+            if target not in self._down:
+                self.send(source, (target,), ConnectionReset(stream.connection))
+                del self.sent_by_type[ConnectionReset]  # the node has not sent it
+
+    def _drop_stalled(self, stream: _Stream, reason: DropReason) -> None:
+        """Lose the stalled messages. A reset does not lose the news of an earlier one."""
+        stalled, stream.stalled = stream.stalled, deque()
+        for transfer in stalled:
+            if transfer.is_reset and reason == "reset":
+                stream.stalled.append(transfer)
+            else:
+                self._drop(transfer.link, transfer.envelope, reason)
+        self._continue(stream)
+
+    def drop_unhandled(self) -> None:
+        """Add to the trace which messages are stalled: the run has ended."""
+        for stream in self._streams.values():
+            self._drop_stalled(stream, "end")
+
+    def break_cycles(self) -> None:
+        super().break_cycles()
+        self._streams.clear()
+
+
+def _is_blocked(transfer: _Transfer) -> bool:
+    faults = transfer.link.faults
+    return faults is not None and (faults.is_held or faults.loses(transfer.envelope.message))
