@@ -345,8 +345,16 @@ SHORTENING: tuple[Pass, ...] = (_without_random_faults, _fewer_requests, _shorte
 """The passes that make runs much shorter, for a search with random seeds."""
 
 
-_OTHER_PASSES = ("clients", "requests", "failed_nodes", "horizon_us", "liveness_deadline_us")
-"""Numbers that have passes of their own, and the deadline, which defines what a failure is."""
+_OTHER_PASSES = (
+    "clients",
+    "requests",
+    "failed_nodes",
+    "horizon_us",
+    "liveness_deadline_us",
+    "event_limit",
+    "handler_cpu_limit_us",
+)
+"""Numbers that have passes of their own, and the limits that define what a failure is."""
 
 
 def numeric_keys(scenario: Scenario) -> tuple[str, ...]:
