@@ -29,6 +29,7 @@ nav:
       - Check a trace with TLA+: tla.md
       - Check a client history: histories.md
       - Fuzz: fuzzing.md
+      - Try every schedule: explore.md
       - Replay: replaying.md
       - Shrink: shrinking.md
       - Diagrams: diagrams.md

@@ -1,11 +1,13 @@
 """`explore`, and its result."""
 
 import gc
+import os
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, redirect_stdout
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from paxos_des.checks.check import Verdict
@@ -117,13 +119,21 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         )
 
     try:
-        with _without_shared_state(scope.scenario), _few_collections(), simulation.guarded():
+        with (
+            _without_shared_state(scope.scenario),
+            _few_collections(),
+            Path(os.devnull).open("w", encoding="utf-8") as nowhere,
+            redirect_stdout(nowhere),
+            simulation.guarded(),
+        ):
             while True:
                 moves = Moves(scope, local, needed, limits.tick)
                 search = BreadthFirst(scope, local, judge, moves)
                 search.run(limits.tick)
                 if not moves.correct_guesses():
                     break
+        for violation in simulation.suite.violations:  # the guard has ended a handler
+            return result("unknown", violation.message)
     except _LimitError as error:
         return result("unknown", f"the search has reached its limit of {error}")
     except ViolatedError as error:

@@ -123,7 +123,7 @@ class Moves:
         found: tuple[list[Move], list[Move]] = [], []
 
         def add(effect: Effect, rest: tuple[int, ...], step: NodeStep) -> None:
-            is_noticed = effect.sent or effect.facts or effect.error
+            is_noticed = bool(effect.sent or effect.facts or effect.error)
             if effect.states[-1:] == (state,) and not (is_noticed or is_watched):
                 return  # a crash that changes nothing
             after = station

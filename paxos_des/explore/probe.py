@@ -19,6 +19,7 @@ from paxos_des.runtime.outbox import Outbox
 from paxos_des.runtime.roster import Roster
 from paxos_des.runtime.runtime import NodeFactory, Runtime
 from paxos_des.runtime.timers import Timer
+from paxos_des.simulation.guard.frames import HANDLER_CALLERS
 
 
 class _UnsupportedError(BaseException):
@@ -118,6 +119,9 @@ class Probe:
         _unsupported("it has a process, whose state cannot be compared")
 
     interrupt_process = start_process
+
+
+HANDLER_CALLERS.append(Probe.handle.__code__)
 
 
 def _unsupported(why: str) -> NoReturn:

@@ -236,6 +236,17 @@ def test_a_wrong_scope_is_refused():
     assert_refuses("crashing: expected", in_process("explore", "duel", "--crashing", "nobody"))
 
 
+def test_an_endless_handler_is_a_finding():
+    class Endless(Receiver):
+        def on_message(self, _, ping):
+            while ping.number == 2:
+                self.heard = []
+
+    found = explore(pair_of(Endless).replace(handler_cpu_limit="100ms"))
+
+    assert "does not return" in found.failure.message
+
+
 SHARED = []
 
 

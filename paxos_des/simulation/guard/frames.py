@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 from functools import lru_cache
 from pathlib import Path
-from types import FrameType
+from types import CodeType, FrameType
 
 from paxos_des.names import NodeId
 from paxos_des.sim import network, processes, trace
@@ -14,6 +14,8 @@ from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.node_process import NodeProcess
 
 _PACKAGE = f"{Path(__file__).parents[2]}{os.sep}"
+HANDLER_CALLERS: list[CodeType] = []
+"""Functions that call handlers without a process."""
 
 
 def active_node(env: DeterministicEnvironment) -> NodeId:
@@ -29,7 +31,7 @@ def handler_stack(frame: FrameType | None) -> list[FrameType]:
     frames: list[FrameType] = []
     depth = 0
     while frame is not None:
-        if frame.f_globals is vars(processes):
+        if frame.f_globals is vars(processes) or frame.f_code in HANDLER_CALLERS:
             depth = len(frames)
         frames.append(frame)
         frame = frame.f_back
