@@ -41,7 +41,8 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
     def __init__(self, run: Run, violation: Violation) -> None:
         super().__init__(violation.check, violation.message)
         self.run = run
-        self.verdict = run.verdict  # this also tells a drawn run that its violation was seen
+        self.verdict = run.verdict
+        vars(run).get("_used", set()).add("violations")  # tell a drawn run that they were seen
         self.violation = violation
 
     def __str__(self) -> str:

@@ -30,7 +30,7 @@ _SEED = st.integers(0, 2**24 - 1)
 _KEPT = st.binary(min_size=4 * GROUPS, max_size=4 * GROUPS)
 
 
-_VERDICTS = frozenset(("verdict", "violations", "first_violation"))
+_VIOLATIONS = frozenset(("violations", "first_violation"))
 _RESULTS = frozenset(("stats", "client_history", "trace"))
 
 
@@ -80,13 +80,15 @@ def _on_pass(run: "DrawnRun", tally: Tally) -> None:
     tally.compares_histories |= "leader_histories" in run._used
     if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked":
         tally.has_other_results |= run.verdicts.get("something-chosen") != "unknown"
-    if run._used & _VERDICTS:
+    if run._used & _VIOLATIONS:
         return
     for violation in run._violations:
-        if violation.check == "no-exceptions" and violation is run._violations[0]:
+        is_exception, knows_verdict = violation.check == "no-exceptions", "verdict" in run._used
+        if is_exception and not knows_verdict:
             tally.add_failure()
             raise SafetyViolation(run, violation)
-        tally.add_ignored(violation)
+        if is_exception or not knows_verdict:
+            tally.add_ignored(violation)
 
 
 def _draw_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario], tally: Tally) -> "DrawnRun":
