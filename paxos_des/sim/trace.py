@@ -24,9 +24,10 @@ TRACE_FORMAT = "paxos-des-trace"
 TRACE_VERSION = 2
 VERSION_WITH_CLASSES = 3
 """The version of a trace with a user's values: those that checks compare are `values.recorded`."""
-Conversion = Literal["all", "added", "none"]
+Conversion = Literal["all", "added", "needed", "none"]
 """Which data of a protocol is made JSON before msgspec encodes it. Tagged structs need no
-conversion; `added` converts only what is used besides them."""
+conversion; `added` converts only what is used besides them; `needed`, only what msgspec would not
+encode alike in every process, such as a set."""
 Recording = Literal["trace", "digest", "nothing"]
 """`trace` keeps all lines, `digest` only their hash, `nothing` neither."""
 
@@ -143,8 +144,7 @@ class Trace:
         for observer in self.block_observers:
             observer(self.block)
         if self.conversion != "none":
-            convert = _to_json if self.conversion == "all" else _added_to_json
-            self.block[:] = map(convert, self.block)
+            self.block[:] = map(_CONVERSIONS[self.conversion], self.block)
         lines = self._encoder.encode_lines(self.block)
         self.block.clear()
         self._hash.update(lines)
@@ -174,5 +174,14 @@ def _added_to_json(event: TraceEvent) -> TraceEvent:
     return msgspec.structs.replace(event, **found)
 
 
+def _needed_to_json(event: TraceEvent) -> TraceEvent:
+    for name in _USERS_OWN.intersection(event.__struct_fields__):
+        value = getattr(event, name)
+        if encodable(value) is not value:
+            return _added_to_json(event)
+    return event
+
+
+_CONVERSIONS = {"all": _to_json, "added": _added_to_json, "needed": _needed_to_json}
 _USERS_OWN = frozenset(("message", "what", "key", "value", "result"))
 """Fields of events that hold what a protocol puts there."""
