@@ -175,6 +175,6 @@ def read_known_entries(path: Path) -> Iterator[dict[str, Any]]:
     """
     events = event_types()
     for line in islice(_lines(path), 1, None):
-        if _event_of(line).event in events:
+        if not line.isspace() and _event_of(line).event in events:
             # The first reading skips fields that no check needs, whatever bytes they have.
             yield msgspec.json.decode(line.decode(errors="replace"))
