@@ -216,7 +216,8 @@ class Storage(StoredMap):
         """Set several items in one write. For the name of a map or a log, this replaces its
         content.
         """
-        new = {name: copy_of(value) for name, value in dict(*content, **named).items()}
+        given = dict(*content, **named)
+        new = {name: copy_of(value, f"storage[{name!r}]") for name, value in given.items()}
         for name, value in new.items():
             self._set(name, value)
         if new:
