@@ -1,7 +1,7 @@
 """What the runtimes of one cluster share: who the nodes are, and the invariants over them."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import lru_cache
 from inspect import signature
 from typing import TYPE_CHECKING, Any
@@ -34,6 +34,8 @@ class Roster:
         self.on_write: Callable[[NodeId, str], object] | None = None
         # Called before a node sends, writes, sets a timer or reports something.
         self.on_action: Callable[[], object] | None = None
+        # To whom each node has a link, if that has to be checked before it sends.
+        self.links: Mapping[NodeId, Collection[NodeId]] | None = None
         # Each with its dict, if it wants one.
         self.invariants: dict[Callable[..., object], tuple[Any, ...]] = {}
         self._targets: dict[object, tuple[NodeId, ...]] = {}
@@ -55,6 +57,12 @@ class Roster:
         if name not in self.names:
             hint = did_you_mean(str(name), self.names)
             raise ValueError(mismatch(where, f"one of {', '.join(self.names)}", repr(name), hint))
+
+    def require_links(self, source: NodeId, targets: Iterable[NodeId]) -> None:
+        for target in targets:
+            if self.links is not None and target not in self.links[source]:
+                expected = f"a node to which {source} has a link"
+                raise ValueError(mismatch("send", expected, repr(target)))
 
     def add_invariants(self, functions: Iterable[Callable[..., object]]) -> None:
         for function in functions:

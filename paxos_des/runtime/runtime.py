@@ -168,6 +168,8 @@ class Runtime:
             to = self.roster.targets(to)
             if not to:
                 return
+        if self.roster.links is not None:
+            self.roster.require_links(self.name, to)
         platform = self.platform
         if platform.outbox is None:
             transmit = platform.transmit  # CPython 3.11 calls a variable faster than an attribute
