@@ -8,11 +8,14 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+import runaway_nodes as nodes
+from hypothesis import given, settings
+from shell import in_process
 
 from paxos_des import Scenario, simulate
 from paxos_des.cli import run_progress
-from tests import runaway_nodes as nodes
-from tests.shell import in_process
+from paxos_des.shrink.scenario_passes import numeric_keys
+from paxos_des.testing import runs
 
 
 def scenario(protocol, **keys):
@@ -117,3 +120,45 @@ def test_a_long_run_shows_progress_and_warns_of_memory(monkeypatch):
     assert json.loads(out)["verdict"] == "ok"
     for words in ("gigabytes of memory", "of 100 requests sent", "GB of memory so far"):
         assert words in error
+
+
+def options(name):
+    limits = ["--set", "handler_cpu_limit=200ms", "--set", "event_limit=100"]
+    return ["--protocol", f"{nodes.__file__}:{name}", *limits, "--jobs", "2"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["Catches", "Storm"])
+def test_fuzz_stops_at_a_runaway_and_saves_a_failure_that_replays(name, tmp_path):
+    code, _, told = in_process("fuzz", *options(name), "--seeds", "0:1000", "--out", str(tmp_path))
+
+    assert code == 1
+    assert "seed 0: the search ends here" in told
+    (file,) = tmp_path.glob("no-exceptions-*.json")
+    code, out, _ = in_process("replay", str(file), "--trust")
+    assert code == 1
+    assert "the same as when" in out
+
+
+def test_shrinking_does_not_lower_the_limits():
+    assert not {"event_limit", "handler_cpu_limit_us"} & {*numeric_keys(scenario(nodes.Loop))}
+
+
+@pytest.mark.slow
+def test_a_sweep_counts_endless_loops_as_violated(tmp_path):
+    plan = ["--vary", "nodes=3,5", "--quick", "--out", str(tmp_path)]
+    code, out, _ = in_process("sweep", *options("Loop"), *plan)
+
+    assert code == 1
+    assert "4 violated" in out
+
+
+@pytest.mark.slow
+def test_hypothesis_reports_an_endless_loop():
+    @settings(max_examples=5)
+    @given(runs(scenario(nodes.Catches)))
+    def holds(run):
+        assert run.verdict != "violated", run.first_violation.message
+
+    with pytest.raises(AssertionError, match="RunawayError"):
+        holds()

@@ -195,6 +195,7 @@ class _Fuzzer:
         default_factory=lambda: defaultdict(ShrinkThrottle)
     )
     behaviours: list[bytes] = field(default_factory=list)
+    has_run_away: bool = False
 
     def run(self, max_failures: int | None) -> FuzzReport:
         began_s, report = time.perf_counter(), self.report
@@ -204,8 +205,9 @@ class _Fuzzer:
                     break
                 self._notify()
         self._notify()
-        # The last seed, as by then this process has kept most from earlier runs.
-        report.difference = self.worker.why_not_reproducible(report.seeds[report.schedules - 1])
+        if not self.has_run_away:
+            # The last seed, as by then this process has kept most from earlier runs.
+            report.difference = self.worker.why_not_reproducible(report.seeds[report.schedules - 1])
         behaviours = np.frombuffer(b"".join(self.behaviours), np.uint64)
         _, counts = np.unique(behaviours, return_counts=True)
         report.behaviours, report.once = len(counts), int(np.count_nonzero(counts == 1))
@@ -283,7 +285,7 @@ class _Fuzzer:
             yield from _try_here(self.worker, seeds)
 
     def _process(self, chunk: Chunk, max_failures: int | None) -> bool:
-        """Process the results of a chunk; return whether there are `max_failures` bugs."""
+        """Process the results of a chunk; return whether the search is over."""
         report = self.report
         stop, is_over = min(chunk.stop, report.seeds.stop), False
         for finding in chunk.findings:
@@ -294,12 +296,15 @@ class _Fuzzer:
                 report.errors += [] if finding.error is None else [(finding.seed, finding.error)]
                 continue
             report.violated += 1
-            is_next = self.throttles[finding.check].is_next()
+            is_next = self.throttles[finding.check].is_next() or finding.is_runaway
             if not is_next or (whole := self.worker.with_schedule(finding)).replay is None:
                 report.not_shrunk[finding.check] += 1
                 continue
             self._process_failure(whole, finding.check)
-            if len(self.bugs) == max_failures:
+            if finding.is_runaway:
+                self.has_run_away = True
+                self.tell(f"seed {finding.seed}: the search ends here: each such run takes seconds")
+            if finding.is_runaway or len(self.bugs) == max_failures:
                 stop, is_over = finding.seed + 1, True
         self.behaviours.append(chunk.behaviours[: BYTES_PER_BEHAVIOUR * (stop - chunk.start)])
         report.steps = max(report.steps, chunk.steps)

@@ -12,6 +12,7 @@ from paxos_des.cluster.overrides import read_schedule
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import explain, why_not_reproducible
+from paxos_des.fuzz.runaways import RUNAWAY_SHRINK_S, is_runaway, runaway_schedule
 from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.coverage_guided import CoverageGuided
 from paxos_des.fuzz.strategies.random_delays import Attempt
@@ -59,6 +60,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     replay: tuple[dict[str, Any], list[dict[str, Any]]] | None = None
     """The scenario and the schedule, as in failure files; None if they were not saved."""
     error: str | None = None  # the message of a failed assertion, after which nothing was judged
+    is_runaway: bool = False  # then the search ends, and so does the chunk
 
 
 class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="chunk"):
@@ -139,7 +141,7 @@ class Worker:
             if seeds.start != self._next_seed and (done := self.place_in_round(seeds.start)):
                 self._try(range(seeds.start - done, seeds.start))  # to learn from them again
             chunk = self._try(seeds)
-        self._next_seed = seeds.stop
+        self._next_seed = chunk.stop
         return msgspec.structs.replace(chunk, files=self._new_files(), never_ran=self._unused.names)
 
     def place_in_round(self, seed: int) -> int:
@@ -172,6 +174,9 @@ class Worker:
                     skipped.setdefault(check, set()).add(seed)
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
+                if findings[-1].is_runaway:
+                    seeds = range(seeds.start, seed + 1)
+                    break
         return Chunk(
             start=seeds.start,
             stop=seeds.stop,
@@ -200,6 +205,9 @@ class Worker:
         if attempt.violation is None:
             return Finding(seed)
         check = attempt.violation.check
+        if is_runaway(attempt.violation.message):
+            schedule = [override.to_dict() for override in runaway_schedule(attempt)]
+            return Finding(seed, check, (attempt.scenario.to_dict(), schedule), is_runaway=True)
         count = self._failures[check] = self._failures.get(check, 0) + 1
         is_later = self._learner is not None and seed >= self._config.first_seed + self.round_size
         saved = SAVED_IN_LATER_ROUNDS if is_later else SCHEDULES_SAVED
@@ -223,6 +231,8 @@ class Worker:
         schedule = read_schedule(finding.replay[1])
         found = {"seed": finding.seed, "strategy": self._config.strategy}
         failure = Failure.of(scenario, schedule, finding.check, found)
+        if finding.is_runaway:
+            return failure or "a handler takes about as long as handler_cpu_limit allows"
         if not self._is_users:
             return failure or f"an error in the strategy {self._config.strategy}"
         if failure is not None:
@@ -247,9 +257,12 @@ def _with_replay(seed: int, check: str | None, attempt: Attempt | ScheduledRun) 
 
 def shrink_within_budget(failure: Failure) -> tuple[ShrinkReport, Shrunk]:
     """Shrink a failure, for at most `SHRINK_S`."""
-    events = failure.replay("nothing").stats.events
-    runs_max = max(RUNS_MIN, EVENTS_MAX // max(events, 1))
-    shrunk = shrink(failure, runs_max=runs_max, seconds_max=SHRINK_S)
+    if is_runaway(failure.message):
+        shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S)
+    else:
+        events = failure.replay("nothing").stats.events
+        runs_max = max(RUNS_MIN, EVENTS_MAX // max(events, 1))
+        shrunk = shrink(failure, runs_max=runs_max, seconds_max=SHRINK_S)
     report = ShrinkReport(
         failure.found["seed"],
         failure.check,

@@ -65,6 +65,8 @@ def save_page(failure: Failure, path: Path) -> bool:
     """Write the page of a failure beside its file; return whether that was possible. A page that
     cannot be made is no reason to lose what was found.
     """
+    if "set event_limit=" in failure.message:  # drawing a storm takes longer than finding it
+        return False
     try:
         write_page(failure.replay(), path)
     except Exception:  # noqa: BLE001 - see above

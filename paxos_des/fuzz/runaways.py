@@ -1,0 +1,31 @@
+"""Shortcuts for endless handlers and storms, of which each run takes seconds."""
+
+from paxos_des.checks.check import NoErrors
+from paxos_des.errors import RunawayError
+from paxos_des.failure import replay
+from paxos_des.fuzz.strategies.random_delays import Attempt
+from paxos_des.sim.choices import Choice
+from paxos_des.simulation.scheduled_run import ScheduledRun
+
+RUNAWAY_SHRINK_S = 1.5
+_PREFIXES = (300, 3_000)
+
+
+def is_runaway(message: str) -> bool:
+    """Return whether this is the message of a violation by an endless handler or a storm."""
+    return message.partition(": ")[2].startswith(f"{RunawayError.__name__}: ")
+
+
+def runaway_schedule(attempt: Attempt | ScheduledRun) -> tuple[Choice, ...]:
+    """Return a short start of the schedule that also runs away, or else all of it. The whole one
+    has an override for each message of a storm.
+    """
+
+    def runs_away(schedule: tuple[Choice, ...]) -> bool:
+        violation = replay(attempt.scenario, schedule, NoErrors.name, "nothing").first_violation
+        return violation is not None and is_runaway(violation.message)
+
+    if runs_away(()):
+        return ()
+    whole = tuple(attempt.schedule())
+    return next(filter(runs_away, (whole[:size] for size in _PREFIXES if size < len(whole))), whole)
