@@ -59,3 +59,9 @@ def test_files_are_read_and_written_without_what_only_posix_has(command, tmp_pat
     )
 
     assert done.stdout.endswith(f"exit {int('replay' in command)}\n"), done.stderr
+
+
+def test_a_character_that_only_looks_like_a_space_is_named(tmp_path):
+    path = tmp_path / "pasted.toml"
+    path.write_text("clients = 1\nrequests =\N{NO-BREAK SPACE}2\n", "utf-8")
+    assert_refuses("column 11): it is a no-break space", in_process("run", str(path)))

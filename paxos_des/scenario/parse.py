@@ -6,6 +6,7 @@ syntax of their own, such as durations, are made by `written_as`, and parsed by 
 
 import re
 import tomllib
+import unicodedata
 from abc import ABCMeta
 from collections.abc import Callable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
@@ -273,9 +274,16 @@ def read_toml(path: Path) -> dict[str, Any]:
     except RecursionError:
         pass
     except ValueError as error:  # a TOMLDecodeError, or an integer with thousands of digits
-        problem = str(error)
+        problem = f"{error}{_odd_character(text, str(error))}"
     message = f"{where}: cannot parse TOML: {problem}"
     raise ScenarioError(message[:_SENTENCE_MAX])
+
+
+def _odd_character(text: str, problem: str) -> str:
+    """Name the character at the place of a problem, if it may only look like a space or a quote."""
+    place = re.search(r"at line (\d+), column (\d+)\)$", problem)
+    found = text.split("\n")[int(place[1]) - 1][int(place[2]) - 1 :][:1] if place else ""
+    return "" if found.isascii() else f": it is a {unicodedata.name(found, ascii(found)).lower()}"
 
 
 def _is_shallow(found: object, levels: int = NESTING_MAX) -> bool:
