@@ -117,6 +117,8 @@ clean:  ## remove .venv and all caches
 .venv/slow.stamp: .venv/dev.stamp
 	@echo "setup: installing the packages for slow tests"
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[dev,slow]'
+	@# raftos pins a cryptography that no longer builds, and runs without it.
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt --no-deps raftos
 	@touch $@
 
 .venv/browser.stamp: .venv/dev.stamp

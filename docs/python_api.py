@@ -11,8 +11,8 @@ SECTIONS = {
     "Run a scenario": """simulate Scenario Run result.Stats result.ClientRecord result.NemesisRecord
         checks.check.Violation sim.choices.Choice sim.choices.ChoiceKey sim.describe.describe
         report.timeline.with_deliveries cluster.cluster.Cluster simulation.Simulation
-        errors.InputError""",
-    "Write a protocol": """Node Request node.Storage names.NodeId values.same_value
+        errors.InputError errors.NotSimulatedError""",
+    "Write a protocol": """Node Program Request node.Storage names.NodeId values.same_value
         paxos.acceptor.Acceptor paxos.leader.Leader paxos.messages.Prepare
         scenario.protocols.registered""",
     "Find, shrink and replay failures": """fuzz.fuzz.fuzz fuzz.report.FuzzReport failure.Failure

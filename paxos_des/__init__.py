@@ -14,15 +14,17 @@ from typing import TYPE_CHECKING
 from paxos_des.support.lazy_imports import lazy_getattr
 
 if TYPE_CHECKING:
+    from paxos_des.hosting.program import Program
     from paxos_des.node import Node, Request
     from paxos_des.scenario.scenario import Scenario
     from paxos_des.simulation.run import Run, simulate
 
 __version__ = "0.2.0.dev0"
-__all__ = ["Node", "Request", "Run", "Scenario", "__version__", "simulate"]
+__all__ = ["Node", "Program", "Request", "Run", "Scenario", "__version__", "simulate"]
 
 _HOMES = {
     "Node": "paxos_des.node",
+    "Program": "paxos_des.hosting.program",
     "Request": "paxos_des.node",
     "Run": "paxos_des.simulation.run",
     "Scenario": "paxos_des.scenario.scenario",

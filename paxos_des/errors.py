@@ -30,6 +30,10 @@ class NotReproducibleError(InputError):
     """A run that is another one when it is simulated again."""
 
 
+class NotSimulatedError(InputError):
+    """A hosted library uses something that is not simulated, so the verdict is unknown."""
+
+
 class FailureError(InputError):
     """A failure file that cannot be read, written or replayed."""
 
@@ -41,7 +45,7 @@ class RunawayError(BaseException):
 _PACKAGE = Path(__file__).parent
 _SIMULATOR = tuple(
     str(_PACKAGE / part)
-    for part in ("sim/", "cluster/", "node/", "runtime/", "values/", "explore/")
+    for part in ("sim/", "cluster/", "node/", "runtime/", "values/", "hosting/", "explore/")
 )
 """Files whose calls say nothing about a bug in a protocol."""
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
@@ -60,6 +64,7 @@ def describe_exception(error: BaseException) -> tuple[str, str, tuple[str, ...]]
         (frame.f_code, line)
         for frame, line in found
         if not frame.f_code.co_filename.startswith(_SIMULATOR)
+        and frame.f_globals.get("__package__") != "asyncio"
     ]
     calls = tuple(describe_call(code, line) for code, line in frames)
     try:

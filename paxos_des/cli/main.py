@@ -17,7 +17,7 @@ import click
 from click.shell_completion import shell_complete
 
 from paxos_des.cli.commands import PROGRAM, usage_message
-from paxos_des.errors import InputError, printable
+from paxos_des.errors import InputError, NotSimulatedError, printable
 from paxos_des.support.text import InputWarning
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
@@ -55,8 +55,9 @@ def _run(arguments: list[str]) -> int:
         _complain(usage_message(error))
         return WRONG_INPUT
     except InputError as error:
-        _complain(str(error))
-        return WRONG_INPUT
+        is_gap = isinstance(error, NotSimulatedError)
+        _complain(f"unknown: {error}" if is_gap else str(error))
+        return UNKNOWN if is_gap else WRONG_INPUT
     except BrokenPipeError:
         _discard_output()
         return BROKEN_PIPE

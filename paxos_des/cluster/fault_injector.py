@@ -129,8 +129,8 @@ class FaultInjector:
                         self._network.heal(*place)  # a user's own process may have cut it too
             case "reset":
                 self._reset(fault)
-            case "wipe":
-                self._wipe(fault)
+            case "wipe" | "power-loss":
+                self._lose_data(fault)
             case "crash-loop" | "flap":
                 return self._repeat(fault)
             case "corrupt" | "misdirected-write" | "fsync-fails" | "clock-jump" | "request":
@@ -284,11 +284,14 @@ class FaultInjector:
             self.note(one, other, "reset")
             connections.reset(one, other)
 
-    def _wipe(self, fault: Fault) -> None:
+    def _lose_data(self, fault: Fault) -> None:
         for (name,) in self._places(fault):
             self.apply(Fault(0, "crash", (name,), duration_us=fault.duration_us or RESTART_US))
-            self._machines[name].wipe()
-            self.note(name, None, "wipe")
+            if fault.kind == "wipe":
+                self._machines[name].wipe()
+            else:
+                self._machines[name].power_losses += 1
+            self.note(name, None, fault.kind)
 
     def _repeat(self, fault: Fault) -> bool:
         """Crash nodes or cut links several times, each time for half of the interval."""

@@ -158,7 +158,15 @@ def _between(below: Below, name: str, low: int, high: int) -> int:
 
 
 PERMANENT: tuple[str, ...] = ("corrupt", "misdirected-write")
-WHILE_IT_LASTS: tuple[str, ...] = ("crash", "fail", "pause", "fsync-fails", "crash-loop", "wipe")
+WHILE_IT_LASTS: tuple[str, ...] = (
+    "crash",
+    "fail",
+    "pause",
+    "fsync-fails",
+    "crash-loop",
+    "wipe",
+    "power-loss",
+)
 
 
 class FaultTolerance(NamedTuple):

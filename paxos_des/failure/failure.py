@@ -35,6 +35,7 @@ from paxos_des.failure.size_limits import check_lists, check_size, limit_trace
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_code import hosting_record
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe
 from paxos_des.sim.trace import Recording
@@ -119,7 +120,7 @@ class Failure:
             time_us=violation.time_us,
             schedule=tuple(override for override, _ in used),
             digest=run.digest,
-            found=found or {},
+            found=(found or {}) | hosting_record(scenario.definition.hosted_packages),
             numbers=tuple(number for _, number in used),
         )
 

@@ -113,6 +113,12 @@ class ProtocolDefinition:
         return tuple(self.kinds.values())
 
     @property
+    def hosted_packages(self) -> tuple[str, ...]:
+        """The packages that its `Program` classes run."""
+        found = (getattr(kind, "_hosted_packages", tuple)() for kind in self.classes)
+        return tuple(sorted({name for names in found for name in names}))
+
+    @property
     def message_types(self) -> tuple[type, ...]:
         """The types of its messages, as far as they are known before a run."""
         return message_types_beside(self.classes)

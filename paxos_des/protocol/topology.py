@@ -23,6 +23,7 @@ _NOT_OF_CLIENTS = (
     "misdirected-write",
     "disk-latency",
     "wipe",
+    "power-loss",
 )
 _TYPES_OF_CLIENTS = {"to": ("Reply", "Redirect"), "from": ("Request",)}
 

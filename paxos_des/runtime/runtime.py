@@ -47,8 +47,8 @@ class Runtime:
     """
 
     __slots__ = (
-        "_at_once", "has_started", "inbox", "is_strict", "leader", "name", "node", "platform",
-        "roster", "timer_names", "watched",
+        "_at_once", "has_started", "inbox", "is_strict", "leader", "name", "node", "on_end",
+        "platform", "roster", "timer_names", "watched",
     )  # fmt: skip
 
     def __init__(self, create: NodeFactory, platform: Platform, roster: Roster) -> None:
@@ -56,6 +56,7 @@ class Runtime:
         self.has_started = self.is_strict = False
         self.inbox: Inbox | None = None  # if the node has `run` in place of handlers
         self.leader: NodeId | None = None
+        self.on_end: Callable[[], object] | None = None  # called when this life is discarded
         self.timer_names = TimerNames()
         self.watched = WatchedValues()
         self._at_once = (0, 0)  # at which time how many timers of 0 s were set
@@ -150,6 +151,8 @@ class Runtime:
 
     def break_cycles(self) -> None:
         """Break reference cycles, so that this life is freed without a garbage collection."""
+        if self.on_end is not None:
+            self.on_end()
         if not (self.is_strict or self.roster.invariants):  # else a test may have kept the node
             vars(self.node).clear()
         self.roster.runtimes.pop(self.name, None)

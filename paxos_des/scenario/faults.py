@@ -29,10 +29,19 @@ FaultKind = Literal[
     "fail", "heal", "crash", "restart", "pause", "resume", "slow", "crash-loop",
     "cut", "heal-link", "latency", "hold", "release", "filter", "bandwidth", "flap", "partition",
     "corrupt", "fsync-fails", "misdirected-write", "disk-latency", "clock-rate", "clock-jump",
-    "heal-all", "request", "reset", "wipe",
+    "heal-all", "request", "reset", "wipe", "power-loss",
 ]  # fmt: skip
 NEEDS_DISK: frozenset["FaultKind"] = frozenset(
-    ("crash", "crash-loop", "corrupt", "fsync-fails", "misdirected-write", "disk-latency", "wipe")
+    (
+        "crash",
+        "crash-loop",
+        "corrupt",
+        "fsync-fails",
+        "misdirected-write",
+        "disk-latency",
+        "wipe",
+        "power-loss",
+    )
 )
 NEEDS_CLOCK: frozenset["FaultKind"] = frozenset(("clock-rate", "clock-jump"))
 """Kinds of fault for which nodes need a disk, or a clock of their own."""
@@ -149,6 +158,9 @@ RULES: dict[FaultKind, Rule] = {
                   "The connection ends, and loses its messages. Needs ordered links."),
     "partition": Rule("partition", "parts", "Nodes in different groups cannot exchange messages.",
                       (), ("draw", "duration")),
+    "power-loss": Rule("power-loss", "node",
+                       "The node crashes and restarts. Files of a `Program` keep only synced data.",
+                       (), _END),
     "wipe": Rule("wipe", "node",
                  "The node crashes, and restarts with an empty disk, by default after 1 ms.",
                  (), _END),

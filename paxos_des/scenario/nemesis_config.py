@@ -18,8 +18,8 @@ DrawnKind = Literal[
 ]  # fmt: skip
 DRAWN: tuple[DrawnKind, ...] = get_args(DrawnKind)
 """The kinds of fault that a nemesis chooses from. Each fault ends by itself or at the end."""
-ListedKind = Literal[DrawnKind, "reset", "wipe"]
-"""A nemesis draws the last two only if its `kinds` list them."""
+ListedKind = Literal[DrawnKind, "reset", "wipe", "power-loss"]
+"""A nemesis draws the last three only if its `kinds` list them."""
 FAULT_LABELS: tuple[str, ...] = (*get_args(ListedKind), *(f"partition {shape}" for shape in SHAPES))
 Bounded = Literal["yes", "no", "drawn"]
 
@@ -34,8 +34,8 @@ class NemesisConfig(Table, frozen=True, kw_only=True):
 
     kinds: Literal["all", "swarm"] | Annotated[tuple[ListedKind, ...], Meta(min_length=1)] = "all"
     """The kinds of fault that are on. With `swarm`, each is on with a probability of one half. So
-    it is always with a protocol of one's own: its runs differ more, and find more bugs. `reset`
-    and `wipe` are on only if a list names them."""
+    it is always with a protocol of one's own: its runs differ more, and find more bugs. `reset`,
+    `wipe` and `power-loss` are on only if a list names them."""
     every_us: Duration = 250_000
     """There is one fault in each interval of this length, at a random time in it."""
     lasts_us: tuple[Duration, Duration] = (20_000, 500_000)

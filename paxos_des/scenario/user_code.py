@@ -5,6 +5,8 @@ import sys
 import sysconfig
 import time
 from collections.abc import Iterable
+from contextlib import suppress
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
@@ -79,6 +81,23 @@ def hash_of_files(files: Iterable[Path]) -> str | None:
 
 def package_hash() -> str | None:
     return hash_of_files(sorted(_PACKAGE.rglob("*.py")))
+
+
+def versions_of(package: str) -> str:
+    """Return the versions of the distributions that install a package; empty if there are none."""
+    from importlib import metadata  # noqa: PLC0415 - it is slow to import, and few protocols need it
+
+    with suppress(metadata.PackageNotFoundError):
+        return metadata.version(package)
+    return " ".join(map(metadata.version, metadata.packages_distributions().get(package, ())))
+
+
+@cache
+def hosting_record(packages: tuple[str, ...]) -> dict[str, str]:
+    """Return what a failure records about hosted packages."""
+    versions = ", ".join(f"{name} {versions_of(name)}".strip() for name in packages)
+    hash_seed = os.environ.get("PYTHONHASHSEED") or "random"
+    return {"libraries": versions, "hash_seed": hash_seed} if packages else {}
 
 
 def homes_of(protocol: str) -> frozenset[str]:

@@ -95,13 +95,13 @@ def round_above(size: int) -> int:
 _SIMPLER_KIND: dict[FaultKind, FaultKind] = {
     "crash-loop": "crash", "flap": "cut", "filter": "cut", "bandwidth": "latency",
     "misdirected-write": "corrupt", "fsync-fails": "crash", "disk-latency": "slow",
-    "hold": "cut", "pause": "fail", "wipe": "crash",
+    "hold": "cut", "pause": "fail", "wipe": "crash", "power-loss": "crash",
 }  # fmt: skip
 """A simpler kind that may have the same effect. There are no cycles."""
 _FAULT_KINDS: tuple[FaultKind, ...] = (
     "crash", "cut", "fail", "latency", "slow", "corrupt", "clock-rate", "clock-jump", "pause",
     "hold", "filter", "bandwidth", "fsync-fails", "disk-latency", "misdirected-write", "crash-loop",
-    "flap", "partition", "reset", "wipe",
+    "flap", "partition", "reset", "wipe", "power-loss",
 )  # fmt: skip
 """The simplest first. Kinds that end other faults are not here, and come last."""
 _TIMES_MIN = 2

@@ -67,6 +67,7 @@ _TEMPLATES = {
     "heal": "heal {aim}",
     "crash": "crash {aim}",
     "restart": "restart {aim}",
+    "power-loss": "cut the power of {aim}",
     "wipe": "wipe the disk of {aim}",
     "reset": "reset the connection {aim}",
     "pause": "pause {aim}",

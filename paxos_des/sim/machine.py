@@ -55,6 +55,7 @@ class Machine:
     has_own_default_seed = True  # see the key `default_random`
     _has_started = False
     _lives = 0
+    power_losses = 0  # a `Program` applies them to its files when it restarts
     pump: AdversarialPump | None = None
     processor: Processor | None = None  # if messages cost time
     connections: OrderedNetwork | None = None  # the network, if its links are ordered

@@ -18,7 +18,7 @@ from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
-from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed
+from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, versions_of
 
 _IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
 _OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
@@ -44,14 +44,17 @@ class Fingerprint:
     whole
         The names of the modules of which it may use anything.
     packages
-        The names of the installed packages that it uses.
+        The names of the installed packages that it uses, and of the `hosted` ones. Those are not
+        imported: outside a `Program`, they would use real files and sockets.
     """
 
-    def __init__(self, objects: object, homes: Collection[str] = ()) -> None:
+    def __init__(
+        self, objects: object, homes: Collection[str] = (), hosted: Collection[str] = ()
+    ) -> None:
         self.modules: dict[str, ModuleType] = {}
         self.whole: set[str] = set()
-        self.packages: set[str] = set()
-        self._homes = homes
+        self.packages = set(hosted)
+        self._homes, self._hosted = homes, hosted
         seen: dict[int, tuple[int, object]] = {}  # keeps each object, so that its id stays its own
         digest, todo = sha256(), [objects]
         while todo:
@@ -111,7 +114,7 @@ class Fingerprint:
             yield from (
                 names[name] for name in code.co_names if name in names and name not in _CACHES
             )
-            yield from _imported_by(code, names.get("__package__"))
+            yield from _imported_by(code, names.get("__package__"), self._hosted)
             if _LOOKUPS.intersection(code.co_names):
                 yield sys.modules.get(names["__name__"])
 
@@ -159,7 +162,9 @@ def _nested(code: CodeType) -> Iterator[CodeType]:
             yield from _nested(constant)
 
 
-def _imported_by(code: CodeType, package: str | None) -> Iterator[ModuleType]:
+def _imported_by(
+    code: CodeType, package: str | None, hosted: Collection[str]
+) -> Iterator[ModuleType]:
     """Import the modules that a function imports when it is called, and yield them."""
     steps = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
     names: list[str] = []
@@ -173,7 +178,7 @@ def _imported_by(code: CodeType, package: str | None) -> Iterator[ModuleType]:
         names += [one for one in code.co_consts if isinstance(one, str) and one in sys.modules]
     modules = []
     for name in names:
-        if name.partition(".")[0] not in sys.stdlib_module_names:
+        if name.partition(".")[0] not in sys.stdlib_module_names.union(hosted):
             with suppress(Exception):  # the run reports it, if it gets there
                 modules.append(import_module(name))
     yield from modules
@@ -190,7 +195,7 @@ def hashes_of_packages(names: Iterable[str]) -> Hashes:
         name = todo.pop()
         files = _files_of(name)
         is_compiled = any(file.suffix != ".py" for file in files)
-        if is_compiled and (versions := _versions_of(name)):
+        if is_compiled and (versions := versions_of(name)):
             found[name] = hash_of_files(files[:1]) and versions
             continue
         found[name] = hash_of_files(files) if files else "not installed"
@@ -216,11 +221,3 @@ def _files_of(package: str) -> list[Path]:
         for file in Path(folder).rglob("*")
         if file.suffix in (".py", ".so", ".pyd") and "tests" not in file.relative_to(folder).parts
     )
-
-
-def _versions_of(package: str) -> str:
-    from importlib import metadata  # noqa: PLC0415 - it is slow to import, and few protocols need it
-
-    with suppress(metadata.PackageNotFoundError):
-        return metadata.version(package)
-    return " ".join(map(metadata.version, metadata.packages_distributions().get(package, ())))

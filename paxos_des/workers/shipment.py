@@ -69,7 +69,9 @@ class _Code(NamedTuple):
 def fingerprint_of(protocols: Collection[str], *objects: object) -> Fingerprint:
     """Return the fingerprint of some protocols, and of further objects, such as functions."""
     homes = {home for name in protocols for home in homes_of(name)}
-    return Fingerprint([*map(protocol_named, filter(homes_of, protocols)), *objects], homes)
+    own = list(map(protocol_named, filter(homes_of, protocols)))
+    hosted = {package for one in own for package in one.hosted_packages}
+    return Fingerprint([*own, *objects], homes, hosted)
 
 
 def hashes_in_memory(protocol: str, *objects: object) -> Hashes:

@@ -18,6 +18,7 @@ SAID: list[tuple[dict[str, Any], str]] = [
         "crash the primary just before its next record is durable",
     ),
     ({"restart": "acceptor-1"}, "restart acceptor-1"),
+    ({"power-loss": "acceptor-1"}, "cut the power of acceptor-1"),
     ({"fail": "acceptor-*", "duration": "1s"}, "fail acceptor-* for 1 s"),
     ({"pause": "leader-0"}, "pause leader-0"),
     ({"slow": "leader-0", "amount": "200us"}, "slow leader-0 down by 200 µs per message"),

@@ -1,0 +1,1 @@
+"""Runs unchanged libraries on simulated clocks, sockets and files."""

@@ -1,0 +1,117 @@
+"""The event loop of asyncio, with its own transports and streams, on a node's clock and sockets."""
+
+# ruff: noqa: ANN401 - the signatures are those of asyncio
+
+import asyncio
+from asyncio.selector_events import BaseSelectorEventLoop
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from paxos_des.hosting.gaps import gap, gap_function
+from paxos_des.hosting.polling import Selector
+
+if TYPE_CHECKING:
+    from paxos_des.hosting.system import System
+
+_CLOSE_ATTEMPTS = 10
+
+
+def _nothing(*_: Any) -> Any:
+    """Stand for a method that wakes another thread or handles signals."""
+
+
+class NodeLoop(BaseSelectorEventLoop):
+    """It runs one round at a time, and never waits."""
+
+    _ready: Any
+    _scheduled: list[asyncio.TimerHandle]
+    _selector: Any
+
+    def __init__(self, system: "System") -> None:
+        self._system = system
+        self.tasks: dict[asyncio.Task[Any], None] = {}  # the garbage collector must not end one
+        self._errors: list[BaseException] = []
+        self._created = 0
+        super().__init__(Selector())
+        self._debug = False
+        self._clock_resolution = 0.5e-6
+        self._stopping = True  # a round then polls with a timeout of 0
+
+    def time(self) -> float:
+        return self._system.clock.steady_us / 1e6
+
+    def is_running(self) -> bool:
+        return True
+
+    def run_round(self) -> bool:
+        """Run the callbacks that are due, and return whether there are further ones."""
+        if not (self._ready or self._scheduled or self._selector._fd_to_key):
+            return False
+        self._run_once()  # type: ignore[attr-defined]
+        return bool(self._ready or self._selector.select(0))
+
+    def next_timer_us(self) -> int | None:
+        due = [timer.when() for timer in self._scheduled if not timer.cancelled()]
+        return round(min(*due, self.time() + 3600) * 1e6) if due else None
+
+    def take_errors(self) -> list[BaseException]:
+        """Return the exceptions of callbacks, and of tasks whose result nobody has asked for."""
+        for task in [task for task in self.tasks if task.done()]:
+            del self.tasks[task]
+            if task._log_traceback and (error := task.exception()):
+                self._errors.append(error)
+        errors, self._errors = self._errors, []
+        return errors
+
+    def end_tasks(self) -> None:
+        """Run the `finally` clauses of all tasks now, while files and sockets are simulated."""
+        for _ in range(_CLOSE_ATTEMPTS):  # a clause may wait again, or start a task
+            for task in list(self.tasks):
+                with suppress(BaseException):
+                    task.get_coro().close()  # type: ignore[union-attr]
+                    del self.tasks[task]
+        for transport in list(self._transports.values()):  # type: ignore[attr-defined]
+            transport._sock, transport._closing = None, True  # or it warns that it is open
+
+    def call_soon(self, callback: Any, *arguments: Any, context: Any = None) -> Any:  # type: ignore[override]
+        if not self._system.is_current:
+            return None  # the garbage collector has no effect
+        task = getattr(callback, "__self__", None)
+        if isinstance(task, asyncio.Task):
+            self.tasks[task] = None
+        return super().call_soon(callback, *arguments, context=context)
+
+    def create_task(self, coro: Any, *, name: Any = None, **options: Any) -> Any:
+        self._created += 1  # asyncio would count the tasks of all runs
+        return super().create_task(coro, name=name or f"Task-{self._created}", **options)
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        if self._system.is_running:
+            super().call_exception_handler(context)
+
+    def default_exception_handler(self, context: dict[str, Any]) -> None:
+        error = context.get("exception")
+        if error is not None and "future" not in context:
+            self._errors.append(error)
+
+    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
+        return self._system.sockets.getaddrinfo(host, port, **options)
+
+    async def create_server(self, *arguments: Any, **options: Any) -> Any:
+        return (
+            gap("TLS") if options.get("ssl") else await super().create_server(*arguments, **options)
+        )
+
+    async def create_connection(self, *arguments: Any, **options: Any) -> Any:
+        if options.get("ssl"):
+            gap("TLS")
+        return await super().create_connection(*arguments, **options)
+
+    _make_self_pipe = _write_to_self = __del__ = set_debug = _nothing
+    add_signal_handler = remove_signal_handler = _nothing
+    run_in_executor = gap_function("a thread of an executor")
+    start_tls = _make_ssl_transport = gap_function("TLS")
+    subprocess_exec = subprocess_shell = gap_function("a subprocess")
+    connect_read_pipe = connect_write_pipe = gap_function("a pipe")
+    create_unix_server = create_unix_connection = gap_function("a Unix socket")
+    run_forever = run_until_complete = stop = close = gap_function("control of the event loop")

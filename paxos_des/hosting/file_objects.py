@@ -1,0 +1,248 @@
+"""What `open`, `mmap` and `os.scandir` return. Buffers and text are those of Python itself."""
+
+# ruff: noqa: ANN401, FBT001, FBT002 - the signatures are Python's
+
+import errno
+import io
+import mmap
+import os
+import posixpath
+import stat
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from typing import Any
+
+from paxos_des.hosting.file_system import FileSystem, Inode
+from paxos_des.hosting.gaps import RUNNING, gap, gap_function, os_error, running_system
+
+_FLAGS = {
+    "r": 0,
+    "w": os.O_CREAT | os.O_TRUNC,
+    "x": os.O_CREAT | os.O_EXCL,
+    "a": os.O_CREAT | os.O_APPEND,
+}
+_BUFFER_BYTES = 4096
+_RealMap = mmap.mmap
+
+
+class _RawFile(io.RawIOBase):
+    """The garbage collector may flush and close it at any time. That has no effect."""
+
+    def __init__(self, number: int, name: object, mode: str, *, closes: bool) -> None:
+        self._system = running_system()
+        self._files, self._number, self._closes = self._system.files, number, closes
+        self.name, self.mode = name, mode
+
+    def fileno(self) -> int:
+        self._checkClosed()
+        return self._number
+
+    def readable(self) -> bool:
+        self._checkClosed()
+        return "r" in self.mode or "+" in self.mode
+
+    def writable(self) -> bool:
+        self._checkClosed()
+        return self.mode != "rb"
+
+    def seekable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        self._checkReadable()  # type: ignore[attr-defined]
+        view = memoryview(buffer).cast("B")
+        data = self._files.read(self.fileno(), len(view))
+        view[: len(data)] = data
+        return len(data)
+
+    def write(self, data: Any) -> int:
+        self._checkWritable()  # type: ignore[attr-defined]
+        return self._files.write(self.fileno(), data) if self._system.is_running else len(data)
+
+    def seek(self, offset: int, whence: int = 0) -> int:
+        return self._files.lseek(self.fileno(), offset, whence)
+
+    def truncate(self, size: int | None = None) -> int:
+        self._checkWritable()  # type: ignore[attr-defined]
+        size = self.tell() if size is None else size
+        self._files.truncate(self.fileno(), size)
+        return size
+
+    def close(self) -> None:
+        was_open = not self.closed
+        super().close()
+        if was_open and self._closes and self._system.is_running:
+            self._files.close(self._number)
+
+
+def open_simulated(  # noqa: PLR0917
+    file: Any,
+    mode: str = "r",
+    buffering: int = -1,
+    encoding: str | None = None,
+    errors: str | None = None,
+    newline: str | None = None,
+    closefd: bool = True,
+    opener: Any = None,
+) -> Any:
+    files, plus = running_system().files, "+" * ("+" in mode)
+    kind = mode.replace("+", "", 1).replace("b" if "b" in mode else "t", "", 1)
+    if kind not in _FLAGS or (encoding if "b" in mode else not buffering):
+        message = f"invalid mode: {mode!r}"
+        raise ValueError(message)
+    number = file
+    if not isinstance(file, int):
+        file = os.fspath(file)
+        access = os.O_RDWR if plus else os.O_RDONLY if kind == "r" else os.O_WRONLY
+        number = (opener or files.open)(file, _FLAGS[kind] | access)
+    if files.descriptor(number).inode.is_folder:
+        raise os_error(errno.EISDIR, file)
+    raw = _RawFile(number, file, f"{kind}b{plus}", closes=closefd)
+    if kind == "a":
+        raw.seek(0, os.SEEK_END)
+    if not buffering:
+        return raw
+    buffered = (
+        io.BufferedRandom if plus else io.BufferedReader if kind == "r" else io.BufferedWriter
+    )
+    binary: Any = buffered(raw, buffering if buffering > 1 else _BUFFER_BYTES)
+    if "b" in mode:
+        return binary
+    encoding = "utf-8" if encoding in (None, "locale") else encoding
+    text: Any = io.TextIOWrapper(binary, encoding, errors, newline, line_buffering=buffering == 1)
+    text.mode = mode
+    return text
+
+
+class MappedFile(mmap.mmap):
+    """Real memory that is kept equal to the start of a simulated file."""
+
+    _files: FileSystem
+    _inode: Inode
+    _can_write: bool
+
+    def __new__(cls, fileno: int, length: int, *further: Any, **options: Any) -> Any:
+        if RUNNING.system is None or fileno == -1:
+            return _RealMap(fileno, length, *further, **options)
+        access = options.pop("access", mmap.ACCESS_DEFAULT)
+        if further or options or access == mmap.ACCESS_COPY:
+            gap("mmap with flags, prot, offset or ACCESS_COPY")
+        files = RUNNING.system.files
+        opened, can_write = files.descriptor(fileno), access != mmap.ACCESS_READ
+        size = len(opened.inode.content)
+        if length > size or not size:
+            message = (
+                "mmap length is greater than file size" if length else "cannot mmap an empty file"
+            )
+            raise ValueError(message)
+        if not opened.can_read or (can_write and not opened.can_write):
+            raise os_error(errno.EACCES)
+        mapped = super().__new__(cls, -1, length or size, mmap.MAP_PRIVATE)
+        mapped._files, mapped._inode, mapped._can_write = files, opened.inode, can_write
+        mapped.refresh(opened.inode, 0, size)
+        files.maps.append(mapped)
+        return mapped
+
+    def refresh(self, inode: Inode, start: int, end: int) -> None:
+        """Follow a change of a file."""
+        if inode is self._inode:
+            part = slice(start, min(end, len(self)))
+            super().__setitem__(part, inode.content[part])
+
+    def require_recorded(self) -> None:
+        """Refuse changes of the memory whose order among other effects is not known."""
+        content = self._inode.content
+        if not content.startswith(self) and self[: len(content)] != content:
+            gap("a write to an mmap through its buffer, as by struct.pack_into")
+
+    def _require_writable(self) -> None:
+        if not self._can_write:
+            message = "mmap can't modify a readonly memory map."
+            raise TypeError(message)
+
+    def __setitem__(self, index: Any, data: Any) -> None:
+        self._require_writable()
+        super().__setitem__(index, data)
+        found: Any = range(len(self))[index]
+        if places := [found] if isinstance(found, int) else found:
+            first, last = sorted((places[0], places[-1]))
+            self._files.change("write", self._inode.number, first, self[first : last + 1])
+
+    def write(self, data: Any) -> int:
+        self._require_writable()
+        start, size = self.tell(), super().write(data)
+        self[start : start + size] = data
+        return size
+
+    def write_byte(self, byte: int) -> None:
+        self.write(bytes([byte]))
+
+    move = gap_function("mmap.move")
+
+    def size(self) -> int:
+        return len(self._inode.content)
+
+    def resize(self, newsize: int) -> None:
+        self._require_writable()
+        self.require_recorded()
+        super().resize(newsize)
+        self._files.change("truncate", self._inode.number, newsize)
+        self.refresh(self._inode, 0, newsize)
+
+    def flush(self, *_: Any, **__: Any) -> None:
+        self.require_recorded()
+        self._files.change("fsync", self._inode.number)
+
+    def close(self) -> None:
+        if not self.closed:
+            self.require_recorded()
+            super().close()
+            self._files.maps.remove(self)
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+@dataclass
+class _FolderEntry:
+    name: str
+    path: str
+    _status: os.stat_result
+
+    def __fspath__(self) -> str:
+        return self.path
+
+    def stat(self, **_: bool) -> os.stat_result:
+        return self._status
+
+    def is_dir(self, **_: bool) -> bool:
+        return stat.S_ISDIR(self._status.st_mode)
+
+    def is_file(self, **_: bool) -> bool:
+        return not self.is_dir()
+
+    def is_symlink(self) -> bool:
+        return False
+
+    is_junction = is_symlink
+
+
+class FolderScan(Iterator[_FolderEntry], AbstractContextManager[Any]):
+    """The result of `os.scandir`."""
+
+    def __init__(self, path: Any = ".") -> None:
+        files = running_system().files
+        folder, number = ("", path) if isinstance(path, int) else (os.fsdecode(path), None)
+        paths = {name: posixpath.join(folder, name) for name in files.listdir(path)}
+        self._entries = iter(
+            [_FolderEntry(name, one, files.stat(one, dir_fd=number)) for name, one in paths.items()]
+        )
+
+    def __next__(self) -> _FolderEntry:
+        return next(self._entries)
+
+    def __exit__(self, *_: object) -> None:
+        self._entries = iter(())
+
+    close = __exit__

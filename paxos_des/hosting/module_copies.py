@@ -1,0 +1,134 @@
+"""The modules of hosted packages, of which each life of a node has its own copies."""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import ast
+import builtins
+import sys
+from collections.abc import Callable
+from functools import lru_cache
+from importlib import import_module
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec
+from types import CodeType, ModuleType
+from typing import TYPE_CHECKING, Any
+
+from paxos_des.hosting.gaps import RUNNING, gap
+from paxos_des.hosting.stable_set import StableSet
+
+if TYPE_CHECKING:
+    from paxos_des.hosting.system import System
+
+
+class _Deterministic(ast.NodeTransformer):
+    """Makes sets stable, and lets `__del__` run only while its own node runs."""
+
+    def visit_Set(self, node: ast.Set) -> ast.AST:
+        return self._stable(ast.List(node.elts, ast.Load()), node)
+
+    def visit_SetComp(self, node: ast.SetComp) -> ast.AST:
+        return self._stable(ast.ListComp(node.elt, node.generators), node)
+
+    def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
+        if node.name == "__del__":
+            node.decorator_list.insert(0, ast.Name("__finalizer__", ast.Load()))
+        return self.generic_visit(node)
+
+    def _stable(self, items: ast.expr, place: ast.AST) -> ast.AST:
+        call = ast.Call(ast.Name("__stable_set__", ast.Load()), [items], [])
+        return self.generic_visit(ast.copy_location(call, place))
+
+
+@lru_cache(maxsize=4096)
+def _compiled(name: str, folders: tuple[str, ...]) -> tuple[ModuleSpec | None, CodeType | None]:
+    path = list(folders) if "." in name else None
+    specs = (finder.find_spec(name, path) for finder in sys.meta_path)
+    spec = next(filter(None, specs), None)
+    if spec is None or spec.origin is None or not spec.origin.endswith(".py"):
+        return spec, None
+    source = SourceFileLoader(name, spec.origin).get_data(spec.origin)
+    tree = ast.fix_missing_locations(_Deterministic().visit(ast.parse(source, spec.origin)))
+    return spec, compile(tree, spec.origin, "exec", dont_inherit=True)
+
+
+class ModuleCopies:
+    """They are in `sys.modules` while their node runs, so `import` and `pickle` find them."""
+
+    def __init__(self, system: "System", packages: tuple[str, ...]) -> None:
+        self._system, self._packages = system, packages
+        self._copies: dict[str, ModuleType] = {}
+        self._originals: dict[str, ModuleType] = {}
+        self._known = -1  # the size of `sys.modules` when the originals were looked for
+        self._clock_modules = system.clock.modules()
+        self._builtins: dict[str, Any] = {}
+
+    def hosts(self, name: str) -> bool:
+        return name.partition(".")[0] in self._packages
+
+    def show(self) -> None:
+        modules = sys.modules
+        if len(modules) != self._known:
+            self._known = len(modules)
+            names = list(modules) if modules.keys() & self._packages else []
+            self._originals = {name: modules[name] for name in names if self.hosts(name)}
+        for name in self._originals:
+            modules.pop(name, None)
+        modules.update(self._copies)
+
+    def hide(self) -> None:
+        pop = sys.modules.pop
+        for name in self._copies:
+            pop(name, None)
+        sys.modules.update(self._originals)
+
+    def load(self, name: str) -> ModuleType:
+        """Import a module of a hosted package."""
+        parent, _, last = name.rpartition(".")
+        package = import_module(parent) if parent else None
+        if name in sys.modules:
+            return sys.modules[name]
+        folders = tuple(getattr(package, "__path__", ()) if parent else sys.path)
+        RUNNING.system = None  # the files of code are real
+        try:
+            spec, code = _compiled(name, folders)
+        finally:
+            RUNNING.system = self._system
+        if spec is None:
+            message = f"No module named {name!r}"
+            raise ModuleNotFoundError(message, name=name)
+        if code is None and spec.origin is not None:
+            gap(f"the compiled module {name}")
+        module = self._copies[name] = sys.modules[name] = module_from_spec(spec)
+        vars(module)["__builtins__"] = self._own_builtins()
+        try:
+            exec(code or "", vars(module))  # noqa: S102 - this is an import
+        except BaseException:
+            del self._copies[name], sys.modules[name]
+            raise
+        module = self._copies[name] = sys.modules[name]  # a module may replace itself
+        if parent:
+            setattr(package, last, module)
+        return module
+
+    def clear(self) -> None:
+        """Remove all global names, so that code which still runs cannot reach real files."""
+        for module in self._copies.values():
+            if getattr(module, "__builtins__", None) is self._builtins:
+                vars(module).clear()
+        self._builtins.pop("open", None)
+
+    def _own_builtins(self) -> dict[str, Any]:
+        self._builtins = self._builtins or vars(builtins) | {
+            "set": StableSet,
+            "__stable_set__": StableSet,
+            "__finalizer__": self._finalizer,
+            "__import__": self._import,
+        }
+        return self._builtins
+
+    def _import(self, *arguments: Any, **options: Any) -> ModuleType:
+        module = __import__(*arguments, **options)
+        return self._clock_modules.get(getattr(module, "__name__", ""), module)
+
+    def _finalizer(self, function: Callable[[Any], None]) -> Callable[[Any], None]:
+        return lambda one: function(one) if self._system.is_running else None

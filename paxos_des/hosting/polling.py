@@ -1,0 +1,97 @@
+"""`select`, `poll` and selectors for simulated sockets. They cannot wait."""
+
+# ruff: noqa: ANN401 - a socket or its number
+
+import errno
+import selectors
+import socket
+from collections.abc import Iterable
+from typing import Any
+
+from paxos_des.hosting.gaps import gap, os_error, running_system
+from paxos_des.hosting.sockets import Socket
+
+IN, OUT, ERROR, HANG_UP, INVALID = 1, 4, 8, 16, 32
+"""The events of `poll`, which reports the last three even if they are not asked for."""
+FIRST_DESCRIPTOR = 2**24
+"""No real file has such a number."""
+
+
+def _events(one: Socket | None) -> int:
+    if one is None:
+        return INVALID
+    events = IN if one._stream or one._waiting or one._has_read_end else 0
+    if one._has_read_end and one._has_write_end:
+        return IN | OUT | HANG_UP | (ERROR if one._error else 0)
+    if one._state == "new":
+        return events | OUT | (HANG_UP if one.type == socket.SOCK_STREAM else 0)
+    return events | OUT if one._state == "connected" else events
+
+
+def _number(file: Any) -> int:
+    number: int = file if isinstance(file, int) else file.fileno()
+    if number < 0:
+        message = f"file descriptor cannot be a negative integer ({number})"
+        raise ValueError(message)
+    return number if number >= FIRST_DESCRIPTOR else gap(f"the file descriptor {number}")
+
+
+def select_simulated(
+    readers: Iterable[Any], writers: Iterable[Any], _: Iterable[Any], timeout: float | None = None
+) -> tuple[list[Any], list[Any], list[Any]]:
+    sockets = running_system().sockets.by_number
+
+    def ready(files: Iterable[Any], mask: int) -> list[Any]:
+        try:
+            return [one for one in files if _events(sockets[_number(one)]) & mask]
+        except KeyError:
+            raise os_error(errno.EBADF) from None
+
+    readable, writable = ready(readers, IN | HANG_UP), ready(writers, OUT)
+    if timeout != 0 and not readable and not writable:
+        gap("a select with a timeout other than 0")
+    return readable, writable, []
+
+
+class Poll:
+    """The result of `select.poll`."""
+
+    def __init__(self) -> None:
+        self._sockets = running_system().sockets.by_number
+        self._masks: dict[int, int] = {}
+
+    def register(self, file: Any, mask: int = IN | OUT) -> None:
+        self._masks[_number(file)] = mask | ERROR | HANG_UP | INVALID
+
+    def modify(self, file: Any, mask: int) -> None:
+        if _number(file) not in self._masks:
+            raise os_error(errno.ENOENT)
+        self.register(file, mask)
+
+    def unregister(self, file: Any) -> None:
+        del self._masks[_number(file)]
+
+    def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
+        find = self._sockets.get
+        found = [
+            (number, events)
+            for number, mask in self._masks.items()
+            if (events := _events(find(number)) & mask)
+        ]
+        return found if found or timeout == 0 else gap("a poll with a timeout other than 0")
+
+
+class Selector(selectors.SelectSelector):
+    """Stands for each class of `selectors`. Like epoll, it ignores sockets that were closed."""
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        find, found = running_system().sockets.by_number.get, []
+        for number, key in self._fd_to_key.items():  # type: ignore[attr-defined]
+            events = _events(find(_number(number)))
+            ready = selectors.EVENT_READ if events & (IN | HANG_UP) else 0
+            ready |= selectors.EVENT_WRITE if events & OUT else 0
+            if ready & key.events:
+                found.append((key, ready & key.events))
+        if not found and (timeout is None or timeout > 0):
+            gap("a select with a timeout other than 0")
+        return found

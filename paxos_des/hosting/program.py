@@ -1,0 +1,231 @@
+"""A node that hosts a library."""
+
+# ruff: noqa: ANN401 - data of any library
+
+import sys
+from asyncio import CancelledError, IncompleteReadError, Task
+from collections.abc import Callable, Sequence
+from functools import lru_cache, wraps
+from importlib.util import find_spec
+from types import CoroutineType, ModuleType
+from typing import Any, ClassVar, Self
+
+from paxos_des.errors import ScenarioError, describe_exception, mismatch, short_repr
+from paxos_des.hosting.gaps import abandon
+from paxos_des.hosting.packets import Description, Packet, default_description, message_for
+from paxos_des.hosting.sockets import addresses_of
+from paxos_des.hosting.system import System
+from paxos_des.hosting.time_functions import UPTIME_US
+from paxos_des.node import Node, Request
+from paxos_des.runtime.mistakes import SHORT_US, refuse_result
+from paxos_des.values import copy_of
+
+ROUNDS_MAX, BUSY_US = 200, 1_000
+"""A library that is still busy after so many rounds continues after this time."""
+_TIMER = "wake"
+_HANDLERS = ("on_start", "on_restart", "on_message", "on_timer", "on_connection_reset", "run")
+
+
+class Program(Node):
+    """A node that runs an unchanged library on simulated clocks, sockets and files.
+
+    Define `packages`, `main` and `on_request`, and import the library inside these methods. Both
+    may be coroutines.
+
+    Attributes
+    ----------
+    packages
+        The top-level packages or modules that are imported anew for each node, and after a crash.
+    tick_interval
+        The longest time between two calls of `tick`, in seconds.
+    tolerated
+        Exceptions that may end a task or a callback of asyncio. Others violate `no-exceptions`.
+    """
+
+    packages: ClassVar[Sequence[str]] = ()
+    tick_interval: float = 0.05
+    tolerated: tuple[type[BaseException], ...] = (
+        ConnectionError,
+        IncompleteReadError,
+        TimeoutError,
+    )
+
+    def main(self) -> Any:
+        """Start the library, at the start of the run and after each crash."""
+
+    def tick(self) -> None:
+        """Let a library without asyncio do its work. It is called after each event."""
+
+    def describe(self, data: bytes) -> Description | None:
+        """Return the type and fields that show the bytes of one `send`; None for the default."""
+
+    def address_of(self, node: str) -> str:
+        """Return the IPv4 address of a node. Its name works as a host name, too."""
+        return addresses_of(self.nodes)[node]
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        for name in ("packages", "tolerated"):
+            if isinstance(getattr(cls, name), list):
+                setattr(cls, name, tuple(getattr(cls, name)))
+        if cls.on_request is not Node.on_request:
+            cls.on_request = _as_event(cls.on_request)  # type: ignore[method-assign]
+
+    @classmethod
+    def _hosted_packages(cls) -> tuple[str, ...]:
+        _require_usable(cls)  # type: ignore[arg-type] # a class is hashable
+        return tuple(cls.packages)
+
+    # What the runtime calls.
+
+    def __new__(cls) -> Self:
+        _require_usable(cls)  # type: ignore[arg-type] # a class is hashable
+        return super().__new__(cls)
+
+    def on_start(self) -> None:
+        runtime: Any = self.host
+        self.__system = System(self, runtime.platform)
+        self.__wake_us: int | None = None
+        self.__main: Task[Any] | None = None
+        runtime.on_end = self.__system.end
+        self._handle_event(self.__start)
+
+    def on_message(self, sender: str, message: Any) -> None:
+        sockets = self.__system.sockets
+        self._handle_event(sockets.receive, sockets.addresses[sender], message._packet)
+
+    def on_connection_reset(self, peer: str) -> None:
+        if peer in self.nodes:
+            self._handle_event(self.__system.sockets.reset, self.address_of(peer))
+
+    def on_timer(self, timer: Any) -> None:
+        if timer != _TIMER:
+            super().on_timer(timer)
+        self.__wake_us = None
+        self._handle_event(lambda: None)
+
+    # What the adapter and the sockets call: see `System.effects`.
+
+    def reply(self, request: Request, result: Any = None) -> None:
+        self.__system.later(super().reply, request, self.__copy(result, "reply"))
+
+    def redirect(self, request: Request, node: str) -> None:
+        self.__system.later(super().redirect, request, node)
+
+    def learned(self, index: int, value: Any) -> None:
+        self.__system.later(super().learned, index, self.__copy(value, "learned"))
+
+    def believes(self, leader: str) -> None:
+        self.__system.later(super().believes, leader)
+
+    def emit(self, event: Any) -> None:
+        self.__system.later(super().emit, self.__copy(event, "emit"))
+
+    def __copy(self, value: Any, where: str) -> Any:
+        try:
+            return copy_of(value, where)
+        except TypeError as error:
+            abandon(ScenarioError(str(error)))
+
+    def _transmit(self, node: str, packet: Packet) -> None:
+        shown: Description = packet.kind, {}
+        try:
+            if packet.data:
+                shown = self.describe(packet.data) or default_description(packet.data)
+            self.__system.later(self.send, node, message_for(packet, shown))
+        except Exception as error:  # noqa: BLE001 - the library would take it for a failed send
+            where, got = f"{type(self).__name__}.describe", describe_exception(error)[1]
+            expected = f"a name and a dict for {short_repr(packet.data)}"
+            abandon(ScenarioError(mismatch(where, expected, got)))
+
+    # One event.
+
+    def _handle_event(self, handler: Callable[..., object], *arguments: Any) -> Any:
+        """Call a handler, let the library work until it is idle, and carry out its effects."""
+        system = self.__system
+        if system.is_current:  # as by `super().on_request`
+            return handler(*arguments)
+        now_us, clock = system.machine.now_us(), system.machine.clock
+        system.clock.begin_event(now_us, now_us if clock is None else clock.local_us())
+        try:
+            with system:
+                if isinstance(result := handler(*arguments), CoroutineType):
+                    system.loop.create_task(result)
+                is_busy = self.__work()
+                self.__raise_errors()
+        finally:
+            system.clock.end_event()
+            if system.refusal is not None:
+                raise system.refusal from None
+            effects, system.effects = system.effects, []
+            for function, values in effects:
+                function(*values)
+        self.__set_timer(now_us, is_busy=is_busy)
+        return None
+
+    def __start(self) -> None:
+        if isinstance(result := self.main(), CoroutineType):
+            self.__main = self.__system.loop.create_task(result)
+
+    def __work(self) -> bool:
+        """Run rounds of the library, and return whether it is still busy."""
+        system = self.__system
+        for _ in range(ROUNDS_MAX):
+            system.sockets.has_news = False
+            is_busy = system.loop.run_round()
+            if not is_busy and (result := self.tick()) is not None:  # type: ignore[func-returns-value]
+                refuse_result(self.tick, result)
+            if system.refusal or not (is_busy or system.sockets.has_news or system.loop._ready):
+                return False
+        return True
+
+    def __raise_errors(self) -> None:
+        for mapped in self.__system.files.maps:
+            mapped.require_recorded()
+        if self.__main is not None and self.__main.done() and not self.__main.cancelled():
+            self.__main.result()
+        for error in self.__system.loop.take_errors():
+            if not isinstance(error, (CancelledError, self.tolerated)):
+                raise error
+
+    def __set_timer(self, now_us: int, *, is_busy: bool) -> None:
+        due_us = [now_us + BUSY_US] if is_busy else []
+        if type(self).tick is not Program.tick:
+            due_us.append(now_us + round(self.tick_interval * 1e6))
+        if (timer_us := self.__system.loop.next_timer_us()) is not None:
+            due_us.append(timer_us - UPTIME_US)
+        if due_us and min(due_us) != self.__wake_us:
+            self.__wake_us = min(due_us)
+            after_us = min(max(1, self.__wake_us - now_us), SHORT_US)
+            self.set_timer_us(_TIMER, after_us, is_steady=True)
+
+
+def _as_event(handler: Callable[..., object]) -> Any:
+    @wraps(handler)
+    def on_request(self: Program, request: Request) -> Any:
+        return self._handle_event(handler, self, request)
+
+    return on_request
+
+
+@lru_cache(maxsize=256)
+def _require_usable(kind: type[Program]) -> None:
+    """Raise a ScenarioError for an adapter whose library would not run as its author expects."""
+    where = f"{kind.__name__}.packages"
+    if not isinstance(kind.packages, tuple):
+        raise ScenarioError(mismatch(where, "a list of names", short_repr(kind.packages)))
+    for name in kind.packages:
+        if not str(name).isidentifier() or (name not in sys.modules and not find_spec(name)):
+            expected = "a top-level package that can be imported"
+            raise ScenarioError(mismatch(where, expected, short_repr(name)))
+        if name in sys.stdlib_module_names:
+            raise ScenarioError(mismatch(where, "a package outside the standard library", name))
+    for name in _HANDLERS:
+        if getattr(kind, name, None) is not getattr(Program, name, None):
+            raise ScenarioError(mismatch(kind.__name__, "main, tick and on_request", name))
+    for base in kind.__mro__[: kind.__mro__.index(Program)]:
+        for name, value in getattr(sys.modules.get(base.__module__), "__dict__", {}).items():
+            home = getattr(value, "__name__" if isinstance(value, ModuleType) else "__module__", "")
+            if home != base.__module__ and str(home).partition(".")[0] in kind.packages:
+                message = f"{where}: all nodes would share {name}: import it inside the methods"
+                raise ScenarioError(message)

@@ -1,0 +1,195 @@
+"""Replaces the lowest functions of the standard library while a node's code runs.
+
+Modules that build on them, such as `pathlib`, `shutil`, `gzip` and `uuid`, then work unchanged.
+Other threads still get the real functions.
+"""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import builtins
+import io
+import os
+import random
+import re
+from collections.abc import Callable, Iterator
+from functools import wraps
+from importlib import import_module
+from importlib.util import find_spec
+from operator import attrgetter, itemgetter
+from types import BuiltinFunctionType
+from typing import Any
+
+from paxos_des.hosting.file_objects import FolderScan, MappedFile, open_simulated
+from paxos_des.hosting.file_system import TEMPORARY, FileSystem
+from paxos_des.hosting.gaps import RUNNING, gap_function, running_system
+from paxos_des.hosting.polling import Poll, Selector, select_simulated
+from paxos_des.hosting.sockets import Socket
+from paxos_des.hosting.stable_set import StableSet
+from paxos_des.hosting.time_functions import Unbound, time_functions
+
+_HARMLESS = re.compile(
+    r"W[A-Z]+|get\w*(id|groups?|grouplist|login|pgrp|terminal_size)|fspath|strerror|cpu_count|uname"
+    r"|sysconf|confstr|isatty|device_encoding|major|minor|makedev|putenv|unsetenv|sched_get\w+"
+    r"|waitstatus_to_exitcode"
+)
+"""Functions of `os` that stay real. Any other one is simulated, or is a gap."""
+_FIND_AND_LOAD = vars(import_module("importlib._bootstrap"))["_find_and_load"]
+
+
+class NodeRandom(random.Random):
+    """Without a seed, it takes one from the run."""
+
+    def seed(self, a: Any = None, version: int = 2) -> None:
+        super().seed(os.urandom(16) if a is None else a, version)
+
+
+def _import(name: str, *further: Any) -> Any:
+    """Import a module that is not loaded yet. One that all nodes share sees the real system."""
+    system = running_system()
+    if system.modules.hosts(name):
+        return system.modules.load(name)
+    system.leave()
+    try:
+        return _FIND_AND_LOAD(name, *further)
+    finally:
+        system.enter()
+
+
+def _of_system(path: str) -> Callable[..., Any]:
+    method = attrgetter(path)
+    return lambda *arguments, **options: method(RUNNING.system)(*arguments, **options)  # noqa: PLW0108
+
+
+def _constant(value: object) -> Callable[..., Any]:
+    return lambda *_, **__: value
+
+
+def _random_bytes(size: int, *_: int) -> bytes:
+    return running_system().entropy.randbytes(size)
+
+
+def _temporary_names() -> Iterator[str]:
+    while True:
+        yield _random_bytes(8).hex()
+
+
+def _os_functions() -> dict[str, Any]:
+    return {
+        name: _of_system(f"files.{name}")
+        if name in vars(FileSystem)
+        else gap_function(f"os.{name}")
+        for name, one in vars(os).items()
+        if isinstance(one, BuiltinFunctionType) and not _HARMLESS.fullmatch(name)
+    } | {
+        "scandir": FolderScan,
+        "urandom": _random_bytes,
+        "getrandom": _random_bytes,
+        "getpid": lambda: running_system().pid,
+        "umask": _constant(0o022),
+        "listxattr": _constant(()),
+        "register_at_fork": _constant(None),
+    }
+
+
+def _functions() -> dict[str, dict[str, Any]]:
+    """Return the simulated functions, by module and name."""
+    draws = [name for name in random.__all__ if name.islower()]
+    starts = ("start_new_thread", "start_joinable_thread")
+    selectors = ("Default", "Select", "Poll", "Epoll", "Kqueue")
+    return {
+        "importlib._bootstrap": {"_find_and_load": _import},
+        "builtins": {"open": open_simulated},
+        "io": {"open": open_simulated},
+        "os": _os_functions(),
+        "fcntl": dict.fromkeys(("flock", "lockf"), _constant(None)),  # a node has one process
+        "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
+        # These reads take no time, as the level of `logging` must not change a run.
+        "time": time_functions(
+            lambda: running_system().clock.steady_us, lambda: running_system().clock.wall_us
+        ),
+        "logging": {
+            "open": lambda *_, **__: io.StringIO(),  # for the same reason
+            "_addHandlerRef": _of_system("log_handlers.append"),
+        },
+        "random": {name: _of_system(f"random.{name}") for name in draws}
+        | {"_urandom": _random_bytes},
+        "uuid": {name: gap_function(f"uuid.{name}") for name in ("uuid1", "getnode")},
+        "socket": {
+            "getaddrinfo": _of_system("sockets.getaddrinfo"),
+            "gethostbyname": _of_system("sockets.gethostbyname"),
+            "gethostname": lambda: running_system().name,
+            "getfqdn": lambda name="": name or running_system().name,
+            "socketpair": gap_function("socket.socketpair"),
+        },
+        "select": {"select": select_simulated, "poll": Poll}
+        | {name: gap_function(f"select.{name}") for name in ("epoll", "kqueue")},
+        "selectors": {f"{name}Selector": Selector for name in selectors},
+        "threading": {"_allocate_lock": gap_function("a wait for another thread")}
+        | {f"_{name}": gap_function("a thread") for name in starts},
+        "_thread": dict.fromkeys(starts, gap_function("a thread")),
+        "signal": {"signal": _constant(None)}
+        | {name: gap_function(f"signal.{name}") for name in ("alarm", "setitimer", "raise_signal")},
+        "atexit": {"register": lambda function, *_, **__: function},
+        "asyncio": {
+            "run": gap_function("asyncio.run"),
+            "new_event_loop": gap_function("a second event loop"),
+            "set_event_loop": _constant(None),
+            "all_tasks": lambda *_, **__: StableSet(
+                task for task in running_system().loop.tasks if not task.done()
+            ),
+        },
+    }
+
+
+_CLASSES: dict[str, dict[str, type]] = {
+    "socket": {"socket": Socket},
+    "mmap": {"mmap": MappedFile},
+    "random": {"Random": NodeRandom},
+    "asyncio.tasks": {"set": StableSet},  # tasks are hashed by their addresses
+    "asyncio.taskgroups": {"set": StableSet},
+}
+
+
+def _either(real: Any, simulated: Any) -> Any:
+    @wraps(real, updated=())
+    def call(*arguments: Any, **options: Any) -> Any:
+        return (real if RUNNING.system is None else simulated)(*arguments, **options)
+
+    return Unbound(call)
+
+
+class _Patch:
+    """The replacements in one module."""
+
+    def __init__(self, module: str, functions: dict[str, Any], classes: dict[str, type]) -> None:
+        names = self.names = vars(import_module(module))
+        for name in (functions | classes).keys() & vars(builtins).keys():
+            names.setdefault(name, vars(builtins)[name])
+        self.simulated = classes | {
+            name: _either(names[name], one) for name, one in functions.items() if name in names
+        }
+        self.read = itemgetter(*self.simulated)
+        self.remember()
+
+    def remember(self) -> None:
+        self.values = self.read(self.names)
+        self.real = {name: self.names[name] for name in self.simulated}
+
+
+_PATCHES = [
+    _Patch(module, functions, _CLASSES.get(module, {}))
+    for module, functions in ({name: {} for name in _CLASSES} | _functions()).items()
+    if find_spec(module.partition(".")[0])
+]
+
+
+def simulate_standard_library() -> None:
+    for patch in _PATCHES:
+        if patch.read(patch.names) != patch.values:  # somebody else has replaced one
+            patch.remember()
+        patch.names.update(patch.simulated)
+
+
+def restore_standard_library() -> None:
+    for patch in _PATCHES:
+        patch.names.update(patch.real)

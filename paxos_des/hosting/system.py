@@ -1,0 +1,116 @@
+"""The operating system of one life of a `Program`."""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import asyncio
+import gc
+import logging
+import threading
+from collections.abc import Callable
+from itertools import count
+from random import Random
+from typing import TYPE_CHECKING, Any
+
+from paxos_des.errors import InputError
+from paxos_des.hosting.event_loop import NodeLoop
+from paxos_des.hosting.file_system import FileSystem
+from paxos_des.hosting.gaps import RUNNING, watch_real_calls
+from paxos_des.hosting.module_copies import ModuleCopies
+from paxos_des.hosting.polling import FIRST_DESCRIPTOR
+from paxos_des.hosting.sockets import SocketTable
+from paxos_des.hosting.standard_library import (
+    NodeRandom,
+    restore_standard_library,
+    simulate_standard_library,
+)
+from paxos_des.hosting.time_functions import ProgramClock
+
+if TYPE_CHECKING:
+    from paxos_des.hosting.program import Program
+    from paxos_des.sim.machine import Machine
+
+_ONE_AT_A_TIME = threading.RLock()
+"""All threads share `sys.modules` and the standard library."""
+
+
+class System:
+    """The context in which a library runs.
+
+    The simulator does not run in it. Calls of the simulator wait in `effects` until the library
+    has returned, so the library cannot catch their errors, and checks use real files and clocks.
+    """
+
+    has_ended = True  # until it is complete
+
+    def __init__(self, program: "Program", machine: "Machine") -> None:
+        watch_real_calls()
+        self.name, self.machine = program.name, machine
+        self.effects: list[tuple[Callable[..., object], tuple[Any, ...]]] = []
+        self.refusal: InputError | None = None
+        self.log_handlers: list[logging.Handler] = []
+        self.entropy = Random(program.random.getrandbits(64))  # noqa: S311 - seeded by the run
+        self.random = NodeRandom(self.entropy.getrandbits(64))
+        self.pid = self.entropy.randrange(2, 2**22)
+        self.clock = ProgramClock()
+        numbers, log = count(FIRST_DESCRIPTOR), program.storage.log("files")
+        self.files = FileSystem(log, lambda change: self.later(log.append, change), numbers)
+        if machine.power_losses > self.files.power_losses:
+            self.files.change("power-loss", machine.power_losses)
+        is_ordered = machine.connections is not None
+        self.sockets = SocketTable(
+            self.name, program.nodes, program._transmit, numbers, is_ordered=is_ordered
+        )
+        self.modules = ModuleCopies(self, tuple(program.packages))
+        self.loop = NodeLoop(self)
+        self.has_ended = False
+
+    @property
+    def is_current(self) -> bool:
+        return RUNNING.system is self
+
+    @property
+    def is_running(self) -> bool:
+        return RUNNING.system is self and not self.has_ended
+
+    def later(self, function: Callable[..., object], *arguments: Any) -> None:
+        if not self.has_ended:
+            self.effects.append((function, arguments))
+
+    def __enter__(self) -> None:
+        _ONE_AT_A_TIME.acquire()
+        self._was_collecting = gc.isenabled()
+        gc.disable()  # finalizers would run at moments that depend on earlier runs
+        self.enter()
+
+    def __exit__(self, *_: object) -> None:
+        self.leave()
+        if self._was_collecting:
+            gc.enable()
+        _ONE_AT_A_TIME.release()
+
+    def enter(self) -> None:
+        self._outer_loop = asyncio._get_running_loop()
+        asyncio._set_running_loop(self.loop)
+        self.modules.show()
+        simulate_standard_library()
+        RUNNING.system = self
+
+    def leave(self) -> None:
+        RUNNING.system = None
+        restore_standard_library()
+        self.modules.hide()
+        asyncio._set_running_loop(self._outer_loop)
+
+    def end(self) -> None:
+        """Let the library clean up without any effect, after a crash or at the end of the run."""
+        if not self.has_ended and RUNNING.system is None:
+            self.has_ended = True
+            with self:
+                self.loop.end_tasks()
+                self.modules.clear()
+            for handler in self.log_handlers:  # all nodes and runs share the loggers
+                for logger in (logging.root, *logging.root.manager.loggerDict.values()):
+                    if isinstance(logger, logging.Logger):
+                        logger.removeHandler(handler)
+
+    __del__ = end

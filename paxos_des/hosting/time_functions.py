@@ -1,0 +1,106 @@
+"""The functions of `time` and `datetime`, on the clocks of a node."""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import datetime as dt
+import time
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any
+
+from paxos_des.hosting.gaps import gap, running_system
+
+EPOCH_US = 1_700_000_000_000_000
+UPTIME_US = 1_000_000_000
+"""Where the monotonic clock starts. Libraries often take 0 for "long ago"."""
+FREE_READS, READ_US = 500, 1_000
+"""After so many reads in one event, each takes time: a loop that waits for the clock must end."""
+
+_REAL = dict(vars(time))
+_REALTIME = _REAL.get("CLOCK_REALTIME", 0)
+
+
+def time_functions(steady_us: Callable[[], int], wall_us: Callable[[], int]) -> dict[str, Any]:
+    """Return the functions of `time` that read a clock, by name. The time zone is UTC."""
+
+    def gmtime(seconds: float | None = None) -> Any:
+        return _REAL["gmtime"](wall_us() / 1e6 if seconds is None else seconds)
+
+    steady = ("monotonic", "perf_counter", "process_time", "thread_time")
+    return {
+        **dict.fromkeys(steady, lambda: steady_us() / 1e6),
+        **{f"{name}_ns": lambda: steady_us() * 1000 for name in steady},
+        "time": lambda: wall_us() / 1e6,
+        "time_ns": lambda: wall_us() * 1000,
+        "clock_gettime": lambda clock: (wall_us if clock == _REALTIME else steady_us)() / 1e6,
+        "clock_gettime_ns": lambda clock: (wall_us if clock == _REALTIME else steady_us)() * 1000,
+        "gmtime": gmtime,
+        "localtime": gmtime,
+        "ctime": lambda seconds=None: _REAL["asctime"](gmtime(seconds)),
+        "asctime": lambda parts=None: _REAL["asctime"](parts or gmtime()),
+        "strftime": lambda form, parts=None: _REAL["strftime"](form, parts or gmtime()),
+        "sleep": lambda seconds: gap("a blocking time.sleep") if seconds else None,
+    }
+
+
+class _LikeDatetime(type):
+    def __instancecheck__(cls, found: object) -> bool:
+        return type.__instancecheck__(dt.datetime if cls is _Datetime else cls, found)
+
+
+class _Datetime(dt.datetime, metaclass=_LikeDatetime):
+    """Makes ordinary objects of `datetime`, whose own `now` cannot be replaced."""
+
+    def __new__(cls, *arguments: Any, **options: Any) -> Any:
+        return dt.datetime.__new__(dt.datetime if cls is _Datetime else cls, *arguments, **options)
+
+    @classmethod
+    def now(cls, tz: dt.tzinfo | None = None) -> Any:
+        seconds = running_system().clock.read_wall_us() / 1e6
+        return cls.fromtimestamp(seconds, tz or dt.UTC).replace(tzinfo=tz)
+
+    utcnow = today = now
+
+
+class ProgramClock:
+    """What the clocks of a node show during an event."""
+
+    def __init__(self) -> None:
+        self.steady_us = UPTIME_US
+        self._wall_ahead_us = EPOCH_US - UPTIME_US
+        self._reads_left = -1
+
+    def begin_event(self, steady_us: int, wall_us: int) -> None:
+        self.steady_us = max(self.steady_us, UPTIME_US + steady_us)
+        self._wall_ahead_us = EPOCH_US - UPTIME_US + wall_us - steady_us
+        self._reads_left = FREE_READS
+
+    def end_event(self) -> None:
+        """Let reads take no time: an invariant or a page must not change the run."""
+        self._reads_left = -1
+
+    @property
+    def wall_us(self) -> int:
+        return self.steady_us + self._wall_ahead_us
+
+    def read_steady_us(self) -> int:
+        if self._reads_left:
+            self._reads_left -= 1
+        else:
+            self.steady_us += READ_US
+        return self.steady_us
+
+    def read_wall_us(self) -> int:
+        return self.read_steady_us() + self._wall_ahead_us
+
+    def modules(self) -> dict[str, ModuleType]:
+        """Return what hosted packages get if they import `time` or `datetime`."""
+        own_time, own_datetime = ModuleType("time"), ModuleType("datetime")
+        functions = time_functions(self.read_steady_us, self.read_wall_us)
+        vars(own_time).update(_REAL, **{name: Unbound(one) for name, one in functions.items()})
+        vars(own_datetime).update(vars(dt), datetime=_Datetime)
+        return {"time": own_time, "datetime": own_datetime}
+
+
+Unbound = staticmethod
+"""Like a built-in function, it does not become a method if a class has it as an attribute."""

@@ -1,0 +1,203 @@
+"""The same programs give the same results and errors on simulated and real files and sockets."""
+
+# ruff: noqa: PTH102, PTH104, PTH106, PTH107, PTH123, PTH208, SIM115 - these functions are the subject
+
+import asyncio
+import gzip
+import mmap
+import operator
+import os
+import pickle
+import select
+import shutil
+import socket
+import sys
+import tempfile
+from pathlib import Path
+from random import Random
+
+import pytest
+from programs import outcome, results_of
+
+from paxos_des.hosting.stable_set import StableSet
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the errors are those of Linux")
+HERE = "127.0.0.1"
+
+
+def random_file_calls(_=None):
+    found = []
+    for seed in range(40):
+        os.mkdir(str(seed))
+        found += file_calls(Random(seed), str(seed))  # noqa: S311
+    return found
+
+
+def file_calls(random, folder):
+    files = [open(f"{folder}/a", "w+b")]
+
+    def path():
+        return f"{folder}/" + random.choice(["a", "a", "b", "d", "d/a", "d/d", "a/b/c"])
+
+    def file():
+        return random.choice(files[-3:])
+
+    modes = ["rb", "wb", "ab", "xb", "r+b", "w+b", "a+b", "rw"]
+    calls = {
+        "open": lambda: files.append(open(path(), random.choice(modes), random.choice([0, 16]))),
+        "write": lambda: file().write(random.randbytes(random.randrange(24))),
+        "read": lambda: file().read(random.randrange(-1, 9)),
+        "seek": lambda: file().seek(random.randrange(-2, 30), random.randrange(3)),
+        "truncate": lambda: file().truncate(random.randrange(20)),
+        "close": lambda: file().close(),
+        "fsync": lambda: os.fsync(file()),
+        "rename": lambda: os.rename(path(), path()),
+        "remove": lambda: os.remove(path()),
+        "mkdir": lambda: os.mkdir(path()),
+        "rmdir": lambda: os.rmdir(path()),
+        "list": lambda: sorted(os.listdir(path())),
+        "content": lambda: Path(path()).read_bytes(),
+    }
+    names = random.choices([*calls, "open", "open", "write", "write"], k=100)
+    return [(name, outcome(calls[name])) for name in names] + [one.close() for one in files]
+
+
+def higher_modules(_=None):
+    Path("a/b").mkdir(parents=True)
+    Path("a/b/text").write_text("ä\r\nb", encoding="utf-8")
+    with (
+        tempfile.NamedTemporaryFile(dir="a", delete=False) as file,
+        gzip.open(file, "wb") as packed,
+    ):
+        packed.write(b"snapshot")
+    shutil.move(file.name, "a/packed")
+    shutil.copytree("a", "c")
+    shutil.rmtree("a")
+    Path("c/empty").touch()
+    names = sorted(map(str, Path().rglob("*")))
+    text = Path("c/b/text").read_text(encoding="utf-8")
+    return [names, text, gzip.decompress(Path("c/packed").read_bytes())]
+
+
+def mapped_file(_=None):
+    with open("a", "w+b", 0) as file:
+        found = [outcome(mmap.mmap, file.fileno(), 0)]
+        file.write(b"0123456789")
+        with mmap.mmap(file.fileno(), 0) as mapped:
+            mapped[-3:], mapped[4] = b"abc", 65
+            mapped.write(b"xy")
+            os.pwrite(file.fileno(), b"!", 3)
+            mapped.resize(5000)
+            mapped[4998:] = b"zz"
+            found += [mapped.read(9), mapped.size(), outcome(mapped.__setitem__, slice(2), b"a")]
+        with mmap.mmap(file.fileno(), 4, access=mmap.ACCESS_READ) as mapped:
+            found += [mapped[:], outcome(mapped.write, b"a")]
+    return [*found, Path("a").read_bytes()]
+
+
+@pytest.mark.parametrize("program", [random_file_calls, higher_modules, mapped_file])
+def test_files(program, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    [simulated] = results_of(program)
+    assert os.listdir() == []
+    assert simulated == program()
+
+
+def new_socket(kind=socket.SOCK_STREAM):
+    made = socket.socket(type=kind)
+    made.setblocking(False)
+    made.bind((HERE, 0))
+    return made
+
+
+def events(one):
+    poll = select.poll()
+    poll.register(one)
+    return [mask for _, mask in poll.poll(0)], list(map(len, select.select([one], [one], [], 0)))
+
+
+async def random_tcp_calls(_=None):
+    found = []
+    calls = [
+        *[lambda one: one.send(b"abc")] * 2,
+        lambda one: one.recv(2),
+        lambda one: one.recv(99),
+        lambda one: one.recv(99, socket.MSG_PEEK),
+        lambda one: one.shutdown(socket.SHUT_WR),
+        lambda one: one.close(),
+        lambda one: one.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR),
+        events,
+    ]
+    for random in map(Random, range(80)):
+        with new_socket() as server, new_socket() as client:
+            for one in (server, client):
+                one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            server.listen()
+            client.connect_ex(server.getsockname())
+            await asyncio.sleep(0.001)
+            with server.accept()[0] as accepted:
+                accepted.setblocking(False)
+                found.append([])
+                for _ in range(12):
+                    call, side = random.randrange(len(calls)), random.randrange(2)
+                    found[-1].append((side, call, outcome(calls[call], (client, accepted)[side])))
+                    await asyncio.sleep(0.001)
+    return found
+
+
+async def refused(_=None):
+    with new_socket() as silent, new_socket() as client, socket.socket() as third:
+        found = [events(client), outcome(client.recv, 1), outcome(client.send, b"a")]
+        found += [outcome(silent.accept), outcome(third.bind, silent.getsockname())]
+        found.append(client.connect_ex(silent.getsockname()))
+        await asyncio.sleep(0.01)
+        return [*found, events(client), outcome(client.recv, 1), outcome(client.getpeername)]
+
+
+async def datagrams(_=None):
+    with new_socket(socket.SOCK_DGRAM) as one, new_socket(socket.SOCK_DGRAM) as other:
+        sent = b"abc", b"", bytes(70_000), "text", b"d"
+        found = [outcome(one.sendto, data, other.getsockname()) for data in sent]
+        await asyncio.sleep(0.01)
+        found += [events(other), other.recvfrom(2) == (b"ab", one.getsockname())]
+        return [*found, outcome(one.send, b""), *(outcome(other.recv, 9) for _ in range(3))]
+
+
+async def streams(_=None):
+    async def serve(reader, writer):
+        async for line in reader:
+            writer.writelines([b">", line.upper()])
+            await writer.drain()
+        writer.close()
+
+    async with await asyncio.start_server(serve, HERE, 0) as server:
+        reader, writer = await asyncio.open_connection(*server.sockets[0].getsockname())
+        writer.write(b"a\nb")
+        found = [await reader.readline()]
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(reader.readline(), 0.01)
+        writer.write_eof()
+        with pytest.raises(asyncio.IncompleteReadError) as end:
+            await reader.readexactly(9)
+        writer.close()
+        await writer.wait_closed()
+    with new_socket() as silent, pytest.raises(ConnectionRefusedError):
+        await asyncio.open_connection(*silent.getsockname())
+    return [*found, end.value.partial]
+
+
+@pytest.mark.parametrize("program", [random_tcp_calls, refused, datagrams, streams])
+def test_sockets(program):
+    assert results_of(program)[0] == asyncio.run(program())
+
+
+def test_a_stable_set_has_the_elements_of_a_set():
+    random, stable, real = Random(0), StableSet(), set()  # noqa: S311
+    for name in random.choices(["or_", "and_", "sub", "xor", "ior", "iand", "isub", "ixor"], k=300):
+        other, item = set(random.sample("abcdefgh", 4)), random.choice("abcdefgh")
+        stable, real = (getattr(operator, name)(one, other) for one in (stable, real))
+        change = operator.methodcaller(random.choice(["add", "discard"]), item)
+        change(stable), change(real)
+        assert stable == real
+        assert sorted(stable) == sorted(real)
+        assert list(pickle.loads(pickle.dumps(stable))) == list(stable)  # noqa: S301

@@ -1,0 +1,244 @@
+"""What a hosted library sees of modules, clocks, faults, and of things that are not simulated."""
+
+import asyncio
+import gc
+import logging
+import os
+import sys
+import threading
+import time
+from importlib import import_module, invalidate_caches
+from pathlib import Path
+from textwrap import dedent
+
+import pytest
+from programs import results_of, scenario_of
+
+from paxos_des import Program, simulate
+from paxos_des.errors import NotSimulatedError, ScenarioError
+from paxos_des.workers.shipment import fingerprint_of
+
+CRASH = [{"at": "1s", "crash": "node-0", "duration": "1s"}]
+
+
+@pytest.fixture
+def host(tmp_path, monkeypatch):
+    """Runs the function `main` of a library with this source."""
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.chdir(tmp_path)
+
+    def run(source, **keys):
+        Path("guest.py").write_text(dedent(source))
+        invalidate_caches()
+        return results_of(lambda node: import_module("guest").main(node), ["guest"], **keys)
+
+    yield run
+    sys.modules.pop("guest", None)
+
+
+def test_each_life_has_its_own_modules_and_pickle_finds_them(host):
+    source = """
+        import asyncio, pickle
+        class State: calls = 0
+        async def main(node):
+            State.calls += 1
+            await asyncio.sleep(0.1)
+            return pickle.loads(pickle.dumps(State())).calls
+    """
+    assert host(source, nodes=2, faults=CRASH) == [1, 1, 1]
+    assert "guest" not in sys.modules
+    original = import_module("guest")
+    assert host(source, nodes=2) == [1, 1]
+    assert (sys.modules["guest"], original.State.calls) == (original, 0)
+
+
+def test_random_numbers_depend_on_the_seed_and_the_node(host):
+    source = """
+        import os, random, secrets, tempfile, uuid
+        def main(node):
+            random.seed()
+            return (random.random(), random.Random().random(), os.urandom(9), uuid.uuid4(),
+                    secrets.token_hex(), tempfile.mkdtemp(), os.getpid())
+    """
+    first = host(source, nodes=2)
+    assert first == host(source, nodes=2)
+    assert all(len(set(draws)) == 3 for draws in zip(*first, *host(source, seed=1), strict=True))
+
+
+def test_only_the_wall_clock_jumps(host):
+    source = """
+        import asyncio, time
+        from datetime import datetime
+        async def main(node):
+            before = time.monotonic(), time.time(), datetime.now()
+            await asyncio.sleep(2)
+            after = time.monotonic(), time.time(), datetime.now()
+            while time.monotonic() < after[0] + 0.1: pass
+            return [str(b - a) for a, b in zip(before, after)]
+    """
+    jump = {"at": "1s", "clock-jump": "node-0", "amount": "5s"}
+    assert host(source, faults=[jump]) == [["2.0", "7.0", "0:00:07"]]
+
+
+def test_sets_keep_the_order_of_insertion(host):
+    source = "def main(node): return ''.join({'q', 'w', 'e'} | set('rtz') | {a for a in 'uiop'})"
+    assert host(source) == ["qwertzuiop"]
+
+
+@pytest.mark.parametrize(("fault", "kept"), [("crash", "synced flushed"), ("power-loss", "synced")])
+def test_what_a_fault_leaves_of_a_file(host, fault, kept):
+    source = """
+        import os
+        def main(node):
+            if os.path.exists("log"):
+                return open("log").read()
+            node.file = file = open("log", "w")
+            print("synced", end="", file=file, flush=True)
+            os.fsync(file)
+            print(" flushed", end="", file=file, flush=True)
+            file.write(" buffered")
+    """
+    faults = [{"at": "1s", fault: "node-0", "duration": "1s"}, CRASH[0] | {"at": "3s"}]
+    assert host(source, faults=faults) == [None, kept, kept]
+
+
+def test_a_killed_library_cleans_nothing_up(host):
+    source = """
+        import asyncio, os, pathlib
+        class Store:
+            path = pathlib.Path("saved")
+            def __del__(self): self.path.touch()
+        async def main(node):
+            node.store = store = Store()
+            try:
+                await asyncio.sleep(1.5)
+                return os.path.exists("saved")
+            finally:
+                store.path.touch()
+    """
+    assert host(source, faults=CRASH) == [False]
+    gc.collect()
+    assert not Path("saved").exists()
+
+
+@pytest.mark.parametrize(
+    ("call", "what"),
+    [
+        ("threading.Thread().start()", "a thread"),
+        ("threading.Event().wait(1)", "a wait for another thread"),
+        ("await asyncio.to_thread(int)", "a thread"),
+        ("subprocess.run([sys.executable, '-c', ''])", "a subprocess"),
+        ("await asyncio.open_connection('node-0', 1, ssl=True)", "TLS"),
+        ("_socket.socket()", "a real socket"),
+        ("io.FileIO('real', 'w')", "a real file"),
+        ("open(__file__)", "the real file"),
+        ("sqlite3.connect('real')", "SQLite"),
+        ("os.symlink('a', 'real')", "os.symlink"),
+        ("time.sleep(1)", "a blocking time.sleep"),
+        ("socket.create_server(('localhost', 0)).accept()", "a blocking accept"),
+    ],
+)
+def test_a_gap_names_its_line_even_if_the_library_catches_everything(host, call, what):
+    source = f"""
+        import _socket, asyncio, io, os, socket, sqlite3, subprocess, sys, threading, time
+        async def main(node):
+            try: {call}
+            except: pass
+    """
+    real = open, os.stat, time.time
+    with pytest.raises(NotSimulatedError, match=rf"node-0 uses {what}.*guest.py, line 4, in main"):
+        host(source)
+    assert not os.path.lexists("real")
+    assert real == (open, os.stat, time.time)
+
+
+def test_log_handlers_end_with_their_node(host):
+    host("""
+        import logging
+        log = logging.getLogger("guest")
+        log.addHandler(logging.FileHandler("guest.log"))
+        def main(node): log.error("started", stack_info=True)
+    """)
+    assert logging.getLogger("guest").handlers == []
+    assert not Path("guest.log").exists()
+
+
+def test_another_thread_keeps_the_real_files(tmp_path):
+    asked, done = threading.Lock(), threading.Lock()
+    asked.acquire(), done.acquire()
+    thread = threading.Thread(
+        target=lambda: (asked.acquire(timeout=30), (tmp_path / "real").touch(), done.release())
+    )
+    thread.start()
+    results_of(lambda _: (asked.release(), done.acquire(timeout=30)))
+    thread.join()
+    assert (tmp_path / "real").exists()
+
+
+async def read_numbers(node):
+    async def serve(_, writer):
+        for number in range(30):
+            writer.write(bytes([number]))
+            await asyncio.sleep(0.05)
+        writer.close()
+
+    if node.name == "node-0":
+        await (await asyncio.start_server(serve, port=7)).serve_forever()
+    reader, _writer = await asyncio.open_connection("node-0", 7)
+    data = b""
+    try:
+        while more := await reader.read(99):
+            data += more
+    except ConnectionResetError:
+        return data, "reset"
+    return data, "end"
+
+
+def test_a_stream_survives_loss_and_a_cut_link():
+    cut = {"at": "1s", "cut": ["node-0", "node-1"], "duration": "1s"}
+    found = results_of(read_numbers, nodes=2, drop=0.2, delay="uniform 1ms 200ms", faults=[cut])
+    assert found == [(bytes(range(30)), "end")]
+
+
+def test_a_crash_resets_a_stream():
+    assert results_of(read_numbers, nodes=2, faults=CRASH) == [(bytes(range(20)), "reset")]
+
+
+def test_tcp_needs_ordered_links():
+    with pytest.raises(ScenarioError, match='set transport = "ordered"'):
+        results_of(read_numbers, nodes=2, transport="datagram")
+
+
+@pytest.mark.parametrize("kinds", [[], [ZeroDivisionError]])
+def test_a_task_that_fails_is_a_violation_unless_it_is_tolerated(kinds):
+    class Failing(Program):
+        tolerated = kinds
+
+        async def on_request(self, _):
+            await asyncio.sleep(0.1)
+            return 1 / 0
+
+    violation = simulate(scenario_of(Failing, requests=1), seed=0).first_violation
+    assert violation is None if kinds else "in on_request" in violation.message
+
+
+@pytest.mark.parametrize(
+    ("attributes", "said"),
+    [
+        ({"packages": "guest"}, "expected a list"),
+        ({"packages": ["no_such_guest"]}, "can be imported"),
+        ({"packages": ["pytest"]}, "all nodes would share pytest"),
+        ({"packages": ["os"]}, "outside the standard library"),
+        ({"on_start": lambda _: None}, "got on_start"),
+    ],
+)
+def test_a_wrong_adapter_is_explained(attributes, said):
+    with pytest.raises(ScenarioError, match=said):
+        simulate(scenario_of(type("Wrong", (Program,), attributes)), seed=0)
+
+
+def test_hosted_packages_enter_the_fingerprint():
+    class Silent(Program):
+        packages = ("pysyncobj",)
+
+    assert "pysyncobj" in fingerprint_of([scenario_of(Silent).protocol]).packages
