@@ -14,6 +14,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Random
 from paxos_des.sim.delays import ALL, Exponential, Lognormal, Quantiles, quantile_function
@@ -48,9 +49,8 @@ def alternatives(scenario: Scenario) -> dict[str, list[Any]]:
                 found[key] = [0.0, rate, *RATES]
         if scenario.latency_matrix is None:
             found["delay"] = [scenario.delay, *_with_heavier_tail(scenario)]
-        if (nemesis := scenario.nemesis) is not None:
-            periods_us = (max(FAULT_EVERY_US_MIN, nemesis.every_us // by) for by in (1, 2, 4))
-            found["nemesis"] = [None, *(replace(nemesis, every_us=one) for one in periods_us)]
+        if scenario.nemesis is not None:
+            found["nemesis"] = [None, *_with_other_rates(scenario.nemesis)]
     return {
         key: values
         for key, values in found.items()
@@ -63,6 +63,17 @@ def varied_keys(scenario: Scenario, strategy: str) -> list[str]:
     """Return the keys that differ between the runs of a strategy."""
     varied = alternatives(scenario) if strategy == "coverage-guided" else ()
     return [key.removesuffix("_us") for key in varied]
+
+
+def _with_other_rates(nemesis: NemesisConfig) -> list[NemesisConfig]:
+    """Return a nemesis as it is, with many short faults, and with a few long ones."""
+    (low_us, high_us), every_us = nemesis.lasts_us, nemesis.every_us
+    often_us = max(FAULT_EVERY_US_MIN, every_us // 4)
+    return [
+        nemesis,
+        replace(nemesis, every_us=often_us, lasts_us=(low_us, max(low_us, high_us // 32))),
+        replace(nemesis, every_us=4 * every_us, lasts_us=(max(low_us, high_us // 2), high_us)),
+    ]
 
 
 def _with_heavier_tail(scenario: Scenario) -> list[Quantiles]:
@@ -95,6 +106,11 @@ class Variation:
         keys = {key: random.choice(values) for key, values in self._alternatives.items()}
         if is_small:
             keys["requests"] = min(self._alternatives["requests"])
+        if (nemesis := keys.get("nemesis")) and keys.get("requests"):
+            # A run lasts at least as long as its nemesis.
+            span_us = nemesis.until_us - nemesis.from_us
+            share_us = max(nemesis.every_us, span_us * keys["requests"] // self._scenario.requests)
+            keys["nemesis"] = replace(nemesis, until_us=nemesis.from_us + min(span_us, share_us))
         with suppress(ScenarioError):  # other keys may need the values as they are
             return self._scenario.replace(**keys)
         return self._scenario

@@ -1,0 +1,108 @@
+"""Measure the CPU time from the start of `fuzz` to a shrunk failure, for each known bug.
+
+python -m experiments.time_to_failure.run > experiments/time_to_failure/results.md
+"""
+
+import os
+import platform
+import sys
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+from experiments.arguments import parser_of, run_until_interrupted
+from experiments.children import in_a_child
+from paxos_des import Scenario
+from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.fuzz.report import FuzzProgress
+from paxos_des.mutants import MUTANTS
+
+FIRST_SEEDS = (0, 1_000_000, 2_000_000)
+LIMIT_S, QUICK_S, OVERRIDES_MAX = 60, 10, 12
+FILES = {
+    "Raft": "raft/mistakes.py",
+    "CASPaxos": "time_to_failure/caspaxos.py",
+    "chain (held out)": "time_to_failure/chain.py",
+}
+BUGS = {
+    "mutants": tuple(MUTANTS),
+    "Raft": (
+        "ForgottenVote", "OldTermCommitted", "StaleTruncation", "LastRequestOnly", "LocalRead",
+    ),
+    "CASPaxos": (
+        "ReadSkipsAccept", "VoteKeepsPromise", "RetryAppliesTwice", "VolatilePromise", "TwoWrites",
+    ),
+    "chain (held out)": (
+        "ReadsCommittedPrefix", "CleanAfterRestart", "ShortMemory", "LateForwardTruncates",
+        "AckCommitsAll",
+    ),
+}  # fmt: skip
+
+Result = tuple[float, int | None]
+"""CPU seconds, and the overrides of the failure if one was found."""
+
+
+def scenario_of(group: str, bug: str) -> Scenario:
+    if group not in FILES:
+        return MUTANTS[bug].scenario
+    file = Path(__file__).parent.parent / FILES[group]
+    scenario = Scenario.named("own").replace(protocol=f"{file}:{bug}")
+    # This mistake is about clients that have several requests in flight.
+    return scenario.replace(max_in_flight=3) if bug == "LastRequestOnly" else scenario
+
+
+def cpu_s() -> float:
+    """Return the CPU time of this process and of its children that have ended."""
+    return sum(os.times()[:4])
+
+
+def measure(group: str, bug: str, first_seed: int) -> Result:
+    began_s = cpu_s()
+
+    def give_up(progress: FuzzProgress) -> None:
+        if not progress.failures and cpu_s() - began_s > LIMIT_S:
+            raise TimeoutError
+
+    seeds = range(first_seed, first_seed + 10**9)
+    try:
+        report = fuzz(scenario_of(group, bug), seeds, max_failures=1, on_progress=give_up)
+    except TimeoutError:
+        return LIMIT_S, None
+    return cpu_s() - began_s, len(report.bugs[0].failure.schedule)
+
+
+def table(group: str, bugs: list[str]) -> Iterator[str]:
+    yield f"\n## {group}\n"
+    yield f"| bug | {' | '.join(f'from seed {seed:,}' for seed in FIRST_SEEDS)} |"
+    yield "|---|" + "--:|" * len(FIRST_SEEDS)
+    small: list[float] = []
+    for bug in bugs:
+        found = [in_a_child(partial(measure, group, bug, seed)) for seed in FIRST_SEEDS]
+        small += [took for took, size in found if size is not None and size <= OVERRIDES_MAX]
+        cells = ("not found" if size is None else f"{took:.1f} s, {size}" for took, size in found)
+        yield f"| {bug} | {' | '.join(cells)} |"
+    in_time, quick = (sum(took <= limit for took in small) for limit in (LIMIT_S, QUICK_S))
+    yield (
+        f"\nOf {len(bugs) * len(FIRST_SEEDS)} searches, {in_time} end with at most {OVERRIDES_MAX} "
+        f"overrides within {LIMIT_S} s, and {quick} within {QUICK_S} s."
+    )
+
+
+def main() -> int:
+    parser = parser_of(__doc__)
+    parser.add_argument("bugs", nargs="*", metavar="BUG", help="default: all")
+    wanted = parser.parse_args().bugs
+    for name in set(wanted).difference(*BUGS.values()):
+        parser.error(f"unknown bug {name!r}")
+    show = partial(print, flush=True)
+    show("# Results\n\nCPU time until the failure is shrunk, and its overrides.")
+    show(f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}.")
+    for group, bugs in BUGS.items():
+        chosen = [bug for bug in bugs if bug in wanted or not wanted]
+        for line in table(group, chosen) if chosen else ():
+            show(line)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(run_until_interrupted(main))
