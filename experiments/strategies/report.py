@@ -20,7 +20,7 @@ def tables(results: Iterable[Result]) -> Iterator[str]:
     for result in results:
         groups.setdefault((result.mutant, result.strategy), []).append(result)
     mutants = [name for name in MUTANTS if any(name == mutant for mutant, _ in groups)]
-    yield "CPU time to the first failure in ms, median:"
+    yield "CPU time to the first failure in ms (of several searches, the median):"
     yield ""
     yield from _strategy_table(groups, mutants)
     yield from ["", "Checks that the failing runs violate:", ""]

@@ -349,7 +349,7 @@ class _Fuzzer:
         if isinstance(failure, str):
             self.tell(f"seed {seed}: {check} was violated, but not again: {failure}")
             return ShrinkReport(seed, check, reason=failure), None
-        if failure.scenario.is_own and signature(failure) in self.bugs:
+        if not failure.scenario.definition.is_asynchronous and signature(failure) in self.bugs:
             return ShrinkReport(seed, check, signature(failure)), None  # see `signature`
         at = ""
         if self.folder is not None:
