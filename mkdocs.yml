@@ -40,6 +40,8 @@ nav:
       - Test with Hypothesis: hypothesis.md
       - Sweeps and figures: sweeps.md
       - Your own SimPy processes: simpy.md
+      - Load and batching: load.md
+      - Ordered links: ordered-links.md
       - Measured networks: measured-networks.md
   - How it works:
       - Clients and their requests: clients.md

@@ -151,6 +151,8 @@ def _free_keys(scale: Scale) -> Strategies:
         "standby_acceptors": _mostly(0, 1, 2, 5),
         "phase1": _one_of("stable", "per-slot"),
         "window": _mostly(100, 1, 2, 10**7),
+        "batch_size": _one_of(1, 1, 2, 3, 10_000),
+        "batch_wait_us": time(5, 0, 1_000),
         "max_slots": _mostly("unbounded", 1, 5, 20, 10**7),
         "heartbeats": _mostly("on", "off"),
         "heartbeat_interval_us": time(30, 10, 10_000),

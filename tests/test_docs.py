@@ -83,8 +83,9 @@ def test_the_reference_has_the_help_of_every_command() -> None:
     assert all(f"Usage: paxos-des {name} " in page for name in PROGRAM.commands)
 
 
-def test_scenarios_run(tmp_path: Path) -> None:
-    for text in blocks("toml", DOCS["scenarios-and-faults.md"]):
+@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "ordered-links.md"])
+def test_scenarios_run(page: str, tmp_path: Path) -> None:
+    for text in blocks("toml", DOCS[page]):
         path = tmp_path / "scenario.toml"
         path.write_text(text, encoding="utf-8")
         assert simulate(Scenario.load(path), seed=1).verdict == "ok", text

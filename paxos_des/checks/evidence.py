@@ -3,7 +3,7 @@
 from collections.abc import Hashable
 
 from paxos_des.checks.check import Observers
-from paxos_des.runtime.commands import Command
+from paxos_des.runtime.commands import commands_in
 from paxos_des.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, LearnEvent
 
@@ -48,5 +48,5 @@ class Evidence:
         self._add(entry.index, "answer", entry.slot)
 
     def _on_apply(self, entry: ApplyEvent) -> None:
-        if isinstance(entry.value, Command):
-            self._add(entry.index, "effect", entry.value.client, entry.value.sequence)
+        for command in commands_in(entry.value):
+            self._add(entry.index, "effect", command.client, command.sequence)

@@ -2,15 +2,17 @@
 
 from typing import ClassVar, NamedTuple
 
+from msgspec.structs import replace
+
 from paxos_des.checks.agreement import LearnedValues
 from paxos_des.checks.check import Check, Observers, drop_below
 from paxos_des.checks.evidence import Evidence
 from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Command, Slot
+from paxos_des.runtime.commands import Batch, Command, Slot
 from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
-from paxos_des.sim.events import CompleteEvent, RestartEvent, TraceEvent
+from paxos_des.sim.events import CompleteEvent, NemesisEvent, RestartEvent, TraceEvent
 from paxos_des.values import same_value, value_key
 
 CommandId = tuple[NodeId, int]
@@ -51,14 +53,19 @@ class ExactlyOnce(Check):
             self._compare(first, entry)
             return
         self._applied[entry.slot] = entry
-        command = entry.value
-        if not isinstance(command, Command):
-            return
+        parts = _by_command(entry)
+        if not parts and isinstance(entry.value, Batch):
+            message = f"slot {entry.slot}: {_describe(entry)}, which is not one for each command"
+            self.violate(entry.time_us, message, entry.index)
+        for part in parts:
+            self._check_effect(part, part.value)
+
+    def _check_effect(self, entry: ApplyEvent, command: Command) -> None:
         command_id = (command.client, command.sequence)
         effect = self._effects.get(command_id)
         if entry.repeated:
             self._check_repetition(entry, command, effect)
-        elif effect is not None and effect.slot != entry.slot:
+        elif effect is not None:
             slots = f"{effect.slot} and {entry.slot}"
             message = f"{describe_value(command)} took effect twice, in slots {slots}"
             self.violate(entry.time_us, message, effect.index, entry.index)
@@ -111,8 +118,12 @@ class ExactlyOnce(Check):
         applied = self._applied.get(slot)
         if applied is None:
             self._reject_answer(entry, "no replica had applied the slot")
-        elif not (same_value(applied.value, command) and same_value(applied.result, entry.result)):
-            self._reject_answer(entry, _describe(applied), applied.index)
+            return
+        effect = self._effects.get((command.client, command.sequence))
+        for part in (effect,) if effect and effect.slot == slot else _by_command(applied):
+            if same_value(part.value, command) and same_value(part.result, entry.result):
+                return
+        self._reject_answer(entry, _describe(applied), applied.index)
 
     def _reject_answer(self, entry: CompleteEvent, reason: str, *evidence: int) -> None:
         message = (
@@ -123,11 +134,24 @@ class ExactlyOnce(Check):
 
     def _drop(self, old: Slot, new: Slot) -> None:
         for slot, entry in self._applied.items():
-            command = entry.value
-            if slot < new and isinstance(command, Command) and not entry.repeated:
-                self._effects.pop((command.client, command.sequence), None)
-                self._truncated.add(command.client, command.sequence)
+            for part in _by_command(entry) if slot < new else ():
+                if not part.repeated:
+                    self._effects.pop((part.value.client, part.value.sequence), None)
+                    self._truncated.add(part.value.client, part.value.sequence)
         drop_below(old, new, self._applied)
+
+
+def _by_command(entry: ApplyEvent) -> list[ApplyEvent]:
+    """Return an entry for each command in a slot; none for a batch whose results do not fit it."""
+    if isinstance(entry.value, Command):
+        return [entry]
+    match entry.value, entry.result, entry.repeated:
+        case Batch(commands), [*results], [*flags] if len(commands) == len(results) == len(flags):
+            return [
+                replace(entry, value=command, result=result, repeated=is_repeated)
+                for command, result, is_repeated in zip(commands, results, flags, strict=True)
+            ]
+    return []
 
 
 class _NextSlot(NamedTuple):
@@ -161,6 +185,7 @@ class InOrderApply(Check):
             ApplyEvent: self._on_apply,
             InstallEvent: self._on_install,
             SnapshotEvent: self._on_snapshot,
+            NemesisEvent: self._on_fault,
             RestartEvent: self._on_restart,
         }
 
@@ -198,12 +223,18 @@ class InOrderApply(Check):
         self._most = max(self._most, entry.slot)
         self._snapshots[entry.node] = max(entry.slot, self._snapshots.get(entry.node, 0))
 
+    def _on_fault(self, entry: NemesisEvent) -> None:
+        if entry.action == "wipe":
+            self._snapshots.pop(entry.node, None)
+
     def _on_restart(self, entry: TraceEvent) -> None:
         least = self._snapshots.get(entry.node, 0)
         self._next[entry.node] = _NextSlot(least, max(least, self._most), entry.index)
 
 
 def _describe(entry: ApplyEvent) -> str:
-    repetition = " as a repetition" if entry.repeated else ""
+    repetition = " as a repetition" if entry.repeated is True else ""
+    if isinstance(entry.repeated, tuple) and any(entry.repeated):
+        repetition = f", {sum(entry.repeated)} of them as a repetition,"
     value, result = describe_value(entry.value), value_key(entry.result).decode()
     return f"{entry.node} applied {value}{repetition} with result {result}"

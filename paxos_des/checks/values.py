@@ -2,7 +2,7 @@
 
 import msgspec
 
-from paxos_des.runtime.commands import Command
+from paxos_des.runtime.commands import Batch, Command
 from paxos_des.values.equality import format_recorded
 
 _encode = msgspec.json.Encoder().encode
@@ -13,4 +13,6 @@ def describe_value(value: object) -> str:
     if isinstance(value, Command):
         operation = _encode(value.operation).decode()
         return f"{value.client}'s command {value.sequence} {operation}"
+    if isinstance(value, Batch):
+        return f"a batch ({'; '.join(map(describe_value, value.commands))})"
     return format_recorded(value)

@@ -48,6 +48,7 @@ class Scope:
             requests = scenario.requests if scenario.requests <= REQUESTS_MAX else REQUESTS
         # Clients need no timer to wait before a request: its message can take any time.
         keys: dict[str, Any] = {"arrivals": "closed", "think_min": "0us", "think_max": "0us"}
+        keys["arrival_rate"] = Scenario.arrival_rate
         if budget.crashes:
             keys["disks"] = "on"
         if budget.duplicates and not allowed_actions(scenario).duplicating:

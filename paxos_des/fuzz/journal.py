@@ -20,7 +20,7 @@ import msgspec
 from paxos_des.errors import InputError, short_repr
 from paxos_des.fuzz.variation import varied_keys
 from paxos_des.fuzz.worker import Chunk, FuzzConfig, ShrinkReport
-from paxos_des.scenario.keys import FIELDS, format_keys
+from paxos_des.scenario.keys import format_keys
 from paxos_des.scenario.user_code import hash_of
 from paxos_des.support.files import fsync_directory, lock, reject_os_errors, short_path
 from paxos_des.workers.shipment import hashes_in_memory
@@ -67,6 +67,7 @@ class Journal:
     def __init__(self, folder: Path, config: FuzzConfig, first_seed: int) -> None:
         self._path = folder / JOURNAL
         self._header = _header_of(config, first_seed)
+        self._fields = config.scenario.fields
         self.chunks: list[Chunk] = []
         self.shrunk: dict[int, ShrinkReport] = {}
         self.has_other_code = False
@@ -156,7 +157,7 @@ class Journal:
             message = "expected the first line of a journal"
             raise msgspec.ValidationError(message)
         # A key that an older version did not have had its default value.
-        defaults = format_keys({name: field.default for name, field in FIELDS.items()})
+        defaults = format_keys({name: field.default for name, field in self._fields.items()})
         for name in {**header, **self._header}:
             written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
             if name == "code":

@@ -11,6 +11,7 @@ from paxos_des.paxos.messages import Accept, Message, Nack, Prepare, Promise
 from paxos_des.paxos.proposer import Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
+from paxos_des.runtime.commands import Batch
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
@@ -51,7 +52,7 @@ class BasicProposer(Proposer):
     def __init__(self, leader: "Leader") -> None:
         super().__init__(leader)
         self.in_flight: dict[Slot, Proposal] = {}
-        self.waiting: deque[Command] = deque()  # the acceptors of the next slot are not known
+        self.waiting: deque[Command | Batch] = deque()  # until the next acceptors are known
         self.discovery: Phase1 | None = None  # asks which slots are in use
         self.has_led = False
 
@@ -71,7 +72,7 @@ class BasicProposer(Proposer):
         self.waiting.clear()
         self.discovery = None
 
-    def propose(self, command: Command) -> None:
+    def propose(self, command: Command | Batch) -> None:
         if self.leader.has_free_slot():
             self._begin(self.leader.take_slot(), command)
         elif self.leader.configurations.can_change:
@@ -122,7 +123,7 @@ class BasicProposer(Proposer):
             if isinstance(proposal.phase, Preempted):
                 self.leader.cancel_timer(Timer("back-off", slot))
             command = proposal.command
-            if isinstance(command, Command) and not self.leader.is_done(command):
+            if isinstance(command, (Command, Batch)) and not self.leader.is_done(command):
                 # Another value won the slot: the command goes on in a slot of its own.
                 self.propose(command)
         while self.waiting and self.leader.has_free_slot():

@@ -44,3 +44,5 @@ class ClusterConfig:
     heartbeats: Literal["on", "off"] = "on"
     elections: Literal["highest-index", "highest-ballot"] = "highest-index"
     standby_acceptors: tuple[NodeId, ...] = ()
+    batch_size: int = 1
+    batch_wait_us: int = 1_000

@@ -21,6 +21,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node, wake_loop
 from paxos_des.paxos.basic_proposer import BasicProposer
+from paxos_des.paxos.batching import Batcher
 from paxos_des.paxos.catch_up import PeerCatchUp
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.events import SnapshotEvent
@@ -52,6 +53,7 @@ from paxos_des.paxos.records import Timer, set_random_timer
 from paxos_des.paxos.replica import Executor, Replica
 from paxos_des.paxos.stable_proposer import StableProposer
 from paxos_des.paxos.types import NULL_BALLOT, Command, Slot, Value
+from paxos_des.runtime.commands import Batch
 from paxos_des.sim.events import LearnEvent, PrimaryEvent
 
 RESEND = Timer("resend")
@@ -63,6 +65,8 @@ class Leader(Node):
 
     The last parameters are the classes of its parts, to replace one.
     """
+
+    batcher: Batcher | None = None
 
     def __init__(
         self,
@@ -110,6 +114,8 @@ class Leader(Node):
         self._configuration = self.configurations.now
         self.ballots = BallotGenerator(self)
         self.proposer = (per_slot if settings.phase1 == "per-slot" else stable)(self)
+        if settings.batch_size > 1:
+            self.batcher = Batcher(self)
         self.catch_up = PeerCatchUp(self)
         self.executor: Executor | None = None
         self.truncation: LogTruncation | None = None
@@ -178,6 +184,9 @@ class Leader(Node):
             case "fill":
                 self._fill_gaps()
                 self.set_timer_us(FILL, self.settings.gap_timeout_us)
+            case "batch":
+                assert self.batcher is not None, timer
+                self.batcher.propose()
             case "back-off":
                 self._on_backoff(timer.slot)
             case "renew" | "lease":
@@ -227,7 +236,7 @@ class Leader(Node):
         self.proposer.stop()
         self.cancel_timer(RESEND)
         self.cancel_timer(FILL)
-        for part in (self.truncation, self.lease):
+        for part in (self.truncation, self.lease, self.batcher):
             if part is not None:
                 part.stop()
 
@@ -323,7 +332,10 @@ class Leader(Node):
         self.awaiting_reply.add(name)
         if not is_learned and name not in self.proposed:
             self.proposed.add(name)
-            self.proposer.propose(command)
+            if self.batcher is None:
+                self.proposer.propose(command)
+            else:
+                self.batcher.add(command)
 
     def _answer(self, value: Value) -> None:
         """Answer the client of a learned command, unless it has to be applied first."""
@@ -331,6 +343,9 @@ class Leader(Node):
             self.proposed.discard((value.client, value.sequence))
             if self.executor is None:
                 self.answer((value.client, value.sequence))
+        elif type(value) is Batch:
+            for command in value.commands:
+                self._answer(command)
 
     def answer(self, name: tuple[NodeId, int]) -> None:
         """Answer a command, if its client waits for an answer from this leader."""
@@ -443,8 +458,10 @@ class Leader(Node):
         self.next_slot += 1
         return slot
 
-    def is_done(self, command: Command) -> bool:
-        """Whether `command` is known to be chosen."""
+    def is_done(self, command: Command | Batch) -> bool:
+        """Whether a command, or each one of a batch, is known to be chosen."""
+        if isinstance(command, Batch):
+            return all(map(self.is_done, command.commands))
         name = (command.client, command.sequence)
         return name in self.learner.slots_of or (
             self.executor is not None and self.executor.replica.has_applied(*name)

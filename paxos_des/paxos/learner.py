@@ -7,6 +7,7 @@ from paxos_des.names import NodeId
 from paxos_des.paxos.quorum import Quorums
 from paxos_des.paxos.types import Ballot, Command, Slot, Value
 from paxos_des.protocol.history import EMPTY_HISTORY_HASH, extend_history_hash
+from paxos_des.runtime.commands import commands_in
 
 
 class Learned(NamedTuple):
@@ -88,9 +89,8 @@ class Learner:
 
     def _put_in_place(self, below: Slot, chain: str) -> None:
         for slot in range(self.forgotten[0], below):
-            value = self.learned.pop(slot, None)
-            if isinstance(value, Command):
-                name = (value.client, value.sequence)
+            for command in commands_in(self.learned.pop(slot, None)):
+                name = (command.client, command.sequence)
                 if self.slots_of.get(name) == slot:
                     del self.slots_of[name]
         self.forgotten = (below, chain)
@@ -100,5 +100,8 @@ class Learner:
         self.learned[slot] = value
         if isinstance(value, Command):
             self.slots_of.setdefault((value.client, value.sequence), slot)
+        else:
+            for command in commands_in(value):
+                self.slots_of.setdefault((command.client, command.sequence), slot)
         while self.first_unlearned in self.learned:
             self.first_unlearned += 1

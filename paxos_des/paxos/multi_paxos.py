@@ -42,7 +42,7 @@ from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space
 from paxos_des.protocol.topology import Names
 from paxos_des.runtime.client import Workload
-from paxos_des.runtime.commands import NOOP
+from paxos_des.runtime.commands import NOOP, commands_in
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocols import register
@@ -237,7 +237,8 @@ class Paxos(ProtocolDefinition):
 
     def effective_values(self, learned: list[Any]) -> list[Any]:
         """Leave out no-ops, and requests that were chosen again because a client repeated them."""
-        return list(dict.fromkeys(value for value in learned if value != NOOP))
+        parts = (part for value in learned for part in commands_in(value) or (value,))
+        return list(dict.fromkeys(value for value in parts if value != NOOP))
 
     def leased_reads(self, scenario: Scenario, without_slot: int) -> int:
         return without_slot if settings_of(scenario).reads == "lease" else 0

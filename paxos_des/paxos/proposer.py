@@ -9,6 +9,7 @@ from paxos_des.names import NodeId, index_of
 from paxos_des.paxos.messages import Message, Nack, Prepare, Promise
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Command, Slot, Value, Vote
+from paxos_des.runtime.commands import Batch
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
@@ -99,7 +100,7 @@ class Proposer(Protocol):
     def stop(self) -> None:
         """Give up all proposals: clients send their commands to the new primary."""
 
-    def propose(self, command: Command) -> None: ...
+    def propose(self, command: Command | Batch) -> None: ...
 
     def on_promise(self, sender: NodeId, promise: Promise) -> None: ...
 

@@ -19,6 +19,7 @@ from paxos_des.paxos.log_truncation import LogTruncation
 from paxos_des.paxos.messages import Session, Snapshot
 from paxos_des.paxos.state_machines import MACHINES, MachineKind, StateMachine
 from paxos_des.paxos.types import Command, Operation, Slot, Value, freeze
+from paxos_des.runtime.commands import Batch, commands_in
 from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
 
 if TYPE_CHECKING:
@@ -47,7 +48,7 @@ class Applied(NamedTuple):
     slot: Slot
     value: Value
     result: Operation = None
-    repeated: bool = False
+    repeated: bool | tuple[bool, ...] = False
 
 
 class Replica:
@@ -73,7 +74,7 @@ class Replica:
         assert slot == self.applied, f"slot {self.applied} is next, then {slot}"
         self.applied = slot + 1
         if type(value) is not Command:
-            return Applied(slot, value)
+            return self._apply_batch(slot, value) if type(value) is Batch else Applied(slot, value)
 
         session = self._sessions[value.client]
         sequence, results = value.sequence, session.results
@@ -88,6 +89,14 @@ class Replica:
         if window is not None and sequence - window >= session.below:
             session.prune(sequence - window + 1)
         return Applied(slot, value, result)
+
+    def _apply_batch(self, slot: Slot, batch: Batch) -> Applied:
+        parts = []
+        for command in batch.commands:
+            self.applied = slot
+            parts.append(self.apply(slot, command))
+        _, _, results, repeated = zip(*parts, strict=True)
+        return Applied(slot, batch, results, repeated)
 
     def result_of(self, client: NodeId, sequence: int) -> tuple[Slot, Operation] | None:
         """Return the slot and the result of an applied command, unless it is deleted."""
@@ -142,9 +151,10 @@ class Executor:
             applied = replica.apply(replica.applied, value)
             leader.trace(ApplyEvent, *applied)
             if configurations.can_change:
-                configurations.on_chosen(applied.slot, value, repeated=applied.repeated)
-            if leader.awaiting_reply and isinstance(value, Command):
-                leader.answer((value.client, value.sequence))
+                configurations.on_chosen(applied.slot, value, repeated=applied.repeated is True)
+            if leader.awaiting_reply:
+                for command in commands_in(value):
+                    leader.answer((command.client, command.sequence))
             if truncation is not None and replica.applied - truncation.held >= truncation.every:
                 self._take_snapshot(truncation)
 

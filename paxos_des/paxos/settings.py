@@ -158,6 +158,10 @@ class PaxosSettings(ProtocolSettings):
     """Number of slots after which a chosen reconfiguration takes effect."""
     window: Count = 100
     """Number of slots that a leader with `phase1 = "stable"` works on at the same time."""
+    batch_size: Annotated[int, Meta(ge=1, le=10_000)] = 1
+    """Largest number of requests in one slot."""
+    batch_wait_us: parse.DurationOrZero = 1_000
+    """Longest time for which the primary holds a request back to fill a batch."""
     quorums: AnyQuorums = QuorumConfig()
     """`majority`, `flexible PHASE1 PHASE2` (quorum sizes), or `grid ROWS COLUMNS`."""
     max_slots: Count | Literal["unbounded"] = "unbounded"

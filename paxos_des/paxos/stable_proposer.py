@@ -15,6 +15,7 @@ from paxos_des.paxos.messages import Accept, Nack, Prepare, Promise
 from paxos_des.paxos.proposer import Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
+from paxos_des.runtime.commands import Batch
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
@@ -37,7 +38,7 @@ class StableProposer(Proposer):
     def __init__(self, leader: "Leader") -> None:
         super().__init__(leader)
         self.phase: Phase1 | Phase2 | Preempted | None = None
-        self.waiting: deque[Command] = deque()
+        self.waiting: deque[Command | Batch] = deque()
         self.attempts = 0
 
     def start(self) -> None:
@@ -51,7 +52,7 @@ class StableProposer(Proposer):
         self.waiting.clear()
         self.attempts = 0
 
-    def propose(self, command: Command) -> None:
+    def propose(self, command: Command | Batch) -> None:
         self.waiting.append(command)
         self._use_window()
 
@@ -88,7 +89,7 @@ class StableProposer(Proposer):
         self.attempts = 0
         value = phase.in_flight.pop(slot, None) or phase.deferred.pop(slot, None)
         phase.was_idle.discard(slot)
-        if isinstance(value, Command) and not self.leader.is_done(value):
+        if isinstance(value, (Command, Batch)) and not self.leader.is_done(value):
             # Another leader's value won the slot: the command goes first in the next one.
             self.waiting.appendleft(value)
         self._use_window()
@@ -190,6 +191,8 @@ class StableProposer(Proposer):
         ):
             command = self.waiting.popleft()
             if not leader.is_done(command):
+                if leader.batcher is not None:
+                    command = leader.batcher.fill(command, self.waiting)
                 self._send_accept(phase, leader.take_slot(), command)
 
     def _send_accept(self, phase: Phase2, slot: Slot, value: Value) -> None:
@@ -200,5 +203,5 @@ class StableProposer(Proposer):
     def _take_back(self, phase: Phase2) -> None:
         """Let the commands in flight wait again, oldest first; drop no-ops."""
         values = (*phase.in_flight.values(), *phase.deferred.values())
-        commands = [value for value in values if isinstance(value, Command)]
+        commands = [value for value in values if isinstance(value, (Command, Batch))]
         self.waiting.extendleft(reversed(commands))

@@ -11,6 +11,8 @@ Keys = Mapping[str, Any]
 
 FAULT_PERIOD = 200
 """For how many typical message delays faults go on."""
+_QUEUE_LENGTH = 20
+"""For how many others a message may have to wait at a processor."""
 
 
 class Aspect(NamedTuple):
@@ -48,7 +50,10 @@ def fixed_delays_us(fixed: Keys) -> list[int]:
     found = [median_us(one) for one in delays if one is not None]
     if fixed.get("latency_matrix") is not None:
         found += [delay_us for _, _, delay_us in fixed["latency_matrix"].delays]
-    return [*found, 4 * fixed.get("pump_wait_us", 0)]
+    for costs in filter(None, map(fixed.get, ("receive_cost", "send_cost"))):
+        rules = getattr(costs, "rules", [("*", costs)])
+        found += [_QUEUE_LENGTH * median_us(cost) for _, cost in rules]
+    return [*found, fixed.get("transport_retry_us", 0) // 2, 4 * fixed.get("pump_wait_us", 0)]
 
 
 def last_fault_us(fixed: Keys) -> int:
@@ -80,6 +85,7 @@ def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Ke
     ]
     typical, short, long = (duration(delay_us * factor) for factor in (1, 0.2, 2))
     tail = f"quantiles 0:{short} 0.5:{typical} 0.85:{long} 1:{duration(30 * delay_us)}"
+    cost = duration(delay_us / 100)
     thinking = time_range("think", 0, period_us // 15, fixed)
     arriving = time_range("interarrival", delay_us, period_us // 15, fixed)
     return {
@@ -91,12 +97,16 @@ def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Ke
             {"max_in_flight": 1, **thinking},
             {"max_in_flight": 2, **thinking},
             {"arrivals": "open", **arriving},
+            {"arrivals": "poisson", "arrival_rate": min(max(3e7 / period_us, 0.001), 1e6)},
         ], [{**thinking, **arriving, "max_in_flight": 1}]),
         "delay": values_of("delay", (f"uniform {short} {long}", f"exponential {typical}", tail)),
         # Heavy loss never ends, so no protocol could meet a deadline.
         "drop": values_of("drop", (0, 0.01) if deadline_us else (0, 0.02, 0.1, 0.2, 0.3)),
         "duplicate": values_of("duplicate", (0, 0.05, 0.3)),
         "pump": values_of("pump", ("plain", "plain", "plain", "adversarial")),
+        "transport": values_of("transport", (*["datagram"] * 5, "ordered")),
+        "transport retry": Aspect([{"transport_retry": long}]),
+        "processors": Aspect([{}, {}, {}, {"receive_cost": cost, "send_cost": cost}]),
         "pump wait": Aspect([{"pump_wait": short}]),
         "fsync": values_of("fsync", ("0us", f"uniform 1us {duration(delay_us / 2)}")),
         "nemesis": values_of("nemesis", ("none", *nemeses)),
@@ -125,7 +135,10 @@ def space_of_nodes(kinds: Mapping[str, type], fixed: Keys) -> Space:
     busy = [{"max_in_flight": 1, **time_range("think", 0, one, fixed)} for one in (0, 100_000)]
     slow = space["arrivals"]
     # A client has one request at a time: many protocols rely on it.
-    space["arrivals"] = Aspect([*busy, busy[1], slow.options[1]], [*slow.options, *slow.spares])
+    poisson = {**slow.options[-1], "max_in_flight": 1}
+    space["arrivals"] = Aspect(
+        [*busy, busy[1], slow.options[1], poisson], [*slow.options, *slow.spares]
+    )
     space["timeouts"] = Aspect([request_timeouts(max(300_000, 10 * slowest_us), fixed)])
     declared = {group: _sizes(kind) for group, kind in kinds.items()}
     if any(declared.values()):

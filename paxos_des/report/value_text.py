@@ -40,6 +40,8 @@ def format_value(value: object) -> ValueText:
     asked = command_of(value)
     if value == NOOP:
         words = "a no-op"
+    elif commands := _batched_in(value):
+        words = truncate(f"a batch of {len(commands)}: {', '.join(map(format_value, commands))}")
     elif asked is not None:
         client, _, operation = asked
         command = " ".join(map(str, operation)) if isinstance(operation, list) else operation
@@ -53,6 +55,13 @@ def format_value(value: object) -> ValueText:
     text = ValueText(words)
     text.value = value
     return text
+
+
+def _batched_in(value: object) -> list[object]:
+    match value:
+        case {"commands": [*commands], **rest} if not rest and all(map(command_of, commands)):
+            return commands
+    return []
 
 
 def command_of(value: object) -> tuple[str, int, Any] | None:

@@ -1,5 +1,6 @@
 """What clients ask for."""
 
+from dataclasses import dataclass
 from typing import Any, Literal
 
 import msgspec
@@ -39,11 +40,25 @@ class Command(msgspec.Struct, frozen=True, array_like=True, gc=False, cache_hash
             msgspec.structs.force_setattr(self, "operation", operation)
 
 
+@dataclass(frozen=True, slots=True)
+class Batch:
+    """Several commands in one slot, in the order in which they take effect."""
+
+    commands: tuple[Command, ...]
+
+
 NOOP: Literal["noop"] = "noop"
 """Fills a gap: chosen like a command, and changes nothing."""
 
-Value = Command | Literal["noop"]
+Value = Command | Batch | Literal["noop"]
 """What a slot holds."""
+
+
+def commands_in(value: object) -> tuple[Command, ...]:
+    """Return the commands that the value of a slot consists of."""
+    if isinstance(value, Command):
+        return (value,)
+    return value.commands if isinstance(value, Batch) else ()
 
 
 def freeze(operation: object) -> Operation:

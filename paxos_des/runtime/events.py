@@ -73,13 +73,14 @@ class ErrorEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="err
 
 class ApplyEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="apply"):
     """A replica applied a value in slot order. One that `repeated` an earlier command had no
-    effect; its result is that of the first time.
+    effect; its result is that of the first time. Of a batch, `result` and `repeated` are lists with
+    an item for each command.
     """
 
     slot: int
     value: Any
     result: Any = None
-    repeated: bool = False
+    repeated: bool | tuple[bool, ...] = False
 
 
 class SnapshotEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="snapshot"):

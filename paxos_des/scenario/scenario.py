@@ -368,6 +368,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                         attribute.removesuffix("_us")
                     ],
                 )
+                if name in ("receive_cost", "send_cost") and isinstance(table, str):
+                    table = {"*": table}  # the other nodes keep their cost
                 found[name] = {**(table if isinstance(table, Mapping) else {}), inner: value}
             else:
                 found[key] = value

@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.names import group_of
 from paxos_des.runtime.messages import Redirect, Reply, Request
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.simulation.run import Run
@@ -24,6 +25,8 @@ COLUMNS = {
     "latency_us": "time from the arrival of each request to its answer; without one, a lower bound",
     "client_wait_us": "time from the arrival of each request until the client first sent it",
     "throughput": "answers per second, from the warm-up to the end or until all are answered",
+    "utilisation": "share of the time from the warm-up to the end in which the busiest processor "
+    "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
     "leader_changes": "number of times that a node took the lead",
     "false_elections": "number of those while another leader was up",
     "leaderless_us": "length of each time in which no leader was up",
@@ -51,6 +54,9 @@ class Meter:
         hears_answers = scenario.definition.client_habits.gets_answers and scenario.total_requests
         self._service = ServiceMeter(cluster, window) if hears_answers else None
         self._quorum = QuorumTime(cluster, self._nodes, window.warm_up_us)
+        self._processors = cluster.processors
+        for processor in self._processors.values():
+            processor.measured_from_us = window.warm_up_us
         self._further = scenario.definition.meter(cluster, self._nodes)
 
     def row(self, run: Run) -> Row:
@@ -67,9 +73,18 @@ class Meter:
         if self._service is not None:
             requests = self._service.requests(run)
             found |= self._service.row(run, requests)
+        found |= self._utilisation(end_us)
         messages = sum(
             count for kind, count in self._network.sent_by_type.items() if kind not in _OF_CLIENTS
         )
         return (
             found | self._quorum.row(end_us) | {"messages": messages} | self._further(run, requests)
         )
+
+    def _utilisation(self, end_us: int) -> Row:
+        found: Row = {}
+        length_us = end_us - self._window.warm_up_us
+        for name, processor in self._processors.items() if length_us > 0 else ():
+            for column in ("utilisation", f"utilisation_{group_of(name)}"):
+                found[column] = max(found.get(column, 0.0), processor.busy_us(end_us) / length_us)
+        return found

@@ -87,7 +87,7 @@ RESERVED = (
     "violated", *COLUMNS,
 )  # fmt: skip
 """Columns that a sweep or a summary adds."""
-REPLACEABLE = ("throughput", "client_wait_us")
+REPLACEABLE = ("throughput", "client_wait_us", "utilisation")
 """Plans of earlier releases may give a varied column such a name. It replaces the measured one."""
 
 

@@ -48,7 +48,9 @@ class ResultStore:
                 name = f"{row['violation']}-{key[:8]}-{row['seed']}.json"
                 write_text(self._folder / FAILURES / name, row["failure"])
                 row["failure"] = name
-        table = pa.Table.from_pylist(rows)
+        # Arrow takes the columns of the first row, which lacks some if its run has a violation.
+        columns = dict.fromkeys(column for row in rows for column in row)
+        table = pa.Table.from_pylist([columns | row for row in rows])
         if self._folder is None:
             self._tables[key] = table
         else:

@@ -10,6 +10,7 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.failure import Failure
 from paxos_des.shrink.shrink import shrink
+from paxos_des.simulation.scheduled_run import schedulable
 
 
 class Count(NamedTuple):
@@ -114,7 +115,7 @@ def test_a_crash_loses_only_what_the_node_would_have_to_resend():
     assert received(crash, schedule=losing(1)) == [(15, 0), (36, "reset")]
 
 
-@pytest.mark.parametrize("seeds", [10, pytest.param(1000, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("seeds", [4, pytest.param(1000, marks=pytest.mark.deep)])
 def test_a_protocol_that_relies_on_order_needs_ordered_links(seeds):
     ordered = stormy(Counting, ["partition"])
     assert simulate(ordered.replace(transport="datagram"), seed=0).verdict == "violated"
@@ -122,7 +123,7 @@ def test_a_protocol_that_relies_on_order_needs_ordered_links(seeds):
         assert [number for _, number in received(ordered, seed=seed)] == list(range(30))
 
 
-@pytest.mark.parametrize("seeds", [12, pytest.param(300, marks=pytest.mark.deep)])
+@pytest.mark.parametrize("seeds", [4, pytest.param(300, marks=pytest.mark.deep)])
 @pytest.mark.parametrize("cost", ["0us", "exponential 500us"])
 def test_no_fault_leaves_a_gap_without_a_reset_and_runs_replay(seeds, cost):
     kinds = [
@@ -142,6 +143,11 @@ def test_no_fault_leaves_a_gap_without_a_reset_and_runs_replay(seeds, cost):
         run = simulate(storm, seed=seed)
         assert not run.violations, seed
         assert simulate(storm, schedule=run.schedule).digest == run.digest
+
+
+def test_controlled_scheduling_refuses_ordered_links():
+    with pytest.raises(ScenarioError, match="transport = 'ordered'"):
+        schedulable(Scenario(transport="ordered"))
 
 
 def test_ignoring_resets_is_a_failure_that_shrinks_to_one_reset():

@@ -21,7 +21,7 @@ from paxos_des.checks.linearizability.models import (
     parse_operation,
 )
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Command
+from paxos_des.runtime.commands import commands_in
 from paxos_des.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
 from paxos_des.values import same_value
@@ -70,8 +70,7 @@ class LinearizationWitness:
             self.holds = self.holds and entry.slot < self._next_slot
             return
         self._next_slot += 1
-        command = entry.value
-        if isinstance(command, Command):
+        for command in commands_in(entry.value):
             it = self._open.get((command.client, command.sequence))
             if it is not None and not it.is_applied and not changes_nothing(it.action):
                 it.is_applied = True

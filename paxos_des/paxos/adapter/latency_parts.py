@@ -11,7 +11,8 @@ from paxos_des.names import NodeId
 from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
-from paxos_des.paxos.types import NOOP, Ballot, Slot
+from paxos_des.paxos.types import Ballot, Slot
+from paxos_des.runtime.commands import commands_in
 from paxos_des.sim.events import (
     CompleteEvent,
     CrashEvent,
@@ -164,10 +165,13 @@ class PaxosMeter:
         self._phase_1[entry.node, entry.slot] = since_us, entry.time_us
 
     def _on_accept(self, entry: SendEvent) -> None:
+        for command in commands_in(entry.message.value):
+            wait = self._open.get(request_id(command))
+            if wait is not None and wait.learned_us is None:
+                self._on_proposed(wait, entry)
+
+    def _on_proposed(self, wait: Wait, entry: SendEvent) -> None:
         accept: Accept = entry.message
-        wait = None if accept.value == NOOP else self._open.get(request_id(accept.value))
-        if wait is None or wait.learned_us is not None:
-            return
         wait.resent_us = entry.time_us
         proposal = entry.node, accept.slot, accept.ballot
         if proposal != wait.proposal:
@@ -176,11 +180,12 @@ class PaxosMeter:
             wait.before = self._before(wait, entry.node, accept.slot, entry.time_us)
 
     def _on_learn(self, entry: LearnEvent) -> None:
-        wait = None if entry.value == NOOP else self._open.get(request_id(entry.value))
-        if wait is not None and wait.proposal == (entry.node, entry.slot, entry.ballot):
-            wait.before = self._with_phase_2(wait, entry.time_us)
-            wait.learned_us = entry.time_us
-            self._phase_1.pop((entry.node, entry.slot), None)
+        for command in commands_in(entry.value):
+            wait = self._open.get(request_id(command))
+            if wait is not None and wait.proposal == (entry.node, entry.slot, entry.ballot):
+                wait.before = self._with_phase_2(wait, entry.time_us)
+                wait.learned_us = entry.time_us
+                self._phase_1.pop((entry.node, entry.slot), None)
 
     def _since_sent(self, wait: Wait, now_us: int, *, is_answered: bool) -> Parts:
         """Return the parts of the time since the client first sent a request."""

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from paxos_des.checks.watermark import WatermarkSet
 from paxos_des.names import NodeId
 from paxos_des.paxos.settings import settings_of
-from paxos_des.runtime.commands import Command, Slot
+from paxos_des.runtime.commands import Slot, commands_in
 from paxos_des.runtime.events import InstallEvent, SnapshotEvent
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import CompleteEvent, LearnEvent, RestartEvent, TraceEvent
@@ -28,14 +28,12 @@ class UnlearnedCommands:
         return [name for name, missing in self._missing.items() if missing > 0]
 
     def _on_learn(self, entry: LearnEvent) -> None:
-        name, value = entry.node, entry.value
-        if not isinstance(value, Command) or value.client not in self._clients:
-            return
-        if not self._learned[name].add(value.client, value.sequence):
-            return
-        self._missing[name] -= 1
-        if not self._missing[name]:
-            self._check()
+        name = entry.node
+        for one in commands_in(entry.value):
+            if one.client in self._clients and self._learned[name].add(one.client, one.sequence):
+                self._missing[name] -= 1
+                if not self._missing[name]:
+                    self._check()
 
 
 class UnlearnedSlots:

@@ -13,7 +13,7 @@ from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
 from paxos_des.paxos.checks.acceptor_state import REFUSED, AcceptorState, AcceptorStates, as_ballot
 from paxos_des.paxos.checks.vote_evidence import VoteEvidence
-from paxos_des.paxos.checks.votes import Votes
+from paxos_des.paxos.checks.votes import Votes, has_command
 from paxos_des.paxos.messages import Accepted
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Command, Slot
@@ -69,7 +69,7 @@ class Durability(Check):
         self._watermark = watermark
         self._states = acceptors.by_node
         self._votes = votes
-        self._answered: dict[Slot, Command] = {}
+        self._answered: dict[Slot, list[Command]] = {}
         # For each leader: its durable snapshot, and the slots in which it may not learn any more.
         self._snapshots: defaultdict[NodeId, _Prefix] = defaultdict(_Prefix)
         self._floors: defaultdict[NodeId, _Prefix] = defaultdict(_Prefix)
@@ -167,8 +167,9 @@ class Durability(Check):
                 f"although it already had a snapshot of the slots below {floor.below}"
             )
             self.violate(entry.time_us, message, floor.number, entry.index)
-        answered = self._answered.get(slot)
-        if answered is not None and not same_value(answered, entry.value):
+        for answered in self._answered.get(slot, ()):
+            if has_command(entry.value, answered):
+                continue
             message = (
                 f"slot {slot}: {entry.node} learned {describe_value(entry.value)}, although "
                 f"{answered.client} was told that {describe_value(answered)} is chosen there"
@@ -181,8 +182,8 @@ class Durability(Check):
         slot, command = entry.slot, entry.command
         if slot is None or slot < self._watermark.slot:
             return
-        self._answered.setdefault(slot, command)
-        if not self._votes.is_chosen(slot, command):
+        self._answered.setdefault(slot, []).append(command)
+        if not self._votes.has_chosen_command(slot, command):
             message = (
                 f"slot {slot}: {entry.node} was told that {describe_value(command)} is chosen, "
                 f"but it is not"

@@ -7,6 +7,7 @@ from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.paxos.checks.votes import FirstVote, QuorumsBySlot, Votes
 from paxos_des.paxos.types import NOOP, Command, Slot
+from paxos_des.runtime.commands import Batch, commands_in
 from paxos_des.sim.events import DurableEvent, InvokeEvent, LearnEvent
 from paxos_des.values import same_value
 
@@ -83,11 +84,16 @@ class Validity(Check):
             return
         if isinstance(value, Command) and self._truncated.has(value.client, value.sequence):
             return
+        if isinstance(value, Batch):
+            for command in value.commands:
+                self._check(entry, did, slot, command)
+            return
         described = describe_value(value)
         message = f"slot {slot}: {entry.node} {did} {described}, which no client requested"
         self.violate(entry.time_us, message, entry.index)
 
     def _drop(self, value: object) -> None:
         """Drop a command that was chosen in a truncated slot, except for its number."""
-        if isinstance(value, Command) and self._requested.pop(value, None) is not None:
-            self._truncated.add(value.client, value.sequence)
+        for command in commands_in(value):
+            if self._requested.pop(command, None) is not None:
+                self._truncated.add(command.client, command.sequence)

@@ -22,6 +22,7 @@ from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
 from paxos_des.paxos.checks.vote_evidence import VoteEvidence
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Ballot, Command, Slot
+from paxos_des.runtime.commands import commands_in
 from paxos_des.sim.events import DurableEvent, RecoverEvent
 from paxos_des.values import same_value
 
@@ -75,6 +76,12 @@ def _new_acceptors(value: object) -> AbstractSet[NodeId]:
             return frozenset(names)
         case _:
             return frozenset()
+
+
+def has_command(value: object, command: Command) -> bool:
+    return value is command or any(
+        one == command and same_value(one, command) for one in commands_in(value)
+    )
 
 
 class _Candidate(msgspec.Struct, gc=False):
@@ -152,9 +159,10 @@ class Votes(ChosenValues):
         candidates.remove(candidate)  # more votes for it would change nothing
         if not candidates:
             del self._candidates[slot]
-        if isinstance(value, Command) and self.commands.add(value.client, value.sequence):
-            for observer in self.on_chosen:
-                observer(value, entry.time_us)
+        for command in commands_in(value):
+            if self.commands.add(command.client, command.sequence):
+                for observer in self.on_chosen:
+                    observer(command, entry.time_us)
         self._configurations.on_chosen(slot, value)
         first = self.chosen.setdefault(slot, vote)
         if first is vote:
@@ -188,6 +196,14 @@ class Votes(ChosenValues):
         if same_value(chosen.value, value):
             return True
         return any(same_value(later, value) for later in self._chosen_later.get(slot, ()))
+
+    def has_chosen_command(self, slot: Slot, command: Command) -> bool:
+        """Whether a command is chosen in a slot, alone or in a batch."""
+        chosen = self.chosen.get(slot)
+        return chosen is not None and (
+            has_command(chosen.value, command)
+            or any(has_command(later, command) for later in self._chosen_later.get(slot, ()))
+        )
 
     def _candidate_for(self, slot: Slot, ballot: Ballot, value: object) -> _Candidate:
         """Return the votes for `value` in a ballot, to which the caller adds one."""

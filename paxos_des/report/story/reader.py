@@ -12,7 +12,7 @@ from paxos_des.report.links import join_names
 from paxos_des.report.timeline import FAULTS, TimelineEvent, describe_entry
 from paxos_des.report.value_text import Text, format_value
 from paxos_des.report.wording import Entry
-from paxos_des.runtime.commands import NOOP, Command, Slot
+from paxos_des.runtime.commands import Slot, Value
 from paxos_des.scenario.scenario import Scenario
 
 OF_NEMESIS = ("bounded", "unbounded", "healed")
@@ -124,6 +124,6 @@ class Reader:
 def as_value(value: Any) -> object:  # noqa: ANN401 - any JSON
     """Return a value of a trace as the checks have it."""
     try:
-        return NOOP if value == NOOP else msgspec.convert(value, Command)
+        return msgspec.convert(value, Value)
     except (msgspec.ValidationError, ValueError):
         return value

@@ -145,6 +145,7 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
     if details:
         if has_closed_loop(origin) or LOAD & _changed_keys(origin):
             panels += measured("throughput")
+        panels += measured("utilisation")
         panels += measured("latency_us", statistic="p50")
     panels += measured("latency_us", statistic="p99") + measured(*origin.get("metrics", ()))
     if not panels:  # no client hears an answer
@@ -222,6 +223,7 @@ def _title(panel: Panel, table: pd.DataFrame) -> str | None:
     return {
         "violated": "runs that violate a check",
         "throughput": "answers per second",
+        "utilisation": "utilisation of the\nbusiest processor",
         "chosen": "chosen commands",
     }.get(panel.column)
 
