@@ -93,6 +93,7 @@ class FaultInjector:
         self._trace.observe(PrimaryEvent, self._beliefs.note)
         self._holds: dict[Hold, dict[int, Any]] = {}
         self._rates_ppm: dict[NodeId, int] = {}
+        self._was_failed: dict[Hold, bool] = {}  # before the first of its present holds
         self._applied = 0
         self._healings = 0
 
@@ -165,6 +166,8 @@ class FaultInjector:
             kind = "cut"
         holds = [(kind, place) for place in self._places(fault)]
         for hold in holds:
+            if kind == "fail" and hold not in self._holds:
+                self._was_failed[hold] = self._machines[hold[1][0]].is_failed
             self._holds.setdefault(hold, {})[number] = _amount(fault)
             if kind == "crash":
                 self._machines[hold[1][0]].crash(fault.when)
@@ -181,7 +184,9 @@ class FaultInjector:
             numbers = self._holds.get(hold, {})
             if number not in numbers:
                 continue  # it was undone by name
-            if len(numbers) == 1:
+            if len(numbers) == 1 and self._was_failed.get(hold):
+                del self._holds[hold]
+            elif len(numbers) == 1:
                 self._end(hold)
             else:
                 del numbers[number]
