@@ -146,6 +146,8 @@ class Cluster:
         self.choices = choices
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
+        if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
+            self.roster.links = prepared.plan.links
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:
             self._add(name, partial(self._create, name))

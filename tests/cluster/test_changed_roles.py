@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, replace
 
+import pytest
+
 from paxos_des import Scenario, simulate
 from paxos_des.mutants import MUTANTS
 from paxos_des.paxos.acceptor import Acceptor
@@ -45,3 +47,19 @@ def test_built_in_variants_need_no_conversion():
     ours = [one for one in MUTANTS.values() if one.replacement.__module__.startswith("paxos_des.")]
 
     assert {one.protocol.conversion for one in ours} == {MULTI_PAXOS.conversion} == {"none"}
+
+
+class Forwarding(Acceptor):
+    def _on_prepare(self, sender, prepare):
+        super()._on_prepare(sender, prepare)
+        self.send("acceptor-0", prepare)
+
+
+@pytest.mark.parametrize("fsync", ["0us", "1ms"])
+def test_a_message_without_a_link_is_an_error_of_its_sender(fsync):
+    scenario = Scenario(protocol=Forwarding, phase1="per-slot", fsync=fsync, requests=1)
+
+    violation = simulate(scenario).first_violation
+
+    assert violation.check == "no-exceptions"
+    assert "has a link, got 'acceptor-0' (test_changed_roles.py" in violation.message
