@@ -165,6 +165,9 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
     overrides = pluralize(len(failure.schedule), "override")
     given, found = report.scenario.to_dict(), (failure.original or failure).scenario.to_dict()
     varied = {key: (given[key], found[key]) for key in report.varied if given[key] != found[key]}
+    if "nemesis" in varied and found["nemesis"] != "none":
+        old, new = varied.pop("nemesis")
+        varied |= {f"nemesis.{key}": (old[key], new[key]) for key in old if old[key] != new[key]}
     yield from rows_of_changes("variant", varied)
     yield from changed_rows(failure)
     yield "schedule", f"{overrides}, {bug.report.before:,} before shrinking{core}{more}"

@@ -223,11 +223,6 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             del found["nodes"]
         return found
 
-    @property
-    def is_own(self) -> bool:
-        """Whether it simulates a protocol of one's own."""
-        return bool(self.definition.kinds)
-
     @cached_property
     def groups(self) -> dict[str, Names]:
         """The nodes with which a run starts, by group, without the clients."""
