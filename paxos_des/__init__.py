@@ -11,6 +11,7 @@ PYTEST_DONT_REWRITE: or pytest would warn in any project that imports Hypothesis
 
 from typing import TYPE_CHECKING
 
+from paxos_des.support.first_release import find_old_modules
 from paxos_des.support.lazy_imports import lazy_getattr
 
 if TYPE_CHECKING:
@@ -33,3 +34,4 @@ _HOMES = {
 
 # Imported on first use, as simulations need NumPy, and `paxos-des --version` does not.
 __getattr__ = lazy_getattr(__name__, _HOMES)
+find_old_modules()

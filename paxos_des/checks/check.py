@@ -8,6 +8,7 @@ import msgspec
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Slot
 from paxos_des.sim.events import ErrorEvent
+from paxos_des.support.first_release import old_attributes
 
 Verdict = Literal["ok", "violated", "unknown", "not checked"]
 """`unknown`: the trace does not contain enough to decide. `not checked`: the check was not
@@ -25,6 +26,7 @@ Observers = Mapping[type, Callable[[Any], None]]
 """
 
 
+@old_attributes(what="message", at_us="time_us", numbers="evidence")
 class Violation(msgspec.Struct, frozen=True):
     """How a check was violated."""
 

@@ -28,6 +28,7 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TraceHeader
 from paxos_des.support.files import short_path, write_text
+from paxos_des.support.first_release import compat
 
 CPU_SECONDS_MAX = 60
 """CPU time that the replay of a failure may take."""
@@ -59,10 +60,15 @@ def _mutants() -> Any:  # noqa: ANN401 - a module
     return import_module("paxos_des.mutants")
 
 
+def _current_name(mutant: str) -> str:
+    return mutant if mutant in _mutants().MUTANTS else compat("old_keys").new_mutant(mutant)
+
+
 def _scenario_named(name: str) -> Scenario:
     """Return a built-in scenario, or the scenario of a mutant."""
     if name in Scenario.names():
         return Scenario.named(name)
+    name = _current_name(name)
     if name in _mutants().MUTANTS:
         scenario: Scenario = _mutants().MUTANTS[name].scenario
         return scenario
@@ -109,6 +115,7 @@ def load_failure(given: Path, *, trust: bool) -> Failure:
         return failure_of(name, trust=trust)
     if os.path.lexists(given):
         return Failure.load(given, trust=trust)
+    name = _current_name(name)
     if name in _mutants().MUTANTS:
         return Failure.load(_mutants().mutant.saved_schedule(name))
     if hint := did_you_mean(name, _mutants().MUTANTS):

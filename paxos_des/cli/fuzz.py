@@ -20,6 +20,7 @@ from paxos_des.cli.console import (
 from paxos_des.cli.files import changed_rows, rows_of_changes, save_with_test, scenario_of
 from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
+from paxos_des.fuzz.fuzz import results_folder
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.report.failure_text import options_to_open
 from paxos_des.scenario.own_protocol import short_name
@@ -49,6 +50,7 @@ def fuzz(  # noqa: PLR0913 - one for each option
     as_json: bool,
 ) -> int:
     wanted = scenario_of(scenario, settings, protocol)
+    out = results_folder(out)
     with progress("schedules") as line, requested_executor(dask, jobs, line.tell) as executor:
 
         def on_progress(now: FuzzProgress) -> None:

@@ -18,6 +18,7 @@ from click.shell_completion import shell_complete
 
 from paxos_des.cli.commands import PROGRAM, usage_message
 from paxos_des.errors import InputError, NotSimulatedError, printable
+from paxos_des.support.first_release import compat
 from paxos_des.support.text import InputWarning
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
@@ -85,8 +86,18 @@ def _dispatch(arguments: list[str]) -> int:
     if instruction := os.environ.get(COMPLETE):
         return shell_complete(PROGRAM, {}, "paxos-des", COMPLETE, instruction)
     try:
-        with PROGRAM.make_context("paxos-des", arguments) as context:
-            code: int = PROGRAM.invoke(context)
+        return _invoke(PROGRAM, list(arguments))
+    except (click.NoSuchCommand, click.NoSuchOption):
+        translated = compat("old_commands").translate_command(arguments)
+        if translated is None:
+            raise
+    return _invoke(*translated)
+
+
+def _invoke(command: click.Command, arguments: list[str]) -> int:
+    try:
+        with command.make_context("paxos-des", arguments) as context:
+            code: int = command.invoke(context)
             return code
     except click.exceptions.Exit as end:  # after --help and --version
         return end.exit_code

@@ -20,13 +20,18 @@ from paxos_des.report.failure_text import failure_page
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.shrink.shrink import shrink as shrink_failure
 from paxos_des.shrink.shrink import signature
+from paxos_des.support.first_release import compat
 
 SEARCH_EVENTS = 2_000_000
 """Events of similar runs that are tried if the schedule no longer fits: some ten seconds."""
 
 
-def shrink(*, file: Path, out: Path | None, trust: bool, as_json: bool) -> int:
+def shrink(
+    *, file: Path, out: Path | None, trust: bool, as_json: bool, check: str | None = None
+) -> int:
     failure = load_failure(file, trust=trust)
+    if check is not None:  # an option of version 0.1.0
+        failure = compat("old_functions").judged_by(failure, check)
     current = _with_current_code(failure)
     if current is None:
         return _not_found(file, failure, as_json=as_json)

@@ -19,11 +19,13 @@ from paxos_des.cli.console import (
 from paxos_des.cli.files import scenario_of
 from paxos_des.errors import InputError
 from paxos_des.report.failure_text import with_import
+from paxos_des.scenario.parse import read_toml
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path
+from paxos_des.support.first_release import compat
 from paxos_des.sweep.intervals import estimates
-from paxos_des.sweep.plan import DEFAULT, parse_vary, read_plan
+from paxos_des.sweep.plan import DEFAULT, is_old_plan, parse_vary, read_plan
 from paxos_des.sweep.provenance import has_closed_loop, provenance
 from paxos_des.sweep.runner import sweep as run_sweep
 from paxos_des.sweep.store import EARLIER, FAILURES, FIGURE, TABLE
@@ -40,7 +42,7 @@ CLOSED_LOOP = (
 )
 
 
-def sweep(  # noqa: PLR0913 - one for each option
+def sweep(  # noqa: C901, PLR0913 - one for each option
     *,
     plan: Path | None,
     vary: Sequence[str],
@@ -57,6 +59,10 @@ def sweep(  # noqa: PLR0913 - one for each option
     plot: bool,
     as_json: bool,
 ) -> int:
+    has_new_options = any((vary, scenario, settings, protocol, replications, warm_up, deadline))
+    if plan is not None and not has_new_options and is_old_plan(read_toml(plan)):
+        old = compat("old_sweep_commands").sweep_file
+        return int(old(plan, out, jobs, dask, quick=quick, plot=plot, as_json=as_json))
     wanted = _arguments(plan, vary, scenario, settings, protocol)
     if replications or quick:
         wanted["replications"] = replications or QUICK

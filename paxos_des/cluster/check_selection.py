@@ -12,6 +12,7 @@ from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import VERSION_WITH_CLASSES, Trace
+from paxos_des.support.first_release import OLD_CHECKS, compat
 from paxos_des.values.encoding import encodable, to_json
 
 
@@ -23,6 +24,14 @@ def make_check_context(scenario: Scenario) -> CheckContext:
 def known_checks(scenario: Scenario) -> tuple[str, ...]:
     """Return the names of the built-in checks and of those that the protocol brings."""
     return (*CHECKS, *(check.name for check in _protocol_checks(scenario)))
+
+
+def current_checks(scenario: Scenario, checks: Collection[str]) -> tuple[str, ...]:
+    """Return the names of checks, with today's in place of those of version 0.1.0."""
+    names = tuple(checks)
+    if names is not CHECKS and not OLD_CHECKS.isdisjoint(names):
+        names = compat("old_keys").new_checks(names, known_checks(scenario))
+    return names
 
 
 def checks_of(scenario: Scenario) -> tuple[str, ...]:

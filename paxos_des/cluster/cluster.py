@@ -35,6 +35,7 @@ from paxos_des.sim.ordered_network import OrderedNetwork
 from paxos_des.sim.processes import ProcessTable
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.trace import Trace
+from paxos_des.support.first_release import compat, old_attributes
 from paxos_des.support.lazy_imports import lazy_getattr
 
 T = TypeVar("T")
@@ -116,6 +117,7 @@ def _plan(scenario: Scenario, roles: Topology) -> NetworkPlan:
 TO_ITSELF = LinkConfig(Constant(1))
 
 
+@old_attributes("fail", "heal", "crash", "restart", "pause", "resume", world="env")
 class Cluster:
     """The machines, links and faults of a scenario, in an environment of their own.
 
@@ -139,7 +141,9 @@ class Cluster:
         self._connections = None
         if scenario.transport == "ordered":
             self._connections = OrderedNetwork(*parts, scenario.transport_retry_us)
-        self.network = self._connections or Network(*parts)
+        is_usual = scenario.transport in ("datagram", "ordered")
+        datagrams = Network if is_usual else compat("old_choices").NETWORKS[scenario.transport]
+        self.network: Network = self._connections or datagrams(*parts)
         self.stop_condition = StopCondition(
             scenario, self.env, trace, has_answers=protocol.client_habits.gets_answers
         )
@@ -219,7 +223,10 @@ class Cluster:
             machine.connections = self._connections
         if scenario.has_disks:
             model = DiskFaultModel(fsync=scenario.fsync, torn=scenario.disk_faults.torn)
-            disk = machine.use_disk(model)
+            disk, faults = machine.use_disk(model), scenario.disk_faults
+            if faults.corrupt or faults.fsync_fails or faults.misdirected:
+                kind = compat("old_choices").UnreliableDisk
+                disk = kind.install(machine.stable_storage, model, faults)
             disk.ignores_failures = self._protocol.failed_fsync == "ignore"
             disk.truncates_at_rot = self._protocol.corrupt_disk == "truncate"
         if scenario.default_random == "same":

@@ -27,7 +27,7 @@ import msgspec
 from msgspec import Meta
 
 from paxos_des.checks.check import Violation
-from paxos_des.cluster.check_selection import known_checks
+from paxos_des.cluster.check_selection import current_checks, known_checks
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import FailureError, ScenarioError, short_repr
 from paxos_des.failure.saved_scenario import scenario_with_code
@@ -51,8 +51,10 @@ from paxos_des.support.files import (
     short_path,
     write_text,
 )
+from paxos_des.support.first_release import compat, is_old_scenario, old_attributes
 
 
+@old_attributes("judged_by_all", what="message", at_us="time_us")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
     """A schedule under which a check is violated.
@@ -102,6 +104,7 @@ class Failure:
 
         Overrides that the run did not use are left out.
         """
+        (check,) = current_checks(scenario, (check,))
         run = replay(scenario, schedule, check)
         violation = run.first_violation
         if violation is None or violation.check != check:
@@ -209,6 +212,9 @@ class Failure:
         InputError says what is not valid, or asks for too much. For `trust`, see `load`.
         """
         found: _Document = convert_json(document, _Document, where, FailureError)
+        if is_old_scenario(found.scenario):
+            document = compat("old_failures").translate_failure(document, where)
+            found = convert_json(document, _Document, where, FailureError)
         scenario, violation = _parse_scenario(found, where, folder, trust=trust), found.violation
         known = known_checks(scenario)
         if violation.check not in known:

@@ -51,7 +51,7 @@ def _checked_protocol(keys: Mapping[str, Any], where: str) -> str:
         if "." in key:  # it would add to a table that has been checked without it
             reject_file(where, f"expected keys without a dot, got {short_repr(key)}")
         _reject_measurement_files(key, value, where)
-    matrix = keys.get("latency_matrix")
+    matrix = keys.get("latency_matrix", keys.get("round_trips"))  # its name in version 0.1.0
     if isinstance(matrix, str) and matrix != "none":
         message = f"expected 'none' or a table, got {short_repr(matrix)}"
         reject_file(f"{where}, latency_matrix", message)

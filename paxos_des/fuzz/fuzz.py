@@ -13,7 +13,7 @@ import time
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Collection, Generator
 from concurrent.futures import Executor, Future
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -21,12 +21,12 @@ import msgspec
 import numpy as np
 
 from paxos_des.checks.suite import CHECKS
-from paxos_des.cluster.check_selection import checks_of, make_check_suite
+from paxos_des.cluster.check_selection import checks_of, current_checks, make_check_suite
 from paxos_des.errors import InputError, mismatch
 from paxos_des.failure import Failure, check_size
 from paxos_des.fuzz.journal import Journal
 from paxos_des.fuzz.report import Bug, FuzzProgress, FuzzReport
-from paxos_des.fuzz.strategies import DEFAULT
+from paxos_des.fuzz.strategies import DEFAULT, STRATEGIES
 from paxos_des.fuzz.worker import (
     BYTES_PER_BEHAVIOUR,
     Chunk,
@@ -43,6 +43,7 @@ from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.untested import warn_of_unused_classes
+from paxos_des.support.first_release import compat
 from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
 from paxos_des.workers.shipment import OtherRunError, UnsendableError
 
@@ -111,6 +112,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     stop_import()
     starts_alone = jobs is None and executor is None
     jobs = usable_cores() if jobs is None else jobs
+    checks, folder = current_checks(scenario, checks), results_folder(folder)
+    strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
     _check_arguments(scenario, seeds, checks, jobs)
     warn_of_unused_classes(scenario)
     config = FuzzConfig(
@@ -140,6 +143,14 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             starts_alone=starts_alone,
         )  # fmt: skip
         return fuzzer.run(max_failures)
+
+
+def results_folder(folder: Path | None) -> Path | None:
+    """Return a folder, or one inside it if it has results of version 0.1.0."""
+    with suppress(OSError):  # the journal reports it
+        if folder is not None and (journal := folder / "hunt.jsonl").is_file():
+            folder = compat("old_failures").folder_after_hunt(journal)
+    return folder
 
 
 def _check_arguments(scenario: Scenario, seeds: range, checks: Collection[str], jobs: int) -> None:

@@ -10,12 +10,14 @@ from pkgutil import walk_packages
 from paxos_des.errors import InputError, short_repr
 from paxos_des.mutants.mutant import GROUPS, MUTANTS, Mutant, register_mutant
 from paxos_des.names import did_you_mean
+from paxos_des.support.first_release import compat
 
 __all__ = ["MUTANTS", "Mutant", "mutant_named", "register_mutant"]
 
 
 def mutant_named(name: str) -> Mutant:
     """Return a mutant by name. An unknown name is an InputError."""
+    name = name if name in MUTANTS else compat("old_keys").new_mutant(name)
     if name not in MUTANTS:
         hint = did_you_mean(name, MUTANTS)
         message = f"unknown mutant {short_repr(name)}{hint}; `paxos-des mutants` lists them"

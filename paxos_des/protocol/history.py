@@ -13,6 +13,7 @@ from typing import Literal, Self, cast
 import msgspec
 
 from paxos_des.runtime.commands import Slot, Value
+from paxos_des.support.first_release import old_attributes
 from paxos_des.values import same_value, value_key
 
 EMPTY_HISTORY_HASH = "0" * 64
@@ -29,6 +30,7 @@ FORGOTTEN: Literal["forgotten"] = "forgotten"
 Content = Value | Literal["forgotten"] | None
 
 
+@old_attributes(chain="hash")
 class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
     """The values that a leader has learned, by slot. None stands for a slot that it has not
     learned, and `FORGOTTEN` for one that it has truncated.

@@ -121,8 +121,11 @@ class CommonKeys:
     """Time that a message takes between two nodes in one region. If set, it overrides the
     diagonal of `latency_matrix`.
     """
-    transport: Literal["datagram", "ordered"] = "datagram"
-    """`ordered`: links as over TCP. Messages arrive once and in order, until a crash or a reset."""
+    transport: Literal["datagram", "ordered", "first-come", "shuffled"] = "datagram"
+    """`ordered`: links as over TCP. Messages arrive once and in order, until a crash or a reset.
+    Datagrams are handled after the timers of their microsecond; with `first-come`, in the order in
+    which both were made; with `shuffled`, in a random order.
+    """
     transport_retry_us: Duration = 200_000
     """Time after which an ordered link resends a lost message."""
     drop: Probability = 0.0
@@ -210,9 +213,10 @@ def format_keys(values: Mapping[str, object]) -> dict[str, Any]:
 def resolve_paths(keys: Mapping[str, object], folder: Path) -> dict[str, object]:
     """Return the keys of a file in this folder, with its relative paths starting there."""
     found = {name: _with_paths(value, folder) for name, value in keys.items()}
-    matrix = found.get("latency_matrix")
+    key = "round_trips" if "round_trips" in found else "latency_matrix"  # its name in 0.1.0
+    matrix = found.get(key)
     if isinstance(matrix, str) and matrix not in ("none", *latency_matrix.names()):
-        found["latency_matrix"] = str(folder / matrix)
+        found[key] = str(folder / matrix)
     if "protocol" in found:
         found["protocol"] = protocol_in(folder, found["protocol"])
     return found

@@ -43,6 +43,7 @@ from paxos_des.scenario.validate import validate
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
 from paxos_des.sim.delays import Constant
 from paxos_des.sim.network import LinkConfig
+from paxos_des.support.first_release import compat
 
 SHIPPED = Path(__file__).parent / "presets"
 KeyChanges = tuple[str, Mapping[str, object]]
@@ -93,7 +94,13 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         settings = vars(self).get("settings")
         if not name.startswith("_") and hasattr(settings, name):
             return getattr(settings, name)
-        return _HasDefaultSettings.__getattr__(type(self), name)
+        try:
+            return _HasDefaultSettings.__getattr__(type(self), name)
+        except AttributeError:
+            # With `keys`, Python and libraries would take a scenario for a mapping.
+            if name.startswith("_") or name == "keys" or compat("old_keys").new_key(name) == name:
+                raise
+        return compat("old_keys").scenario_attribute(self, name)
 
     def __dir__(self) -> Iterable[str]:
         return {*super().__dir__(), *dir(self.settings)}
@@ -397,6 +404,19 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     def parse(self, keys: Mapping[str, object], where: str) -> dict[str, Any]:
         """Return the values of some keys by attribute, without checking them against each other."""
+        try:
+            found = self._parse(keys, where)
+        except ScenarioError:
+            keys, notice = compat("old_keys").translate_keys(keys, where)
+            if not notice:
+                raise
+            found = self._parse(keys, where)
+            compat("notices").notify(notice)
+        if "protocol" in found and definition_of(found["protocol"]).name != found["protocol"]:
+            found["protocol"] = compat("old_keys").new_mutant(found["protocol"])
+        return found
+
+    def _parse(self, keys: Mapping[str, object], where: str) -> dict[str, Any]:
         keys = self.with_whole_tables(keys)
         name = self.protocol
         if "protocol" in keys:

@@ -23,8 +23,8 @@ from paxos_des.names import NodeId, did_you_mean
 from paxos_des.support.files import convert_json
 
 Kind = Literal[
-    "drop", "duplicate", "delay", "duplicate-delay",
-    "timer", "delivery", "fsync", "torn-write",
+    "drop", "duplicate", "delay", "duplicate-delay", "tie", "duplicate-tie",
+    "timer", "delivery", "fsync", "torn-write", "fsync-fails", "misdirected", "corrupt",
     "nemesis", "fault", "operation", "random", "cost",
 ]  # fmt: skip
 KINDS: tuple[Kind, ...] = get_args(Kind)
@@ -395,7 +395,7 @@ _TEXTS: dict[Kind, str] = {
 def _checked_answer(kind: Kind, found: Any, where: str) -> Answer:  # noqa: ANN401
     if kind in _TEXTS:
         is_valid, expected = isinstance(found, str), _TEXTS[kind]
-    elif kind in ("drop", "duplicate"):
+    elif kind in ("drop", "duplicate", "fsync-fails"):
         is_valid, expected = isinstance(found, bool), "true or false"
     else:
         is_valid = type(found) is int and 0 <= found <= ANSWER_MAX

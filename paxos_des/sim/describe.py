@@ -145,8 +145,11 @@ def describe(decision: Choice) -> str:  # noqa: C901 - one case for each kind
         case "cost":
             message = f"its {_ordinal(key.copy)} message"
             sentence = f"let {node} take {_time(answer)} to {what.get('work')} {message}"
-        case "torn-write":
-            sentence = f"let the crash{again} keep {answer} bytes on their way to {node}'s disk"
+        case kind if kind in _ON_DISKS:
+            written = "" if "crash" in what else _written(what)
+            sentence = _ON_DISKS[kind].format(
+                node=node, again=again, answer=answer, written=written
+            )
         case _:
             template = _ON_LINKS[key.kind]
             if answer is False:
@@ -161,6 +164,14 @@ _ON_LINKS: dict[Kind, str] = {
     "duplicate": "duplicate {message}",
     "delay": "let {message} take {took}",
     "duplicate-delay": "let the duplicate of {message} take {took}",
+    "tie": "delay {message} within its microsecond",
+    "duplicate-tie": "delay the duplicate of {message} within its microsecond",
+}
+_ON_DISKS: dict[Kind, str] = {
+    "torn-write": "let the crash{again} keep {answer} bytes on their way to {node}'s disk",
+    "corrupt": "let the crash{again} damage record {answer} from the end of {node}'s disk",
+    "fsync-fails": "let {node}'s fsync of {written}{again} fail",
+    "misdirected": "let {node} write {written}{again} over record {answer} from the end",
 }
 
 

@@ -11,6 +11,7 @@ import msgspec
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import CHECKS, Suite, worst
+from paxos_des.cluster.check_selection import current_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.overrides import check_choice, read_schedule
 from paxos_des.errors import (
@@ -46,6 +47,7 @@ from paxos_des.simulation.result import (
 from paxos_des.simulation.simulation import Simulation
 from paxos_des.simulation.untested import warn_of_unused_classes
 from paxos_des.support.files import write_text
+from paxos_des.support.first_release import old_attributes
 
 if TYPE_CHECKING:
     from paxos_des.report.picture import Picture
@@ -104,11 +106,12 @@ def simulate(
         raise InputError(mismatch("seed", "an integer", repr(seed)))
     if seed is None and schedule is None:
         seed = 0
+    checks = current_checks(scenario, checks)
     overrides = read_schedule(schedule or ())
     stop_at = None if stop_at is None else tuple(stop_at)
     if seed is not None and not overrides:
         warn_of_unused_classes(scenario)
-    return Run(scenario, seed, overrides, record, tuple(checks), extend, observe, stop_at)
+    return Run(scenario, seed, overrides, record, checks, extend, observe, stop_at)
 
 
 class _Finished(NamedTuple):
@@ -135,6 +138,7 @@ class _FaultChecksum:
         self.checksum = crc32(msgspec.json.encode(event), self.checksum)
 
 
+@old_attributes(goal_met="finished", skipped="unused_overrides")
 class Run:
     """The result of a simulation.
 

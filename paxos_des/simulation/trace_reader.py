@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from paxos_des.checks.suite import Suite
-from paxos_des.errors import TraceError
+from paxos_des.errors import InputError, TraceError
 from paxos_des.protocol.trace_types import TraceTypes
 from paxos_des.runtime.commands import Command
 from paxos_des.runtime.messages import Redirect, Reply, Request
@@ -24,6 +24,7 @@ from paxos_des.scenario.protocols import definition_without_code
 from paxos_des.sim.events import DurableEvent, SendEvent, TraceEvent, event_types
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_CLASSES, TraceHeader
 from paxos_des.support.files import short_path
+from paxos_des.support.first_release import compat
 from paxos_des.support.text import stream_lines
 
 LINE_MAX = 2**24
@@ -60,12 +61,26 @@ def _lines(path: Path) -> Iterator[bytes]:
     reason: object = "not a regular file"
     try:
         if path.is_file() or not path.exists():
-            yield from stream_lines(path, LINE_MAX)
+            yield from _in_current_form(stream_lines(path, LINE_MAX), path)
             return
+    except InputError:
+        raise
     except (OSError, ValueError) as error:  # a ValueError if the path contains a null byte
         reason = error.strerror if isinstance(error, OSError) else error
     message = f"cannot read trace {short_path(path)}: {reason}"
     raise TraceError(message)
+
+
+def _in_current_form(lines: Iterator[bytes], path: Path) -> Iterator[bytes]:
+    first, header = next(lines, b""), None
+    with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        header = msgspec.json.decode(first)
+    match header:
+        case {"format": "paxos-des-trace", "version": 1, "scenario": {"values": _}}:
+            yield from compat("old_traces").translate_trace(header, lines, path)
+        case _:
+            yield first
+            yield from lines
 
 
 def _header(line: bytes, path: Path) -> TraceHeader:

@@ -25,6 +25,7 @@ from paxos_des.scenario.parse import Duration, DurationOrZero
 from paxos_des.scenario.rules import Table
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.files import short_path
+from paxos_des.support.first_release import OLD_PLAN_KEYS, compat
 from paxos_des.sweep.metrics import COLUMNS
 
 POINTS_MAX = 1_000_000
@@ -142,6 +143,8 @@ def read_plan(path: str | Path) -> dict[str, Any]:
     path = Path(path)
     where, folder = short_path(path), path.parent
     found = parse.read_toml(path)
+    if is_old_plan(found):
+        return dict(compat("old_plans").sweep_arguments(path))
     plan: PlanFile = parse.convert(found, PlanFile, where)
     if not plan.vary:
         parse.reject(f"{where}, vary", plan.vary, "one key or more, with their values")
@@ -158,6 +161,11 @@ def read_plan(path: str | Path) -> dict[str, Any]:
             vary[column] = [resolve_paths({column: one}, folder)[column] for one in levels]
     settings = {key: value for key, value in found.items() if key in SETTINGS}
     return {"vary": vary, "scenario": scenario.replace(**keys), **settings}
+
+
+def is_old_plan(keys: Mapping[str, object]) -> bool:
+    """Return whether a plan is of version 0.1.0."""
+    return "vary" not in keys and not OLD_PLAN_KEYS.isdisjoint(keys)
 
 
 def parse_vary(text: str) -> tuple[str, list[Any]]:

@@ -6,6 +6,7 @@ Only here are Hypothesis and pytest imported: `pip install hypothesis pytest`.
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.support.extras import require_packages
+from paxos_des.support.first_release import old_names
 from paxos_des.support.lazy_imports import lazy_getattr
 
 if TYPE_CHECKING:
@@ -41,12 +42,16 @@ _find = lazy_getattr(
         "runs": "paxos_des.testing.strategies",
     },
 )
+_find_old = old_names(
+    __name__, "Case", "FaultPlan", "Schedule", "UnsafeError", "Workload", "fault_plans", "networks",
+    "schedules", "workloads",
+)  # fmt: skip
 
 
 def __getattr__(name: str) -> Any:  # noqa: ANN401 - any object
     if name in ("ClusterMachine", "runs", "scenarios"):
         require_packages(f"paxos_des.testing.{name}", "hypothesis")
-    return _find(name)
+    return _find(name) if name in __all__ else _find_old(name)
 
 
 def __dir__() -> list[str]:

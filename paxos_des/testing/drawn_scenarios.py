@@ -12,6 +12,7 @@ from paxos_des.protocol.scenario_space import Keys
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.simulation.untested import unused_classes
+from paxos_des.support.first_release import compat
 from paxos_des.testing.engine import untimed
 
 Picks = dict[str, Keys]
@@ -30,6 +31,8 @@ def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
     A keyword fixes a key of `Scenario`, or is a strategy for it. The other keys are drawn to fit.
     If no scenario does, drawing is a ScenarioError.
     """
+    if fixed.keys() & {"acceptors_max", "leaders_max"}:
+        fixed = compat("old_strategies").without_maximums(fixed)
     drawn = {key: one for key, one in fixed.items() if isinstance(one, st.SearchStrategy)}
     make = partial(_Fitter, fixed)
     return _scenarios(drawn, make if drawn else cache(make))

@@ -7,6 +7,9 @@ from shlex import quote
 from paxos_des.failure import Failure
 from paxos_des.failure.verdict import replay_failure
 from paxos_des.report.failure_text import failure_page
+from paxos_des.support.first_release import old_names
+
+__getattr__ = old_names(__name__, "assert_mended")
 
 
 def assert_fixed(path: str | Path, *, trust: bool = False) -> None:

@@ -17,8 +17,10 @@ from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.run import Run, simulate
 from paxos_des.simulation.simulation import Simulation
+from paxos_des.support.first_release import old_attributes
 
 
+@old_attributes("fail", "heal", "trace", mend="heal_link")
 class LiveCluster:
     """A simulated cluster with its checks. Time passes only in `advance`.
 
@@ -109,8 +111,11 @@ class LiveCluster:
             with self._simulation.guarded():
                 self._injector.apply(found)
 
-    def request(self, client: NodeId) -> None:
+    def request(self, client: NodeId, operation: None = None) -> None:
         """Let a client send the next request of the scenario's workload."""
+        if operation is not None:  # as in version 0.1.0
+            message = "request takes only the client: the scenario's `operations` say what it asks"
+            raise InputError(message)
         self.inject(request=client)
 
     def crash(self, name: NodeId) -> None:

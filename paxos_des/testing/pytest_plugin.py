@@ -5,10 +5,14 @@ and changes no file and no environment variable.
 """
 
 import os
+import sys
+from argparse import SUPPRESS
 from contextlib import suppress
 from pathlib import Path
 from tempfile import gettempdir
 from typing import TYPE_CHECKING
+
+from paxos_des.support.first_release import compat
 
 if TYPE_CHECKING:
     import pytest
@@ -26,11 +30,28 @@ def pytest_addoption(parser: "pytest.Parser") -> None:
         metavar="FOLDER",
         help="where failures are saved (default: in pytest's cache)",
     )
+    # Options of version 0.1.0.
+    parser.addoption("--paxos-seed", type=int, default=0, help=SUPPRESS)
+    parser.addoption("--paxos-replay", action="append", help=SUPPRESS)
+    parser.addoption("--paxos-profile", help=SUPPRESS)
 
 
 def pytest_configure(config: "pytest.Config") -> None:
     _CONFIGS.append(config)
     config.add_cleanup(lambda: _CONFIGS.remove(config))
+    if profile := config.getoption("--paxos-profile") or os.environ.get("PAXOS_DES_PROFILE"):
+        compat("old_pytest").use_profile(config, profile)
+    if config.getoption("--paxos-replay"):
+        config.pluginmanager.register(compat("old_pytest").ReplayPlugin())
+
+
+def _old_fixture(request: "pytest.FixtureRequest") -> object:
+    """Simulate as in version 0.1.0 of paxos_des. Use its `simulate` and `assert_safe` instead."""
+    return compat("old_pytest").PaxosFixture(request.config.getoption("--paxos-seed"))
+
+
+if "pytest" in sys.modules:  # `assert_safe` imports this module also without pytest
+    paxos = sys.modules["pytest"].fixture(_old_fixture, name="paxos")
 
 
 def failure_folder() -> Path:

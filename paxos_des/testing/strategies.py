@@ -12,6 +12,7 @@ from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.run import Run
+from paxos_des.support.first_release import compat, old_attributes
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,
     SHRINK_SECONDS,
@@ -34,7 +35,9 @@ _VIOLATIONS = frozenset(("violations", "first_violation"))
 _RESULTS = frozenset(("stats", "client_history", "trace"))
 
 
-def runs(scenario: Scenario | st.SearchStrategy[Scenario]) -> st.SearchStrategy[Run]:
+def runs(
+    scenario: Scenario | st.SearchStrategy[Scenario] | None = None, **old: object
+) -> st.SearchStrategy[Run]:
     """Return a strategy for runs of a scenario, or of drawn ones: `@given(runs(scenarios()))`.
 
     A run goes on after a violation, until histories disagree or a node raises an exception. Such an
@@ -47,6 +50,9 @@ def runs(scenario: Scenario | st.SearchStrategy[Scenario]) -> st.SearchStrategy[
     need are removed from the schedule, in at most half a minute. The example is shown as code for
     `@example(…)`.
     """
+    if scenario is None or old:
+        cases: st.SearchStrategy[Any] = compat("old_strategies").drawn_cases(scenario, **old)
+        return cases
     if isinstance(scenario, st.SearchStrategy):
         return _watched_run(scenario)
     return _watched_run(st.just(_require_scenario(scenario)))
@@ -135,6 +141,7 @@ def _schedule_of(scenario: Scenario, seed: int) -> tuple[Choice, ...]:
     return _simulate(scenario, seed, ()).unverified_schedule()
 
 
+@old_attributes("run")
 class DrawnRun(Run):
     """A run that records which attributes a test uses. Its simulation and checks do not count for
     the time limits of Hypothesis.

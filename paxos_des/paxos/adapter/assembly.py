@@ -19,7 +19,9 @@ from paxos_des.scenario.scenario import Scenario
 def cluster_config(scenario: Scenario) -> ClusterConfig:
     """Return what the roles are told of their scenario: mostly, its keys."""
     keys: dict[str, Any] = {
-        field.name: getattr(scenario, field.name, None) for field in fields(ClusterConfig)
+        field.name: getattr(scenario, field.name)
+        for field in fields(ClusterConfig)
+        if field.name not in ("session_window", "may_crash")
     }
     for name in ("max_slots", "snapshot_interval", "reconfiguration_lag"):
         keys[name] = keys[name] if isinstance(keys[name], int) else None

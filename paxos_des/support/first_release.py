@@ -1,0 +1,78 @@
+"""The ways into `paxos_des.compat`, which is imported only if something of version 0.1.0 is met."""
+
+import sys
+from collections.abc import Callable
+from importlib import import_module
+from typing import Any, TypeVar
+
+_Class = TypeVar("_Class", bound=type)
+
+OLD_CHECKS = frozenset(("integrity", "order", "progress", "never-unlearned"))
+OLD_PLAN_KEYS = frozenset(("axes", "sample", "cases", "metrics", "measure"))
+
+
+def is_old_scenario(keys: object) -> bool:
+    """Return whether version 0.1.0 has saved these keys. It saved all, also the unchanged ones."""
+    return isinstance(keys, dict) and "values" in keys and "requests" not in keys
+
+
+def compat(module: str) -> Any:  # noqa: ANN401 - a module
+    """Import a module of `paxos_des.compat`."""
+    return import_module(f"paxos_des.compat.{module}")
+
+
+class _OldAttribute:
+    """Reads another attribute. Unlike a property, it lets a subclass set one of the old name."""
+
+    def __init__(self, old: str, new: str | None) -> None:
+        self._old, self._new = old, new
+
+    def __get__(self, instance: object, owner: type) -> object:
+        if instance is None:
+            return self
+        return compat("old_methods").old_attribute(instance, self._old, self._new)
+
+
+def old_attributes(*methods: str, **names: str) -> Callable[[_Class], _Class]:
+    """Return a decorator that gives attributes of a class their old names too: `old="new"`.
+
+    `methods` are those in `compat.old_methods`.
+    """
+
+    def decorate(kind: _Class) -> _Class:
+        for old, new in (dict.fromkeys(methods) | names).items():
+            if not hasattr(kind, old):
+                setattr(kind, old, _OldAttribute(f"{kind.__name__}.{old}", new))
+        return kind
+
+    return decorate
+
+
+def old_names(module: str, *names: str) -> Callable[[str], Any]:
+    """Return a `__getattr__` for a module that had these names."""
+
+    def find(name: str) -> object:
+        if name not in names:
+            message = f"module {module!r} has no attribute {name!r}"
+            raise AttributeError(message)
+        return compat("old_imports").resolve_old_name(module, name)
+
+    return find
+
+
+class _OldModules:
+    def __init__(self, *prefixes: str) -> None:
+        self._prefixes = prefixes
+
+    def find_spec(self, name: str, *_: object, **__: object) -> Any:  # noqa: ANN401 - a ModuleSpec
+        if name.startswith(self._prefixes) and not name.startswith("paxos_des.compat"):
+            return compat("old_imports").spec_of(name)
+        return None
+
+
+def find_old_modules() -> None:
+    """Let Python ask `compat` for the modules of this package that do not exist."""
+    sys.meta_path.append(_OldModules("paxos_des."))
+    # Git leaves these folders behind with their `__pycache__`, and Python would import them.
+    removed = ("paxos_des.museum", "paxos_des.study", "paxos_des.report.figures")
+    sys.meta_path.insert(0, _OldModules(*removed))
