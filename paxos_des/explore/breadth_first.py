@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Callable
 from functools import cache
-from itertools import combinations_with_replacement
+from itertools import combinations_with_replacement, product
 from operator import sub
 from typing import Any
 
@@ -31,6 +31,8 @@ class BreadthFirst:
         self._places = {name: place for place, name in enumerate(running)}
         self._watched = [self._places[name] for name in judge.watched]
         self._last: tuple[ClusterState, Move] | None = None
+        self._opening: list[NodeStep] = []  # the crashes during the start that was tried last
+        self._openings: dict[ClusterState, list[NodeStep]] = {}
         self._within = cache(self._station_within)
 
     def run(self, tick: Callable[[], object]) -> None:
@@ -38,8 +40,16 @@ class BreadthFirst:
         # Who may crash is chosen first: the others need not keep messages for their next life.
         # The choices take turns, so that one with many states does not hide a bug of another.
         places = [self._places[name] for name in self._scope.crashing]
-        starts = map(self._start, combinations_with_replacement(places, self._scope.budget.crashes))
-        self.visited = dict.fromkeys(starts)
+        for crashing in combinations_with_replacement(places, self._scope.budget.crashes):
+            ways = [
+                self._local.starts(Life(name, None), crashing.count(at)).items()
+                for name, at in self._places.items()
+            ]
+            for starts in product(*ways):
+                tick()
+                start = self._start(crashing, starts)
+                self._openings.setdefault(start, self._opening)
+        self.visited = dict.fromkeys(self._openings)
         queues = [deque([start]) for start in self.visited]
         while any(queues):
             for todo in queues:
@@ -61,29 +71,40 @@ class BreadthFirst:
     def path(self) -> list[NodeStep]:
         """Return the steps up to the last one that was tried."""
         steps: list[NodeStep] = []
-        last = self._last
+        last, opening = self._last, self._opening
         while last is not None:
             steps[:0] = last[1].steps
-            last = self.visited[last[0]]
-        return steps
+            last, opening = self.visited[last[0]], self._openings.get(last[0], [])
+        return opening + steps
 
-    def _start(self, crashing: tuple[int, ...]) -> ClusterState:
-        effects = [self._local.last_effect(Life(name, None)) for name in self._places]
+    def _start(
+        self, crashing: tuple[int, ...], starts: tuple[tuple[tuple[int, ...], Effect], ...]
+    ) -> ClusterState:
+        effects = [effect for _, effect in starts]
+        self._opening = [
+            NodeStep(name, None, Budget(crashes=len(torn)), torn=torn)
+            for name, (torn, _) in zip(self._places, starts, strict=True)
+            if torn
+        ]
         for effect in effects:
             if effect.error is not None:
                 raise ViolatedError(*effect.error)
         budget = self._scope.budget
         state: list[Any] = [
-            self._moves.station(one.states[0], (), _may(budget, crashing.count(at)))
+            self._moves.station(one.states[-1], (), _may(budget, crashing.count(at)))
             for at, one in enumerate(effects)
         ]
         state += [0, 0, budget, crashing]
+        for step in self._opening:
+            self._spend(state, self._places[step.node], step.cost)
         for effect in effects:
             self._spread(state, effect)
-        if self._watched:
-            state[_SEEN] = self._judge.watch(
-                0, tuple(effects[at].states[0] for at in self._watched)
-            )
+        if nodes := {at: effects[at].states[0] for at in self._watched}:
+            state[_SEEN] = self._judge.watch(0, tuple(nodes.values()))
+        for at in sorted(nodes):
+            for own in effects[at].states[1:]:
+                nodes[at] = own
+                state[_SEEN] = self._judge.watch(state[_SEEN], tuple(nodes.values()))
         return tuple(state)
 
     def _after(self, before: ClusterState, place: int, move: Move) -> ClusterState:
@@ -98,14 +119,17 @@ class BreadthFirst:
                 nodes = [own if at == place else stations[state[at]].state for at in self._watched]
                 state[_SEEN] = self._judge.watch(state[_SEEN], tuple(nodes))
         if cost is not FREE:
-            budget = state[_BUDGET] = Budget(*map(sub, state[_BUDGET], cost))
-            crashing = list(state[_CRASHING])
-            if cost.crashes:
-                crashing.remove(place)
-                state[_CRASHING] = tuple(crashing)
-            for at, station in enumerate(state[:_LEARNED]):
-                state[at] = self._within(station, budget, crashing.count(at))
+            self._spend(state, place, cost)
         return tuple(state)
+
+    def _spend(self, state: list[Any], place: int, cost: Budget) -> None:
+        budget = state[_BUDGET] = Budget(*map(sub, state[_BUDGET], cost))
+        crashing = list(state[_CRASHING])
+        for _ in range(cost.crashes):
+            crashing.remove(place)
+            state[_CRASHING] = tuple(crashing)
+        for at, station in enumerate(state[:_LEARNED]):
+            state[at] = self._within(station, budget, crashing.count(at))
 
     def _spread(self, state: list[Any], effect: Effect) -> None:
         for message in effect.sent:
@@ -121,4 +145,4 @@ class BreadthFirst:
 
 
 def _may(budget: Budget, crashes: int) -> Budget:
-    return Budget(*(min(1, left) for left in budget._replace(crashes=crashes)))
+    return Budget(crashes, min(1, budget.timeouts), min(1, budget.duplicates))

@@ -52,12 +52,16 @@ class Life(NamedTuple):
 class Effect(NamedTuple):
     """What an event does. States, messages and facts are numbers."""
 
-    states: tuple[int, ...]  # through which the node goes: two if it crashes after a handler
+    states: tuple[int, ...]  # through which the node goes: several if it crashes after a handler
     sent: tuple[int, ...] = ()
     facts: tuple[int, ...] = ()
     writes: int = 0
     has_answer: bool = False
     error: tuple[str, str] | None = None
+
+
+Starts = dict[tuple[int, ...], Effect]
+"""The ways to start. A key has, for each crash during the start, how many writes became durable."""
 
 
 class LocalStates:
@@ -130,21 +134,38 @@ class LocalStates:
     def _effect(self, state: int, number: int) -> Effect:
         return self.last_effect(self._longer(state, number))
 
-    def _crash(self, state: int, number: int | None = None, durable: int = 0) -> Effect:
-        """Return the effect of a crash and a restart. With an input, the node handles that first,
-        and only so many of its writes become durable.
+    def starts(self, life: Life, crashes: int) -> Starts:
+        """Return the effects of the start of a life, with at most so many crashes in it."""
+        whole = self.last_effect(life)
+        found: Starts = {(): whole}
+        for durable in range(whole.writes if crashes else 0):
+            for torn, effect in self._tear(life, whole, durable, crashes).items():
+                found[durable, *torn] = effect
+        return found
+
+    def _crash(
+        self, state: int, crashes: int, number: int | None = None, durable: int = 0
+    ) -> Starts:
+        """Return the effects of one of the crashes that are left, and a restart. With an input, the
+        node handles that first, and only so many of its writes become durable.
         """
         if number is None:
             probe = self.probe(self.lives[state])
-            return self.last_effect(Life(probe.name, tuple(probe.disk)))
-        whole, probe = self.effect(state, number), self.probe(self._longer(state, number))
+            return self.starts(Life(probe.name, tuple(probe.disk)), crashes - 1)
+        return self._tear(self._longer(state, number), self.effect(state, number), durable, crashes)
+
+    def _tear(self, life: Life, whole: Effect, durable: int, crashes: int) -> Starts:
+        probe = self.probe(life)
         sent, facts = probe.cuts[durable]
-        restart = self.last_effect(Life(probe.name, tuple(probe.disk[: durable - whole.writes])))
-        return restart._replace(
-            states=whole.states + restart.states,
-            sent=whole.sent[:sent] + restart.sent,
-            facts=whole.facts[:facts] + restart.facts,
-        )
+        next_life = Life(probe.name, tuple(probe.disk[: durable - whole.writes]))
+        return {
+            torn: restart._replace(
+                states=whole.states + restart.states,
+                sent=whole.sent[:sent] + restart.sent,
+                facts=whole.facts[:facts] + restart.facts,
+            )
+            for torn, restart in self.starts(next_life, crashes - 1).items()
+        }
 
     def ignores(self, state: int, number: int) -> bool:
         """Whether an input changes nothing. After a write, a crash could still show it."""

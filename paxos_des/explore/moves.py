@@ -18,7 +18,7 @@ from functools import cache
 from typing import NamedTuple
 
 from paxos_des.errors import InputError
-from paxos_des.explore.local_states import Effect, LocalStates, Numbering
+from paxos_des.explore.local_states import Effect, LocalStates, Numbering, Starts
 from paxos_des.explore.scope import Budget, Scope
 from paxos_des.names import NodeId
 from paxos_des.simulation.scheduled_run import allowed_actions
@@ -31,7 +31,7 @@ class Station(NamedTuple):
 
     state: int
     inbox: tuple[int, ...]
-    may: Budget  # 1 for each kind of event that is left
+    may: Budget  # the crashes that are left, and 1 for each other kind of event that is
 
 
 class NodeStep(NamedTuple):
@@ -41,6 +41,11 @@ class NodeStep(NamedTuple):
     input: int | None  # None: only a crash
     cost: Budget
     durable: int = 0  # writes of the handler before the crash
+    torn: tuple[int, ...] = ()  # the same for each crash while the node starts
+
+    @property
+    def is_first_start(self) -> bool:
+        return 0 < len(self.torn) == self.cost.crashes
 
 
 class Move(NamedTuple):
@@ -55,7 +60,7 @@ class Move(NamedTuple):
 class Moves:
     """The moves of all stations, in one round of a search.
 
-    `needed` holds the wrong guesses of earlier rounds: a state, whether a crash is left, and a
+    `needed` holds the wrong guesses of earlier rounds: a state, the crashes that are left, and a
     message. Without it, nothing is reduced.
     """
 
@@ -134,16 +139,21 @@ class Moves:
             is_noticed = is_noticed or step.cost is not FREE
             found[not (is_noticed or is_watched)].append(Move(after, effect, step.cost, (step,)))
 
+        def add_crash(starts: Starts, rest: tuple[int, ...], step: NodeStep) -> None:
+            for torn, effect in starts.items():
+                cost = step.cost._replace(crashes=1 + len(torn))
+                add(effect, rest, step._replace(cost=cost, torn=torn))
+
         for given, rest, cost in self._inputs(self.stations[station]):
             number = max(given, ~given)
             if not local.ignores(state, number):
                 effect = local.effect(state, number)
                 add(effect, rest, NodeStep(node, given, cost))
                 for durable in range(effect.writes if may.crashes else 0):
-                    step = NodeStep(node, given, cost._replace(crashes=1), durable)
-                    add(local.crash(state, number, durable), rest, step)
+                    step = NodeStep(node, given, cost, durable)
+                    add_crash(local.crash(state, may.crashes, number, durable), rest, step)
         if may.crashes:
-            add(local.crash(state), inbox, NodeStep(node, None, Budget(crashes=1)))
+            add_crash(local.crash(state, may.crashes), inbox, NodeStep(node, None, FREE))
         return found
 
     def _reached_silently(self, station: int) -> frozenset[int]:

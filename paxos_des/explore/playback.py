@@ -19,7 +19,9 @@ def failure_of_steps(
     scope: Scope, steps: Sequence[NodeStep], inputs: Sequence[Input]
 ) -> Failure | None:
     """Return the failure; None if the simulator cannot take these steps."""
-    steps_max = EVENTS_PER_STEP * (len(steps) + len(scope.scenario.node_names))
+    steps_max = EVENTS_PER_STEP * (
+        len(steps) + scope.budget.crashes + len(scope.scenario.node_names)
+    )
     script = _Playback(steps, inputs)
     run = run_scheduled(
         scope.scenario, script, scope.checks, steps_max=steps_max, seed=scope.seed, is_scripted=True
@@ -30,6 +32,13 @@ def failure_of_steps(
 
 
 def describe_node_step(step: NodeStep, inputs: Sequence[Input]) -> str:
+    torn = (f"it crashes before write {durable + 1} of its start" for durable in step.torn)
+    return "; ".join((_describe_event(step, inputs), *torn))
+
+
+def _describe_event(step: NodeStep, inputs: Sequence[Input]) -> str:
+    if step.is_first_start:
+        return f"{step.node} starts"
     if step.input is None:
         return f"{step.node} crashes and restarts"
     node, sender, content = inputs[max(step.input, ~step.input)]
@@ -59,15 +68,16 @@ class _Playback:
     def _choose(
         self, steps: Sequence[NodeStep], inputs: Sequence[Input]
     ) -> Iterator[tuple[Action, list[int]]]:
-        yield from self._fsyncs()
         for step in steps:
+            if not step.is_first_start:
+                yield from self._fsyncs()
             if step.input is not None:
                 yield from self._handle(step, inputs[max(step.input, ~step.input)])
-            if step.cost.crashes:
-                kinds = ("fsync", "crash", "restart") if step.durable else ("crash", "restart")
-                for kind in kinds:
+            first = (step.durable,) if step.cost.crashes > len(step.torn) else ()
+            for durable in first + step.torn:
+                for kind in ("fsync", "crash", "restart") if durable else ("crash", "restart"):
                     yield "happen", self._find(kind, step.node)
-            yield from self._fsyncs()
+        yield from self._fsyncs()
 
     def _handle(self, step: NodeStep, given: Input) -> Iterator[tuple[Action, list[int]]]:
         wanted = given.sender, state_key(given.content)

@@ -57,10 +57,7 @@ class Probe:
         except BaseException as error:  # noqa: BLE001 - a bug of the protocol
             _, text, calls = describe_exception(error)
             if isinstance(error, _UnsupportedError) or DIFFERS in text:
-                place = next((one for one in calls[::-1] if not one.startswith("functools")), "")
-                why = str(error).partition(":")[0]
-                message = f"cannot explore {self.name}: {why} ({place}); use fuzz"
-                raise InputError(message) from None
+                _refuse(self.name, str(error).partition(":")[0], calls)
             self.error = "no-exceptions", f"{self.name}: {text}"
         while self.outbox is not None and self.outbox.is_pending:
             self.cuts.append((len(self.sent), len(self.learned)))
@@ -101,7 +98,11 @@ class Probe:
         elif kind is CompleteEvent:
             self.has_answer |= fields[1] == "ok"
         elif kind is ErrorEvent:
-            self.error = self.error or (fields[0], fields[2])
+            check, _, text, calls = fields
+            raised, _, why = text.partition(": ")
+            if raised == _UnsupportedError.__name__:
+                _refuse(f"the invariant {check}", why, calls)
+            self.error = self.error or (check, text)
 
     def record_emitted(self, event: object) -> None:
         """Ignore it: no check of a search reads it."""
@@ -126,6 +127,12 @@ HANDLER_CALLERS.append(Probe.handle.__code__)
 
 def _unsupported(why: str) -> NoReturn:
     raise _UnsupportedError(why)
+
+
+def _refuse(what: str, why: str, calls: tuple[str, ...]) -> NoReturn:
+    place = next((one for one in calls[::-1] if not one.startswith("functools")), "")
+    message = f"cannot explore {what}: {why} ({place}); use fuzz"
+    raise InputError(message) from None
 
 
 def place_in_class(kind: type, name: str) -> str:

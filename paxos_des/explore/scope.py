@@ -19,6 +19,8 @@ from paxos_des.values import state_key
 REQUESTS_MAX, REQUESTS = 4, 2
 """A scenario with more requests than the first number gets the second."""
 OPERATION_SEEDS = 20
+TIMEOUTS_OF_RETRY = 2
+"""A client repeats a request that has been open from one timeout to the next."""
 
 
 class Budget(NamedTuple):
@@ -101,9 +103,13 @@ class Scope:
     def not_covered(self) -> tuple[str, ...]:
         spared = [one for one in self.scenario.roles.servers if one not in self.crashing]
         operations = [one for its in self.operations(self.seed).values() for one in its]
+        asking = "requests that go to another node first"
+        if self.budget.timeouts < TIMEOUTS_OF_RETRY:
+            asking += f", and their retries, which need {TIMEOUTS_OF_RETRY} timeouts"
         return (
             "more nodes, requests, crashes, timeouts or duplicates",
             *([f"other operations than {', '.join(map(repr, operations))}"] if operations else []),
+            *([asking] if operations else []),
             f"crashes of {', '.join(('clients', *spared))}",
             "damaged disks, and invariants while a node is down",
             "all other checks, such as linearizability and liveness",

@@ -135,6 +135,79 @@ def test_a_bug_is_found_with_the_budget_that_it_needs(protocol, needs):
     assert explore(pair_of(protocol)).verdict == ("ok" if needs else "violated")
 
 
+class FormatsAtStart(WritesInTwoSteps):
+    def on_start(self):
+        super().on_start()
+        self.on_message()
+
+
+class FormatsAtRestart(Receiver):
+    def on_message(self, *_):
+        pass
+
+    def on_restart(self):
+        WritesInTwoSteps.on_restart(self)
+        WritesInTwoSteps.on_message(self)
+
+
+class Announces(Node):
+    params = {"is_early": True}  # noqa: RUF012
+
+    def on_start(self):
+        life = self.storage.get("life", 0) + 1
+        if not self.params["is_early"]:
+            self.storage["life"] = life
+        self.send(self.peers, Ping(life))
+        self.storage["life"], self.heard = life, set()
+
+    def on_message(self, _, ping):
+        assert ping not in self.heard
+        self.heard.add(ping)
+        self.learned(0, "heard")
+
+
+@pytest.mark.parametrize("full", [False, True])
+@pytest.mark.parametrize(
+    ("protocol", "crashes"), [(FormatsAtStart, 1), (FormatsAtRestart, 2), (Announces, 1)]
+)
+def test_a_node_crashes_before_the_writes_of_its_start(protocol, crashes, full):
+    found = explore(pair_of(protocol), crashes=crashes, full=full)
+
+    assert found.failure.replay().verdict == "violated"
+    assert "of its start" in found.steps[0]
+    assert explore(pair_of(protocol), crashes=crashes - 1, full=full).verdict == "ok"
+
+
+def test_what_a_start_sends_after_a_lost_write_is_lost():
+    assert (
+        explore(pair_of(Announces).replace(params={"is_early": False}), crashes=2).verdict == "ok"
+    )
+
+
+def test_an_invariant_that_reads_the_time_is_refused():
+    def is_early(nodes):
+        assert nodes[0].now < 1e9
+
+    class Timed(CountsTwice):
+        invariants = (is_early,)
+
+    with pytest.raises(InputError, match=r"is-early: it reads the time \(test_explore.py, line"):
+        explore(pair_of(Timed))
+
+
+def test_the_answer_says_if_no_client_retries():
+    class Once(Node):
+        def on_request(self, request):
+            assert self.name == "node-0"
+            self.reply(request)
+
+    few, enough = (explore(pair_of(Once), requests=1, timeouts=count) for count in (1, 2))
+
+    assert (few.verdict, enough.verdict) == ("ok", "violated")
+    assert "retries" in str(few.scope.not_covered)
+    assert "retries" not in str(enough.scope.not_covered)
+
+
 @pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 300), marks=slow)])
 def test_reductions_lose_no_outcome_of_a_random_protocol(seeds):
     for seed in seeds:
