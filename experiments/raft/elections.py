@@ -26,3 +26,46 @@ class Trial(Raft):
         """Answer when there is a new leader, which ends the trial."""
         if self.role == "leader" and self.current_term > 1:
             self.reply(request, counter(None, request.operation)[1])
+
+
+# Stored plans name these classes. New plans set the params of `Raft` instead.
+
+
+class From150To150(Trial):
+    election_timeout = 0.150, 0.150
+
+
+class From150To151(Trial):
+    election_timeout = 0.150, 0.151
+
+
+class From150To155(Trial):
+    election_timeout = 0.150, 0.155
+
+
+class From150To175(Trial):
+    election_timeout = 0.150, 0.175
+
+
+class From150To200(Trial):
+    election_timeout = 0.150, 0.200
+
+
+class From150To300(Trial):
+    election_timeout = 0.150, 0.300
+
+
+class From100To200(Trial):
+    election_timeout = 0.100, 0.200
+
+
+class From50To100(Trial):
+    election_timeout = 0.050, 0.100
+
+
+class From25To50(Trial):
+    election_timeout = 0.025, 0.050
+
+
+class From12To24(Trial):
+    election_timeout = 0.012, 0.024
