@@ -51,6 +51,7 @@ nav:
       - Python API: reference/python.md
       - Commands: reference/commands.md
       - Formats and compatibility: formats.md
+      - Version 0.1.0: version-0.1.md
       - Limits: limits.md
       - Performance: performance.md
       - Scenario keys: reference/scenario-keys.md

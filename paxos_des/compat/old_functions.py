@@ -15,8 +15,11 @@ from paxos_des.report.ascii_diagram import LINES_MAX, diagram_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.shrink.causal_core import RUNS_MAX, CausalCoreSearch, causal_core
+from paxos_des.shrink.event_script import EventName
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.run import Run
+from paxos_des.simulation.scheduled_run import without_timed_faults
 from paxos_des.support.first_release import old_attributes
 
 old_attributes(finds="bugs")(FuzzReport)
@@ -49,6 +52,29 @@ def spareable(failure: Failure) -> tuple[object, ...]:
 
 def is_one_minimal(failure: Failure) -> bool:
     return not spareable(failure)
+
+
+class VerifiedCore(NamedTuple):
+    """A causal core, whether none of its events can be removed, and the runs that verified this."""
+
+    events: tuple[EventName, ...]
+    is_minimal: bool
+    replays: int
+
+    def __bool__(self) -> bool:
+        return bool(self.events)
+
+    def to_dicts(self) -> tuple[dict[str, Any], ...]:
+        return tuple(event.to_dict() for event in self.events)
+
+
+def verified_core(failure: Failure) -> VerifiedCore:
+    events = causal_core(failure)
+    if not events:
+        return VerifiedCore((), is_minimal=False, replays=0)
+    search = CausalCoreSearch(without_timed_faults(failure.scenario), failure, RUNS_MAX)
+    events = tuple(search.shrink(list(events)))
+    return VerifiedCore(events, not search.is_over, search.runs)
 
 
 def hunt(

@@ -30,7 +30,7 @@ HOMES: dict[str, dict[str, str]] = {
     },
     "engine.words": {"sim.describe": "says=describe"},
     "engine.world": {"sim.environment": "World=DeterministicEnvironment"},
-    "explore.core": {"shrink.causal_core": "causal_core"},
+    "explore.core": {"compat.old_functions": "causal_core=verified_core"},
     "explore.hunt": {"compat.old_functions": "hunt"},
     "explore.pooled": {
         "simulation.scheduled_run": "PooledRun=ScheduledRun pooled_scenario=schedulable steps_of"
@@ -116,7 +116,7 @@ HOMES: dict[str, dict[str, str]] = {
 
 SUCCESSORS = {
     "checks": "paxos_des.checks",
-    "cluster": "paxos_des.scenario, and Scenario(protocol=Class) for a protocol of your own",
+    "cluster": "paxos_des.scenario.protocols, or Scenario(protocol=Class) for your own protocol",
     "engine": "paxos_des.sim",
     "explore": "paxos_des.fuzz.fuzz and paxos_des.shrink.shrink",
     "explore.pooled": "paxos_des.simulation.scheduled_run.run_scheduled",

@@ -253,7 +253,7 @@ class Plan:
             chosen = [chosen[round(at * (count - 1) / max(1, most - 1))] for at in range(most)]
         base = self._changed(self._changed(Scenario().to_dict(), file.scenario), case.scenario)
         for levels in chosen:
-            keys, cells = base | {"name": self.name}, {}
+            keys, cells = base | {"name": self.name}, dict[str, Any]()
             for its_cells, changes in levels:
                 keys, cells = self._changed(keys, changes), cells | its_cells
             keys = self._changed(keys, self._quick.scenario)
@@ -261,7 +261,7 @@ class Plan:
 
     def _changed(self, keys: _Keys, changes: _Keys) -> _Keys:
         changes = resolve_paths(Translation().scenario(changes), self.folder)
-        if start := changes.pop("from", None):
+        if start := str(changes.pop("from", "")):
             is_file = start.endswith(".toml")
             keys = (
                 Scenario.load(self.folder / start) if is_file else Scenario.named(start)

@@ -61,8 +61,8 @@ class RoleNode(Node):
     def __init__(self, role: object, leadership: Leadership | None = None) -> None:
         self.role: Any = role
         self._leadership = leadership
-        if hasattr(role, "on_nothing"):
-            self.on_nothing = lambda: self._do(self.role.on_nothing())
+        if idle := getattr(role, "on_nothing", None):
+            self.on_nothing = lambda: self._do(idle())
 
     @property
     def history(self) -> object:

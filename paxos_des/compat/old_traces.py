@@ -8,7 +8,7 @@ import msgspec
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.compat import renames
-from paxos_des.compat.notices import notify_of_digest
+from paxos_des.compat.notices import notify_of_digest, renamed
 from paxos_des.compat.old_failures import DAMAGE, stored_as
 from paxos_des.compat.old_keys import Translation, saved_keys
 from paxos_des.errors import TraceError
@@ -20,6 +20,21 @@ _CHECKS = tuple(name for name in CHECKS if name not in ("proposals", "no-excepti
 FIELDS = {"n": "index", "at_us": "time_us", "deed": "action", "chain": "history_hash"}
 EVENTS = {"adopt": "phase1-complete", "forget": "truncate", "note": "emit"}
 REASONS = {"drop": "loss", "cut": "partition", "miss": "down", "ignore": "stopped"}
+
+
+class EntryWithOldKeys(dict[str, Any]):
+    """An entry of a new trace, for an old program."""
+
+    def __missing__(self, key: str) -> object:
+        new = (FIELDS | {"record": "value"}).get(key, key)
+        if key == "record" and "item" in self and not isinstance(self.get(new), dict):
+            key += ": leaders and clients now have durable events too; use `item` and `value`"
+        elif new in self:
+            renamed(f"the trace field {key}", new)
+            return self[new]
+        if key in ("message", "peer", "envelope"):
+            key += ": since version 0.1.0, use `message`, `to` and `delays_us` of the send event"
+        raise KeyError(key)
 
 
 def translate_trace(header: dict[str, Any], lines: Iterator[bytes], path: Path) -> Iterator[bytes]:

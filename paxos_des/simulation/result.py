@@ -19,6 +19,7 @@ from paxos_des.scenario.user_code import hashes_of_classes
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, PrimaryEvent
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, Trace, TraceHeader
+from paxos_des.support.first_release import entry_reader
 
 _entry_of = msgspec.json.Decoder(dict[str, Any]).decode
 
@@ -57,10 +58,10 @@ class RunTrace:
         return len(self._lines)
 
     def __getitem__(self, number: int) -> dict[str, Any]:
-        return _entry_of(self._lines[number])
+        return entry_reader(_entry_of)(self._lines[number])
 
     def __iter__(self) -> Iterator[dict[str, Any]]:
-        return map(_entry_of, self._trace.lines())
+        return map(entry_reader(_entry_of), self._trace.lines())
 
     def save(self, path: str | Path) -> None:
         """Write the header and the entries to a file, as JSON Lines."""

@@ -60,6 +60,14 @@ def old_names(module: str, *names: str) -> Callable[[str], Any]:
     return find
 
 
+def entry_reader(read: Callable[[bytes], dict[str, Any]]) -> Callable[[bytes], dict[str, Any]]:
+    """Return a reader of trace entries. For a program with old imports, they know old keys too."""
+    if "paxos_des.compat.old_imports" not in sys.modules:
+        return read
+    kind = compat("old_traces").EntryWithOldKeys
+    return lambda line: kind(read(line))
+
+
 class _OldModules:
     def __init__(self, *prefixes: str) -> None:
         self._prefixes = prefixes

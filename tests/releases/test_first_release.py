@@ -203,6 +203,14 @@ def test_what_is_gone_says_what_to_use(line):
         exec(f"from paxos_des.{line}")  # noqa: S102
 
 
+def test_a_program_with_old_imports_reads_old_fields_of_a_trace():
+    entry = next(one for one in simulate(DUEL).trace if one.get("item") == "promises")
+
+    assert (entry["at_us"], entry["record"]["type"]) == (entry["time_us"], "Promised")
+    with pytest.raises(KeyError, match="of the send event"):
+        entry["envelope"]
+
+
 def test_the_effects_that_a_role_returns_are_what_its_node_does():
     class Volatile(AcceptorRole):
         def _on_accept(self, source, accept):
