@@ -1,9 +1,12 @@
 """A replicated log on raftos, a Raft library for asyncio that sends datagrams."""
 
 import asyncio
+import logging
 from types import SimpleNamespace
 
 from paxos_des import Program
+
+logging.getLogger("raftos").setLevel(logging.ERROR)
 
 # raftos uses two things that Python has removed since.
 REMOVED = {"Queue": lambda **_: asyncio.Queue(), "futures": asyncio}

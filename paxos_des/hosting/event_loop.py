@@ -3,6 +3,7 @@
 # ruff: noqa: ANN401 - the signatures are those of asyncio
 
 import asyncio
+import sys
 from asyncio.selector_events import BaseSelectorEventLoop
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -47,8 +48,17 @@ class NodeLoop(BaseSelectorEventLoop):
         """Run the callbacks that are due, and return whether there are further ones."""
         if not (self._ready or self._scheduled or self._selector._fd_to_key):
             return False
-        self._run_once()  # type: ignore[attr-defined]
+        hooks = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(None, self._close_generator)
+        try:
+            self._run_once()  # type: ignore[attr-defined]
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
         return bool(self._ready or self._selector.select(0))
+
+    def _close_generator(self, generator: Any) -> None:
+        if self._system.is_running:
+            self.create_task(generator.aclose())
 
     def next_timer_us(self) -> int | None:
         due = [timer.when() for timer in self._scheduled if not timer.cancelled()]

@@ -42,7 +42,7 @@ class Program(Node):
         Exceptions that may end a task or a callback of asyncio. Others violate `no-exceptions`.
     """
 
-    packages: ClassVar[Sequence[str]] = ()
+    packages: ClassVar[Sequence[str]]
     tick_interval: float = 0.05
     tolerated: tuple[type[BaseException], ...] = (
         ConnectionError,
@@ -66,7 +66,7 @@ class Program(Node):
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
         for name in ("packages", "tolerated"):
-            if isinstance(getattr(cls, name), list):
+            if isinstance(getattr(cls, name, None), list):
                 setattr(cls, name, tuple(getattr(cls, name)))
         if cls.on_request is not Node.on_request:
             cls.on_request = _as_event(cls.on_request)  # type: ignore[method-assign]
@@ -212,8 +212,9 @@ def _as_event(handler: Callable[..., object]) -> Any:
 def _require_usable(kind: type[Program]) -> None:
     """Raise a ScenarioError for an adapter whose library would not run as its author expects."""
     where = f"{kind.__name__}.packages"
-    if not isinstance(kind.packages, tuple):
-        raise ScenarioError(mismatch(where, "a list of names", short_repr(kind.packages)))
+    if not isinstance(packages := getattr(kind, "packages", None), tuple):
+        expected = "a list with the names of the library's packages"
+        raise ScenarioError(mismatch(where, expected, short_repr(packages)))
     for name in kind.packages:
         if not str(name).isidentifier() or (name not in sys.modules and not find_spec(name)):
             expected = "a top-level package that can be imported"

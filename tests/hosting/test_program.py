@@ -163,6 +163,25 @@ def test_log_handlers_end_with_their_node(host):
     assert not Path("guest.log").exists()
 
 
+@pytest.mark.filterwarnings("error")
+def test_groups_waits_and_generators_of_asyncio(host):
+    source = """
+        import asyncio
+        async def numbers(found):
+            try: yield 1
+            finally: found.append(await asyncio.sleep(0, "closed"))
+        async def main(node):
+            tasks = [asyncio.create_task(asyncio.sleep(0.1, n)) for n in range(9)]
+            found = [task.result() for task in (await asyncio.wait(tasks))[0]]
+            async for _ in numbers(found): break
+            async with asyncio.timeout(9), asyncio.TaskGroup() as group:
+                group.create_task(asyncio.wait_for(asyncio.sleep(2), 5))
+            return found
+    """
+    assert host(source, faults=CRASH) == [[*range(9), "closed"]]
+    gc.collect()
+
+
 def test_another_thread_keeps_the_real_files(tmp_path):
     asked, done = threading.Lock(), threading.Lock()
     asked.acquire(), done.acquire()
@@ -212,7 +231,7 @@ def test_tcp_needs_ordered_links():
 @pytest.mark.parametrize("kinds", [[], [ZeroDivisionError]])
 def test_a_task_that_fails_is_a_violation_unless_it_is_tolerated(kinds):
     class Failing(Program):
-        tolerated = kinds
+        packages, tolerated = (), kinds
 
         async def on_request(self, _):
             await asyncio.sleep(0.1)
@@ -229,7 +248,8 @@ def test_a_task_that_fails_is_a_violation_unless_it_is_tolerated(kinds):
         ({"packages": ["no_such_guest"]}, "can be imported"),
         ({"packages": ["pytest"]}, "all nodes would share pytest"),
         ({"packages": ["os"]}, "outside the standard library"),
-        ({"on_start": lambda _: None}, "got on_start"),
+        ({}, "expected a list"),
+        ({"packages": [], "on_start": lambda _: None}, "got on_start"),
     ],
 )
 def test_a_wrong_adapter_is_explained(attributes, said):

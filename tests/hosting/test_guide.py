@@ -1,0 +1,58 @@
+"""The example of the guide, with every command."""
+
+import json
+from pathlib import Path
+
+import pytest
+from pages import blocks, run_python, type_all
+
+PAGE = (Path(__file__).parents[2] / "docs" / "libraries.md").read_text(encoding="utf-8")
+LIBRARY, ADAPTER = blocks("python", PAGE)
+PASSING, FAILING = blocks("text", PAGE)[0].splitlines()
+OPTIONS = "--protocol adapter.py:Tickets --set transport=ordered --set requests=4"
+pytestmark = pytest.mark.slow
+
+
+def typed(folder, library, *commands):
+    (folder / "tickets.py").write_text(library)
+    (folder / "adapter.py").write_text(ADAPTER)
+    (folder / ".venv").unlink(missing_ok=True)
+    return list(type_all("\n".join(("```console", *commands, "```\n")), folder))[1:]
+
+
+def test_the_missing_fsync_is_found_shown_and_mended(tmp_path):
+    replay = "$ paxos-des replay found/*.json"
+    done = typed(tmp_path, LIBRARY, PASSING, FAILING, replay)
+    assert [one.code for one in done] == [0, 1, 1], done
+    [file] = tmp_path.glob("found/*.json")
+    assert json.loads(file.read_text())["found"]["libraries"] == "tickets"
+
+    mended = "import os\n" + LIBRARY.replace('write(b".")', 'write(b"."); os.fsync(file)')
+    [again] = typed(tmp_path, mended, FAILING.replace("found", "again"))
+    assert again.code == 0, again
+    assert not (tmp_path / "issued").exists()
+
+
+@pytest.mark.parametrize(
+    "command", ["run", "fuzz --seeds 0:2", "sweep --vary clients=1,2 --replications 1 --out table"]
+)
+def test_a_gap_makes_a_command_unknown(tmp_path, command):
+    library = "import time; time.sleep(1)\n" + LIBRARY
+    [(_, code, output)] = typed(tmp_path, library, f"$ paxos-des {command} {OPTIONS}")
+    assert code == 3, output
+    assert "not simulated (tickets.py, line 1" in output
+
+
+def test_hypothesis_draws_runs(tmp_path):
+    typed(tmp_path, LIBRARY)
+    source = """
+from hypothesis import given, settings
+from paxos_des.testing import assert_histories_agree, runs, scenarios
+@settings(max_examples=10, deadline=None, derandomize=True)
+@given(runs(scenarios(protocol="adapter.py:Tickets", transport="ordered")))
+def test(run):
+    assert_histories_agree(run)
+    print(run.stats.messages)
+test()
+"""
+    assert "'Ticket'" in run_python(source, tmp_path)
