@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 _CLOSE_ATTEMPTS = 10
 
 
-def _nothing(*_: Any) -> Any:
+def _nothing(*_: Any, **__: Any) -> Any:
     """Stand for a method that wakes another thread or handles signals."""
 
 
@@ -83,7 +83,7 @@ class NodeLoop(BaseSelectorEventLoop):
         for transport in list(self._transports.values()):  # type: ignore[attr-defined]
             transport._sock, transport._closing = None, True  # or it warns that it is open
 
-    def call_soon(self, callback: Any, *arguments: Any, context: Any = None) -> Any:  # type: ignore[override]
+    def call_soon(self, callback: Any, *arguments: Any, context: Any = None) -> Any:
         if not self._system.is_current:
             return None  # the garbage collector has no effect
         task = getattr(callback, "__self__", None)

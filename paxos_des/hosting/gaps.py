@@ -3,10 +3,9 @@
 import os
 import sys
 import threading
-from collections.abc import Callable
 from functools import cache
 from traceback import walk_stack
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from paxos_des.errors import InputError, NotSimulatedError, describe_call
 
@@ -75,7 +74,7 @@ def gap(what: str) -> NoReturn:
     abandon(NotSimulatedError(f"{name} uses {what}, which is not simulated{next(calls, '')}"))
 
 
-def gap_function(what: str) -> Callable[..., NoReturn]:
+def gap_function(what: str) -> Any:  # noqa: ANN401 - it stands for any function
     return lambda *_, **__: gap(what)
 
 

@@ -178,7 +178,7 @@ class _Patch:
 
 _PATCHES = [
     _Patch(module, functions, _CLASSES.get(module, {}))
-    for module, functions in ({name: {} for name in _CLASSES} | _functions()).items()
+    for module, functions in ({name: dict[str, Any]() for name in _CLASSES} | _functions()).items()
     if find_spec(module.partition(".")[0])
 ]
 

@@ -8,6 +8,7 @@ import pytest
 from pages import ROOT
 
 from paxos_des import Scenario, simulate
+from paxos_des.checks.suite import CHECKS
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 
@@ -39,7 +40,7 @@ def test_a_schedule_replays_in_a_process_with_another_hash_seed(name):
     with closing(FreshProcess(scenario.protocol)) as process:
         for seed in range(2):
             run = simulate(scenario, seed=seed)
-            request = RunRequest.of(scenario, schedule=run.schedule)
+            request = RunRequest.of(scenario, schedule=run.schedule, checks=CHECKS)
             assert process.repeat(request).digest == run.digest
 
 

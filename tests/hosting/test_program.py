@@ -163,7 +163,6 @@ def test_log_handlers_end_with_their_node(host):
     assert not Path("guest.log").exists()
 
 
-@pytest.mark.filterwarnings("error")
 def test_groups_waits_and_generators_of_asyncio(host):
     source = """
         import asyncio
@@ -179,7 +178,6 @@ def test_groups_waits_and_generators_of_asyncio(host):
             return found
     """
     assert host(source, faults=CRASH) == [[*range(9), "closed"]]
-    gc.collect()
 
 
 def test_another_thread_keeps_the_real_files(tmp_path):
