@@ -21,6 +21,7 @@ nav:
   - Getting started: getting-started.md
   - Paxos in ten minutes: paxos-in-ten-minutes.md
   - Test your own protocol: own-protocols.md
+  - Test a library: libraries.md
   - Endless loops, storms and output: runaway-protocols.md
   - Concepts: concepts.md
   - Scenarios and faults: scenarios-and-faults.md
