@@ -78,12 +78,12 @@ class NodeLoop(BaseSelectorEventLoop):
         for _ in range(_CLOSE_ATTEMPTS):  # a clause may wait again, or start a task
             for task in list(self.tasks):
                 with suppress(BaseException):
-                    task.get_coro().close()  # type: ignore[union-attr]
+                    task.get_coro().close()
                     del self.tasks[task]
         for transport in list(self._transports.values()):  # type: ignore[attr-defined]
             transport._sock, transport._closing = None, True  # or it warns that it is open
 
-    def call_soon(self, callback: Any, *arguments: Any, context: Any = None) -> Any:
+    def call_soon(self, callback: Any, *arguments: Any, context: Any = None) -> Any:  # type: ignore[override]
         if not self._system.is_current:
             return None  # the garbage collector has no effect
         task = getattr(callback, "__self__", None)
@@ -118,7 +118,7 @@ class NodeLoop(BaseSelectorEventLoop):
         return await super().create_connection(*arguments, **options)
 
     _make_self_pipe = _write_to_self = __del__ = set_debug = _nothing
-    add_signal_handler = remove_signal_handler = _nothing
+    add_signal_handler = remove_signal_handler = _nothing  # type: ignore[assignment]
     run_in_executor = gap_function("a thread of an executor")
     start_tls = _make_ssl_transport = gap_function("TLS")
     subprocess_exec = subprocess_shell = gap_function("a subprocess")
