@@ -7,6 +7,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import group_of
 from paxos_des.runtime.messages import Redirect, Reply, Request
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
+from paxos_des.sim.events import CompleteEvent
 from paxos_des.simulation.run import Run
 from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.sweep.leadership import Nodes, QuorumTime
@@ -25,7 +26,7 @@ COLUMNS = {
     "latency_us": "time from the arrival of each request to its answer; without one, a lower bound",
     "client_wait_us": "time from the arrival of each request until the client first sent it",
     "throughput": "answers per second, from the warm-up to the end or until all are answered",
-    "utilisation": "share of the time from the warm-up to the end in which the busiest processor "
+    "utilisation": "share of the same time in which the busiest processor "
     "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
     "leader_changes": "number of times that a node took the lead",
     "false_elections": "number of those while another leader was up",
@@ -57,6 +58,9 @@ class Meter:
         self._processors = cluster.processors
         for processor in self._processors.values():
             processor.measured_from_us = window.warm_up_us
+        self._utilisation_until_idle: Row = {}
+        if self._processors:
+            cluster.trace.observe(CompleteEvent, self._on_complete)
         self._further = scenario.definition.meter(cluster, self._nodes)
 
     def row(self, run: Run) -> Row:
@@ -73,13 +77,21 @@ class Meter:
         if self._service is not None:
             requests = self._service.requests(run)
             found |= self._service.row(run, requests)
-        found |= self._utilisation(end_us)
+        found |= self._utilisation_until_idle if self._is_idle else self._utilisation(end_us)
         messages = sum(
             count for kind, count in self._network.sent_by_type.items() if kind not in _OF_CLIENTS
         )
         return (
             found | self._quorum.row(end_us) | {"messages": messages} | self._further(run, requests)
         )
+
+    @property
+    def _is_idle(self) -> bool:
+        return self._service is not None and self._service.is_all_answered
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        if self._is_idle:
+            self._utilisation_until_idle = self._utilisation(entry.time_us)
 
     def _utilisation(self, end_us: int) -> Row:
         found: Row = {}

@@ -102,6 +102,11 @@ class ServiceMeter:
         return found
 
     @property
+    def is_all_answered(self) -> bool:
+        """Whether the rest of the run is idle."""
+        return self._is_finished and not self._given_up
+
+    @property
     def _is_finished(self) -> bool:
         """Whether the clients wait for nothing, and have nothing left to ask."""
         is_waiting = self._queued or len(self._sent) > self._given_up
@@ -135,7 +140,7 @@ class ServiceMeter:
         """Return the answers per second after the warm-up, whenever their requests arrived."""
         warm_up_us = self._window.warm_up_us
         times_us = [one.arrived_us + one.latency_us for one in self._answered]
-        if self._is_finished and not self._given_up:  # the rest of the run is idle
+        if self.is_all_answered:
             end_us = times_us[-1]
         if end_us <= warm_up_us:
             return None

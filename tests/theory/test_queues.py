@@ -31,7 +31,17 @@ def measure(scenario, **settings):
 def test_a_node_sends_its_answer_before_it_receives_the_next_request(transport):
     row = measure(server(requests=3, transport=transport, grace_period="1ms"))
     assert list(row.latency_us) == [1000, 2000, 3000]
-    assert row.utilisation == row.utilisation_node == 0.75
+    assert row.utilisation == row.utilisation_node == 1
+
+
+@pytest.mark.parametrize("clients", [1, 8])
+def test_utilisation_is_throughput_times_cost_however_long_the_run_is_idle(clients):
+    scenario = Scenario.named("steady").replace(
+        arrivals="closed", max_in_flight=1, clients=clients, requests=80, receive_cost="100us"
+    )
+    row = measure(scenario)
+    request_us = 100 * (1 + scenario.acceptors)
+    assert row.utilisation == pytest.approx(row.throughput * request_us / 1e6, rel=0.03)
 
 
 def test_the_fault_slow_adds_to_the_cost():
