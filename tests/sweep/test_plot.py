@@ -5,8 +5,9 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from paxos_des import __version__
+from paxos_des import Scenario, __version__
 from paxos_des.errors import InputError
+from paxos_des.sweep import sweep
 from paxos_des.sweep.plot import COLOURS, new_figure, plot, plot_service, save
 
 
@@ -141,6 +142,33 @@ def test_durations_are_numbers_on_their_axis(table):
 
     assert top.lines[0].get_xydata().tolist() == [[0.5, 1], [20, 0.5], [1_000, 1]]
     assert (bottom.get_xlabel(), bottom.get_xscale()) == ("delay (ms)", "log")
+
+
+@pytest.mark.parametrize(
+    ("drops", "scale"), [([0.001, 0.01, 0.1], "log"), ([0.001, 0.05, 0.1], "linear")]
+)
+def test_powers_of_ten_are_evenly_spaced(drops, scale):
+    (axes,) = plot_service(pd.DataFrame({"drop": drops, "chosen": 1}), ["drop"]).axes
+
+    assert (axes.get_xlabel(), axes.get_xscale()) == ("probability of message loss", scale)
+
+
+def test_utilisation_is_shown_from_none_to_all():
+    table = pd.DataFrame({"x": [1, 2], "utilisation": [0.005, 0.5]})
+
+    (axes,) = plot_service(table, ["x"], details=True).axes
+
+    assert (axes.get_yscale(), axes.get_ylim()) == ("linear", (-0.07, 1.07))
+
+
+def test_the_caption_says_how_a_shipped_scenario_was_changed():
+    faults = [{"at": "1s", "pause": "primary"}]
+    scenario = Scenario.named("steady").replace(acceptors=3, requests=2, faults=faults)
+    table = sweep({"acceptors": [1, 3]}, scenario, replications=1)
+
+    caption = plot_service(table, ["acceptors"]).get_supxlabel().replace("\n", " ")
+
+    assert "steady, multi-paxos, custom faults, requests = 2, seeds" in caption
 
 
 def test_many_lines_are_spread_over_facets():

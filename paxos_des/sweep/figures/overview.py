@@ -18,6 +18,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 from paxos_des.errors import InputError
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.parse import duration_us
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
@@ -56,6 +57,12 @@ LOAD = frozenset(
     )
 )
 """Keys that change how many requests there are in a second."""
+AXIS_TITLES = {
+    "arrival_rate": "requests per second and client",
+    "drop": "probability of message loss",
+    "duplicate": "probability of message duplication",
+}
+SETTINGS_MAX, SETTING_LETTERS_MAX = 8, 24
 PLAIN = "{:,.10g}"
 
 
@@ -161,7 +168,7 @@ class _Horizontal:
     """The horizontal axis: numbers, durations, or names."""
 
     def __init__(self, values: pd.Series) -> None:
-        self._title = column_title(str(values.name))
+        self._title = AXIS_TITLES.get(str(values.name)) or column_title(str(values.name))
         with suppress(InputError):  # they are no durations
             times_us = values.map(lambda one: duration_us(one, "axis"))
             unit, factor = unit_of("time_us", times_us.median())
@@ -181,7 +188,7 @@ class _Horizontal:
         if (
             len(gaps)
             and ticks[0] >= 0
-            and np.ptp(ticks) > WIDE * gaps[0]
+            and (np.ptp(ticks) > WIDE * gaps[0] or ticks[-1] > WIDE * ticks[0] > 0)
             and gaps[-1] > 4 * gaps[0]
         ):
             if ticks[0] > 0:
@@ -288,6 +295,7 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
         facts = [f"Scenario {scenario['name']}"]
         if "protocol" not in _changed_keys(origin):
             facts.append(PurePath(short_name(scenario["protocol"])).name)
+        facts += _changes_of_preset(origin, varied)
         fixed = (name for name in varied if len(set(table[name])) == 1)
         facts += [f"{column_title(name)} = {table[name].iloc[0]}" for name in fixed]
         facts += [f"seeds {seeds.min()} to {seeds.max()}", f"paxos_des {origin['version']}"]
@@ -303,6 +311,23 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
     text = fill(" ".join(said), int(figure.get_figwidth() / LETTER_IN * 1.25))
     figure.supxlabel(as_typed(text), size=6, color="0.3")
     figure.set_figheight(figure.get_figheight() + LINE_IN * text.count("\n"))
+
+
+def _changes_of_preset(origin: Mapping[str, Any], varied: Sequence[str]) -> list[str]:
+    """Return how all runs differ from the shipped scenario whose name they have."""
+    scenario = origin["scenario"]
+    if scenario["name"] not in Scenario.names():
+        return []
+    told = {"protocol", *varied, *_changed_keys(origin)}
+    found = []
+    for key, shipped in Scenario.named(scenario["name"]).to_dict().items():
+        value, title = scenario.get(key, shipped), column_title(key)
+        if key not in told and value != shipped:
+            is_short = not isinstance(value, list | dict) and len(str(value)) <= SETTING_LETTERS_MAX
+            found.append(f"{title} = {value}" if is_short else f"custom {title}")
+    if len(found) > SETTINGS_MAX:
+        found[SETTINGS_MAX - 1 :] = [f"{len(found) - SETTINGS_MAX + 1} more changes"]
+    return found
 
 
 def _wrapped(text: str, width: int) -> str:
