@@ -323,7 +323,10 @@ class Liveness(Check):
 
     def _on_primary(self, entry: PrimaryEvent) -> None:
         if self._waiting.beliefs.get(entry.node) != entry.primary:
-            self._waiting.beliefs[entry.node] = entry.primary
+            if entry.primary is None:
+                del self._waiting.beliefs[entry.node]
+            else:
+                self._waiting.beliefs[entry.node] = entry.primary
             self._add_state(entry.time_us)
 
     def _on_recover(self, entry: RecoverEvent) -> None:

@@ -29,8 +29,9 @@ class PrimaryTracker:
         self._believed: dict[NodeId, NodeId] = {}
 
     def note(self, entry: PrimaryEvent) -> None:
-        self._believed.pop(entry.node, None)
-        self._believed[entry.node] = entry.primary
+        if entry.primary is not None:  # between two leaders, a fault hits the last one
+            self._believed.pop(entry.node, None)
+            self._believed[entry.node] = entry.primary
 
     def primary(self) -> NodeId:
         """Return who last took itself for the primary, or else whom another leader did."""

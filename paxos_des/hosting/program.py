@@ -115,7 +115,7 @@ class Program(Node):
     def learned(self, index: int, value: Any) -> None:
         self.__system.later(super().learned, index, self.__copy(value, "learned"))
 
-    def believes(self, leader: str) -> None:
+    def believes(self, leader: str | None) -> None:
         self.__system.later(super().believes, leader)
 
     def emit(self, event: Any) -> None:

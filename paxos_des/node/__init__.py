@@ -245,8 +245,8 @@ class Node:
         """
         self.host.learned(index, value)
 
-    def believes(self, leader: str) -> None:
-        """Report whom this node takes for the leader."""
+    def believes(self, leader: str | None) -> None:
+        """Report whom this node takes for the leader; None if it knows of none."""
         self.host.believes(leader)
 
     @property

@@ -219,7 +219,7 @@ def _new_event(entry: Entry, wording: Wording) -> TimelineEvent:
             event.mark, event.details = "?", [("requests ", format_value(entry["command"]))]
         case "primary":
             event.mark = ":"
-            event.details = [(f"considers {truncate(entry['primary'])} the primary",)]
+            event.details = [(f"considers {truncate(entry['primary'] or 'nobody')} the primary",)]
         case "error":
             event.mark, event.details = "E", [(describe_data(entry["error"]),)]
         case _:

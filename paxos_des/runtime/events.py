@@ -53,9 +53,9 @@ class LearnEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="lea
 
 
 class PrimaryEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="primary"):
-    """A node takes `primary` for the leader from now on."""
+    """A node takes `primary` for the leader from now on; nobody, if it is null."""
 
-    primary: NodeId
+    primary: NodeId | None
 
 
 class ErrorEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="error"):

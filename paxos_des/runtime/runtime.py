@@ -286,8 +286,9 @@ class Runtime:
         self.roster.learned[self.name].setdefault(index, value)
         self.platform.record(LearnEvent, (index, value))
 
-    def believes(self, leader: str) -> None:
-        self.roster.require_known("believes", leader)
+    def believes(self, leader: str | None) -> None:
+        if leader is not None:
+            self.roster.require_known("believes", leader)
         if leader != self.leader:
             self.leader = leader
             self.platform.record(PrimaryEvent, (leader,))

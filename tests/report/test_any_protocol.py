@@ -7,6 +7,7 @@ from odd_nodes import Hello
 from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.cluster.fault_injector import injection
 from paxos_des.failure import Failure
 from paxos_des.mutants.mutant import schedule_path
 from paxos_des.report.ascii_diagram import diagram_of
@@ -101,3 +102,31 @@ def test_the_adversarial_failure_comes_from_the_pump():
 
     assert failure.scenario.pump == "adversarial"
     assert {one.key.kind for one in failure.schedule} == {"delivery"}
+
+
+class Resigning(Node):
+    def on_start(self):
+        self.believes("node-0")
+        self.set_timer("resign", 0.01)
+
+    def on_timer(self, _):
+        self.believes(None)
+
+
+def test_a_leader_may_step_down_without_a_successor(tmp_path):
+    faults = [{"at": "20ms", "pause": "primary", "duration": "5ms"}]
+    run = simulate(Scenario(protocol=Resigning, nodes=3, faults=faults, horizon="1s"))
+    run.trace.save(tmp_path / "run.jsonl")
+    in_process("show", str(tmp_path / "run.jsonl"), f"--svg={tmp_path / 'run.svg'}")
+
+    assert ("node-0 steps down, and follows nobody",) in [step.text for step in tell(run).steps]
+    for text in ("node-0 from 0 to 10 ms", "node-0 paused"):
+        assert text in (tmp_path / "run.svg").read_text("utf-8")
+
+
+@pytest.mark.parametrize("at", ["500us", "10ms", "1200ms"])
+def test_the_step_of_a_fault_does_not_repeat_its_time(at):
+    fault = injection(0, json.dumps({"at": at, "pause": "node-0"}))
+    run = simulate(Scenario(protocol=Forgetful, nodes=3, horizon="2s"), schedule=[fault])
+
+    assert ("pause node-0",) in [step.text for step in tell(run).steps]

@@ -108,7 +108,7 @@ class Reader:
                 self._add(row, "leader", f"{node} becomes leader{also}")
         elif node in self._leaders:
             del self._leaders[node]
-            self._add(row, "leader", f"{node} steps down, and follows {leader}")
+            self._add(row, "leader", f"{node} steps down, and follows {leader or 'nobody'}")
 
     def _read_nemesis(self, row: int, event: TimelineEvent) -> None:
         entry, text = event.entries[0], event.text.removeprefix("nemesis: ")

@@ -147,6 +147,8 @@ class Story:
                 slot = what.get("slot") if isinstance(what, dict) and self.slots else None
                 text = describe(override)
                 if override.key.kind in ("fault", "nemesis"):  # it is told once
+                    if self.rows:  # the step has its time already
+                        text = _without_time(text, self.rows[row].at_us)
                     if self.rows and self.rows[row].entries[0].get("action") == "partition":
                         text += "".join(f": {links}" for (links,) in self.rows[row].details[1:])
                     self.steps = [
@@ -289,6 +291,12 @@ _NO_FAULTS = ("operation", "timer", "delay", "duplicate-delay", "fsync", "cost",
 """Kinds of override that change a request or a time. Others are faults."""
 _SHOWS = {"timer": "timer", "fsync": "durable", "operation": "invoke"}
 """By kind of override: the event in which its effect shows."""
+
+
+def _without_time(text: str, at_us: int) -> str:
+    for time in (format_duration(at_us), f"{at_us / 1000:.12g} ms", f"{at_us} µs"):
+        text = text.removeprefix(f"at {time}, ")
+    return text
 
 
 def _slot_in(entry: Entry) -> Slot | None:
