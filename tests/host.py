@@ -66,7 +66,7 @@ class RecordingHost:
     def learned(self, index: int, value: Any) -> None:  # noqa: ANN401
         self.calls.append(Traced("learn", (index, value)))
 
-    def believes(self, leader: str) -> None:
+    def believes(self, leader: str | None) -> None:
         self.calls.append(Traced("primary", (leader,)))
 
     def now_us(self) -> int:

@@ -95,7 +95,7 @@ class Machine:
     def learned(self, index: int, value: Any) -> None:
         self.pool.check("learn", (index, value))
 
-    def believes(self, leader: NodeId) -> None:
+    def believes(self, leader: NodeId | None) -> None:
         self.pool.check("primary", (leader,))
 
     def now_us(self) -> int:

@@ -166,7 +166,7 @@ class StockHost:
 
     def learned(self, index: int, value: Any) -> None: ...  # noqa: ANN401
 
-    def believes(self, leader: NodeId) -> None: ...
+    def believes(self, leader: NodeId | None) -> None: ...
 
     def now_us(self) -> int:
         return int(self.env.now)
