@@ -51,6 +51,7 @@ def test_plain_numbers_are_one_way_and_what_ping_prints_are_round_trips_unless_t
         ("time={} ms\ntime=600 ms (DUP!)\nZeit=600 ms (DOPPELT!)", "ascii"),
         ("64 octets de a : icmp_seq=1 ttl=5 temps={},0\xa0ms", "cp1252"),
         ("Réponse de a\xa0: octets=32 temps={} ms TTL=57", "cp850"),
+        ("Réponse de ::1\xa0: temps={}\xa0ms", "cp850"),
         ("Antwort von ::1: Zeit={}ms\n  Minimum = 1ms, Maximum = 9ms, Mittelwert = 5ms", "cp850"),
         ("Ответ от ::1: время={}мс\nМинимальное = 1мсек, Максимальное = 9 мсек", "cp866"),  # noqa: RUF001
         ("a からの応答: バイト数 =32 時間 ={}ms TTL=57", "cp932"),
@@ -120,3 +121,9 @@ def test_refuses_a_file_that_holds_no_times(tmp_path: Path) -> None:
 
         assert says in str(refused.value)
         assert str(refused.value).isprintable()
+
+
+@pytest.mark.parametrize("comment", ["# delay in us", "# rtt"])
+def test_a_comment_that_contradicts_the_reading_gets_a_warning(comment, tmp_path):
+    with pytest.warns(UserWarning, match=f"ignored the remark '{comment[2:]}'"):
+        assert of_file(tmp_path, f"{comment}\n12\n") == Empirical((12_000,))

@@ -206,3 +206,16 @@ def assert_one_sentence(error: ScenarioError) -> None:
     assert str(error).isprintable()
     assert len(str(error)) < 500
     assert len(re.findall(": (expected|cannot) ", str(error))) == 1
+
+
+@pytest.mark.parametrize("remark", ["All times in microseconds", "# RTT (us)", "one-way,,,"])
+def test_a_remark_that_contradicts_the_reading_gets_a_warning(remark, tmp_path):
+    with pytest.warns(UserWarning, match="ignored the remark"):
+        Scenario(latency_matrix=str(written(tmp_path, MINE + remark)), regions=CITIES)
+
+
+@pytest.mark.parametrize("heading", ["distance_km", "loss (%)", "Mbps"])
+def test_another_quantity_is_not_taken_for_times(heading, tmp_path):
+    path = written(tmp_path, f"from,to,{heading}\nRome,Oslo,20\n")
+    with pytest.raises(ScenarioError, match="one column with times"):
+        Scenario(latency_matrix=str(path), regions=CITIES)

@@ -7,7 +7,9 @@ from collections.abc import Iterable, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
+from paxos_des.errors import short_repr
 from paxos_des.scenario import parse
+from paxos_des.support.text import warn_about_input
 
 UNITS_US: dict[str, Fraction | int] = {
     **dict.fromkeys(("ns", "nanoseconds"), Fraction(1, 1_000)),
@@ -30,6 +32,10 @@ _UNIT_IN_HEADING = re.compile(
     r"|\bin (\w*seconds)|\b(\u03bcs|microseconds)\b"
 )
 _TIME_HEADINGS = ("avg|average|mean", "median|p50", "rtt|round.?trip|latency|delay", r"ping|ms\b")
+_OTHER_QUANTITY = re.compile(
+    r"(?<![a-z])(km|miles|distance|loss|bandwidth|[kmg](bps|bit))(?![a-z])"
+)
+_COMMENT = re.compile(r"^[ \t]*#+[ \t]*(.*)", re.MULTILINE)
 
 
 class TableRow(NamedTuple):
@@ -102,12 +108,23 @@ def says_round_trip(heading: str) -> bool:
 
 def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:
     """Return which of several columns with numbers has the times."""
-    for pattern in ("", *_TIME_HEADINGS):
+    is_other = any(_OTHER_QUANTITY.search(fold_name(header.at(at))) for at in columns)
+    for pattern in _TIME_HEADINGS if is_other else ("", *_TIME_HEADINGS):
         found = [at for at in columns if re.search(pattern, fold_name(header.at(at)))]
         if len(found) == 1:
             return found[0]
     allowed = "one column with times: call it 'rtt' or 'delay', or remove the others"
     return parse.reject(f"{where}, line {header.line}", header.cells, allowed)
+
+
+def comments_in(text: str) -> list[str]:
+    return _COMMENT.findall(text) if "#" in text else []
+
+
+def _unit_in(heading: str) -> str:
+    country = "" if heading.isupper() else "US"  # "Latency (US)" is about a country
+    found = _UNIT_IN_HEADING.search(fold_name(heading.replace(country, "")))
+    return (found[1] or found[2] or found[3]) if found else ""
 
 
 class TimeFormat:
@@ -121,11 +138,20 @@ class TimeFormat:
         self._marks = {time["mark"] for time in times} - {None}
         self._unit = "ms"
         for heading in headings:
-            # "Latency (US)" is about a country.
-            country = "" if heading.isupper() else "US"
-            if found := _UNIT_IN_HEADING.search(fold_name(heading.replace(country, ""))):
-                self._unit = found[1] or found[2] or found[3]
+            self._unit = _unit_in(heading) or self._unit
         self._unit_us = UNITS_US.get(self._unit, UNITS_US["ms"])
+
+    def warn_of_remarks(self, remarks: Iterable[str], where: str, *, is_round_trip: bool) -> None:
+        """Warn if a comment or a footnote contradicts how the times are read."""
+        says_other = says_one_way if is_round_trip else says_round_trip
+        for remark in remarks:
+            if says_other(remark) or UNITS_US.get(_unit_in(remark)) not in (None, self._unit_us):
+                kind = "round trips" if is_round_trip else "one-way delays"
+                warn_about_input(
+                    f"{where}: took the times as {kind} in {self._unit}, and ignored the remark "
+                    f"{short_repr(remark)}; if it applies, make it the first line, without '#'"
+                )
+                return
 
     def time_us(self, cell: str, where: str) -> Fraction:
         time = _TIME.fullmatch(fold_name(cell))

@@ -13,6 +13,7 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
     TableRow,
     TimeFormat,
+    comments_in,
     fold_name,
     is_gap,
     is_time,
@@ -61,6 +62,9 @@ def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fracti
             time_us = factor * form.time_us(cell, place)
             if times_us.setdefault(way, time_us) != time_us:
                 parse.reject(place, cell, "one time for these cities: an earlier line has another")
+    first_line = cells[0][0] if cells else 0
+    notes = (row for row in rows if row.line > first_line and not any(row.cells[1:]))
+    form.warn_of_remarks([*comments_in(text), *_texts(notes)], where, is_round_trip=factor == 1)
     if factor != 1:
         warn_about_input(f"{where}: took the times as one-way delays, as its heading says")
     back = {(target, source): us for (source, target), us in times_us.items() if source != target}

@@ -13,6 +13,7 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
     UNITS_US,
     TimeFormat,
+    comments_in,
     is_gap,
     is_time,
     require_measured,
@@ -37,9 +38,11 @@ _MILLISECONDS = [
 _NUMBER = r"[0-9]{1,10}(?:[.,][0-9]{0,18})?"
 _UNIT = rf"(?:{'|'.join(UNITS_US)})(?![a-z=])|{'|'.join(map(re.escape, _MILLISECONDS))}"
 _PING = re.compile(
-    rf"([=<])\s*+({_NUMBER})\s*({_UNIT}|[^\x00-@\s][^\s=<]{{0,12}}(?= (?-i:TTL=)))", re.IGNORECASE
+    rf"([=<])\s*+({_NUMBER})[\s\xff]*({_UNIT}|[^\x00-@\s][^\s=<]{{0,12}}(?= (?-i:TTL=)))",
+    re.IGNORECASE,
 )
-"""A reply has one such time, whatever the word before it is. The summary of Windows has three."""
+"""A reply has one such time, whatever the word before it is. The summary of Windows has three.
+Byte 255 is the no-break space of its consoles."""
 _REPLY = re.compile(r"\btime[=<]|\bttl=\d+\s+\S+=", re.IGNORECASE)
 _SUMMARY = re.compile(r"[^\d=]*+(?<=\s)=\s")
 """A summary that was wrapped: `Average = 5ms`."""
@@ -60,11 +63,9 @@ def read_samples(path: Path, measured: Measured | None) -> tuple[int, ...]:
     where = f"file {short_path(path)}"
     text = parse.read_text(path, where, DATA_BYTES_MAX, any_code_page=True)
     times: _Times = _of_fping(text, where) or _of_ping(text, where)
-    is_round_trip = True
+    is_round_trip = measured != "one-way"
     if not times:
-        times, is_round_trip = _of_list(text, where)
-    if measured is not None:
-        is_round_trip = measured == "round-trip"
+        times, is_round_trip = _of_list(text, where, measured)
     delays_us: list[int] = []
     for time_us, count in times:
         delays_us += [parse.half_us(time_us) if is_round_trip else round(time_us)] * count
@@ -140,8 +141,8 @@ def _time_us(number: str, unit: str, where: str) -> Fraction:
     return require_measured(time_us, number, where)
 
 
-def _of_list(text: str, where: str) -> tuple[_Times, bool]:
-    """Return the times in a column, and whether its heading calls them round trips."""
+def _of_list(text: str, where: str, measured: Measured | None) -> tuple[_Times, bool]:
+    """Return the times in a column, and whether they are round trips."""
     lines = list(islice(numbered_lines(text), SAMPLES_MAX + 2))
     _require_few(len(lines) - 1, where)
     cells, headings = _column(lines, where)
@@ -153,7 +154,9 @@ def _of_list(text: str, where: str) -> tuple[_Times, bool]:
         (form.time_us(cell, f"{where}, line {first_lines[cell]}"), count)
         for cell, count in counts.items()
     )
-    return times, says_round_trip(" ".join(headings))
+    is_round_trip = measured == "round-trip" if measured else says_round_trip(" ".join(headings))
+    form.warn_of_remarks(comments_in(text), where, is_round_trip=is_round_trip)
+    return times, is_round_trip
 
 
 def _column(lines: list[tuple[int, str]], where: str) -> tuple[list[tuple[int, str]], list[str]]:
