@@ -55,6 +55,11 @@ ERROR_MAX = 500
 """Maximum length of the text of an exception, in characters."""
 
 
+def is_runaway(message: str) -> bool:
+    """Return whether this is the message of a violation by an endless handler or a storm."""
+    return message.partition(": ")[2].startswith(f"{RunawayError.__name__}: ")
+
+
 def describe_exception(error: BaseException) -> tuple[str, str, tuple[str, ...]]:
     """Return the name of the handler that raised an exception, the exception as text, and the calls
     in the protocol's own code, the innermost last: `raft.py, line 42, in on_message`.

@@ -1,6 +1,7 @@
 """Protocols that keep a run from ending, some that only look like it, and one that prints."""
 
 import logging
+import os
 import threading
 from contextlib import suppress
 from typing import NamedTuple
@@ -113,4 +114,12 @@ class Talks(Node):
     def on_request(self, request):
         print("got", request.number)  # noqa: T201
         logging.getLogger("talks").warning("logs %s", request.number)
+        self.reply(request)
+
+
+class SlowOrEndless(Answers):
+    def on_request(self, request):
+        until_s = os.times().user + 0.2
+        while self.now > 0.0075 or os.times().user < until_s:
+            pass
         self.reply(request)

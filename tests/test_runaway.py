@@ -14,7 +14,9 @@ from shell import in_process
 
 from paxos_des import Scenario, simulate
 from paxos_des.cli import run_progress
+from paxos_des.failure import Failure
 from paxos_des.shrink.scenario_passes import numeric_keys
+from paxos_des.shrink.shrink import shrink
 from paxos_des.testing import runs
 
 
@@ -162,3 +164,23 @@ def test_hypothesis_reports_an_endless_loop():
 
     with pytest.raises(AssertionError, match="RunawayError"):
         holds()
+
+
+def slow_or_endless(**keys):
+    return scenario(nodes.SlowOrEndless, handler_cpu_limit="500ms", nodes=1, clients=1, **keys)
+
+
+@pytest.mark.slow
+def test_a_slow_pass_of_a_loop_that_was_once_endless_is_no_violation():
+    run = simulate(slow_or_endless(requests=2, max_in_flight=1))
+
+    assert run.first_violation.time_us == 15_000
+    assert simulate(slow_or_endless()).verdict == "ok"
+    assert simulate(run.scenario).digest == run.digest
+
+
+@pytest.mark.slow
+def test_shrinking_does_not_turn_an_endless_loop_into_a_slow_one():
+    failure = Failure.of(slow_or_endless(requests=2, max_in_flight=1), (), "no-exceptions")
+
+    assert shrink(failure, runs_max=8).failure.time_us > 7_500

@@ -1,7 +1,7 @@
 """Shortcuts for endless handlers and storms, of which each run takes seconds."""
 
 from paxos_des.checks.check import NoErrors
-from paxos_des.errors import RunawayError
+from paxos_des.errors import is_runaway
 from paxos_des.failure import replay
 from paxos_des.fuzz.strategies.random_delays import Attempt
 from paxos_des.sim.choices import Choice
@@ -9,11 +9,6 @@ from paxos_des.simulation.scheduled_run import ScheduledRun
 
 RUNAWAY_SHRINK_S = 1.5
 _PREFIXES = (300, 3_000)
-
-
-def is_runaway(message: str) -> bool:
-    """Return whether this is the message of a violation by an endless handler or a storm."""
-    return message.partition(": ")[2].startswith(f"{RunawayError.__name__}: ")
 
 
 def runaway_schedule(attempt: Attempt | ScheduledRun) -> tuple[Choice, ...]:
@@ -25,6 +20,8 @@ def runaway_schedule(attempt: Attempt | ScheduledRun) -> tuple[Choice, ...]:
         violation = replay(attempt.scenario, schedule, NoErrors.name, "nothing").first_violation
         return violation is not None and is_runaway(violation.message)
 
+    if attempt.violation is not None and "handler_cpu_limit" in attempt.violation.message:
+        return tuple(attempt.schedule())  # any other run would take the whole limit again
     if runs_away(()):
         return ()
     whole = tuple(attempt.schedule())

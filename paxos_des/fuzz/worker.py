@@ -9,10 +9,11 @@ from typing import Annotated, Any
 import msgspec
 
 from paxos_des.cluster.overrides import read_schedule
+from paxos_des.errors import is_runaway
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import explain, why_not_reproducible
-from paxos_des.fuzz.runaways import RUNAWAY_SHRINK_S, is_runaway, runaway_schedule
+from paxos_des.fuzz.runaways import RUNAWAY_SHRINK_S, runaway_schedule
 from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.coverage_guided import CoverageGuided
 from paxos_des.fuzz.strategies.random_delays import Attempt
@@ -20,6 +21,7 @@ from paxos_des.fuzz.unused_functions import UnusedFunctions
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
 from paxos_des.shrink.shrink import Shrunk, shrink, signature
+from paxos_des.simulation.guard.endless_handlers import recognising_loops
 from paxos_des.simulation.scheduled_run import ScheduledRun
 
 SCHEDULES_SAVED = 64
@@ -230,7 +232,8 @@ class Worker:
         scenario = Scenario.from_dict(finding.replay[0], where="scenario")
         schedule = read_schedule(finding.replay[1])
         found = {"seed": finding.seed, "strategy": self._config.strategy}
-        failure = Failure.of(scenario, schedule, finding.check, found)
+        with recognising_loops("same moment" if finding.is_runaway else "same run"):
+            failure = Failure.of(scenario, schedule, finding.check, found)
         if finding.is_runaway:
             return failure or "a handler takes about as long as handler_cpu_limit allows"
         if not self._is_users:

@@ -35,7 +35,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.fault_injector import NOTHING
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, is_runaway
 from paxos_des.failure import Failure
 from paxos_des.failure.failure import cause_of
 from paxos_des.shrink.alignment import Aligner
@@ -64,6 +64,7 @@ from paxos_des.shrink.scenario_passes import (
 )
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.guard.endless_handlers import recognising_loops
 from paxos_des.simulation.scheduled_run import run_scheduled
 
 HORIZON_FACTOR = 2
@@ -124,16 +125,25 @@ def shrink(
     """
     shrinker = _Shrinker(Oracle(failure, runs_max, seconds_max))
     is_minimal = was_interrupted = False
+    guesses = is_runaway(failure.message)
+    guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
     try:
-        shrinker.shrink()
+        with guessing():
+            shrinker.shrink()
         is_minimal = True
     except BudgetExhaustedError:
         pass
     except KeyboardInterrupt:
         was_interrupted = True
-    small = shrinker.to_failure(shrinker.oracle.best)
-    if not was_interrupted:
-        core = shrinker.smallest_core(small)
+    try:
+        small = shrinker.to_failure(shrinker.oracle.best)
+    except InputError:
+        if not guesses:
+            raise
+        small, is_minimal = failure, False  # in the smaller run, the loop is slow but finite
+    if not was_interrupted and small is not failure:
+        with guessing():
+            core = shrinker.smallest_core(small)
         small = replace(small, core=tuple(event.to_dict() for event in core) or None)
     is_same = (small.scenario, small.schedule) == (failure.scenario, failure.schedule)
     return Shrunk(

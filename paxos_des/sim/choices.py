@@ -193,6 +193,7 @@ class ChoiceSource:
         self.random = None if seed is None else SeededRandom(seed)
         self.operations = self.random  # a scheduled run may draw operations, and nothing else
         overrides = tuple(schedule)
+        self.origin = seed, overrides
         self._overrides = {one.key.unordered(): one for one in overrides if not one.key.number}
         self._numbered: dict[_Number, list[Choice]] = {}
         for one in overrides:

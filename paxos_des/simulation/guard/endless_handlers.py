@@ -1,8 +1,11 @@
 """Tells from samples of a thread's call stack that a handler does not return."""
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from types import CodeType, FrameType
+from typing import Literal, NamedTuple
 
 from paxos_des.errors import describe_call
 from paxos_des.scenario.scenario import Scenario
@@ -11,20 +14,46 @@ from paxos_des.simulation.guard.frames import loop_line, package_of, users_frame
 SAMPLES_MIN = 5
 """One long pause, such as a garbage collection, is no endless loop."""
 KNOWN_SHARE = 1 / 50
-"""The share of the limit for a loop that has exceeded it before: shrinking repeats a run often."""
+"""The share of the limit for a loop that has exceeded it before: see `recognising_loops`."""
 TRACED_WEIGHT = 0.2
 """How much time counts under a tool that follows each line, such as coverage.py."""
 COUNTED_WEIGHT = 0.4
 """How much time counts while a handler sends or writes: `event_limit` stops it exactly."""
 
-_known_loops: set[tuple[CodeType, int | None, int, str]] = set()
+
+class Occasion(NamedTuple):
+    """Tells one call of a handler from all others."""
+
+    moment: object  # the scenario, and the place in the run
+    choices: object  # the seed and the schedule
+
+
+Recognition = Literal["same run", "same moment", "anywhere"]
+_recognition: ContextVar[Recognition] = ContextVar("recognition", default="same run")
+_known_loops: dict[tuple[CodeType, int | None], list[Occasion]] = {}
+present_recognition = _recognition.get
+
+
+@contextmanager
+def recognising_loops(where: Recognition) -> Iterator[None]:
+    """Set where a loop that has exceeded the limit is stopped early.
+
+    By default, that is only in a repetition of the same run: elsewhere it may be slow but finite.
+    "same moment" is for the same run under another name, such as the schedule of a seed.
+    "anywhere" is a guess, which a run outside this context has to confirm.
+    """
+    token = _recognition.set(where)
+    try:
+        yield
+    finally:
+        _recognition.reset(token)
 
 
 class HandlerTimer:
     """Measures the CPU time of the handler that runs."""
 
-    def __init__(self, scenario: Scenario) -> None:
-        self._scenario = scenario
+    def __init__(self, scenario: Scenario, recognition: Recognition) -> None:
+        self._scenario, self._recognition = scenario, recognition
         self._common: Sequence[FrameType] = ()  # the calls that all samples have
         self._samples = self._actions = 0
         self._spent_s = self._cpu_s = 0.0
@@ -40,7 +69,7 @@ class HandlerTimer:
         return len(self._common)
 
     def sample(
-        self, stack: Sequence[FrameType], cpu_s: float, actions: int
+        self, stack: Sequence[FrameType], cpu_s: float, actions: int, occasion: Occasion
     ) -> tuple[str, tuple[str, ...]] | None:
         """Return the name of the handler and the calls up to its loop, if it is over the limit."""
         passed_s, self._cpu_s = cpu_s - self._cpu_s, cpu_s
@@ -56,22 +85,30 @@ class HandlerTimer:
         share = self._spent_s * 1e6 / self._scenario.handler_cpu_limit_us
         if self._samples < SAMPLES_MIN or share < KNOWN_SHARE:
             return None
-        return self._find_loop(frames, only_known=share < 1)
+        return self._find_loop(frames, occasion, only_known=share < 1)
+
+    def _is_known(self, place: tuple[CodeType, int | None], occasion: Occasion) -> bool:
+        known = _known_loops.get(place, [])
+        if self._recognition == "same moment":
+            return any(one.moment == occasion.moment for one in known)
+        return bool(known) if self._recognition == "anywhere" else occasion in known
 
     def _find_loop(
-        self, frames: Sequence[FrameType], *, only_known: bool
+        self, frames: Sequence[FrameType], occasion: Occasion, *, only_known: bool
     ) -> tuple[str, tuple[str, ...]] | None:
-        settings = self._scenario.handler_cpu_limit_us, repr(self._scenario.params)
-        places = [(frame.f_code, loop_line(frame), *settings) for frame in frames]
+        places = [(frame.f_code, loop_line(frame)) for frame in frames]
         if only_known:
-            depths = [depth for depth, place in enumerate(places) if place in _known_loops]
+            depths = [
+                depth for depth, place in enumerate(places) if self._is_known(place, occasion)
+            ]
             if not depths:
                 return None
         else:
             depths = [depth for depth, place in enumerate(places) if place[1]] or [0]
         depth = depths[-1]
-        _known_loops.add(places[depth])
-        code, line, *_ = places[depth]
+        if not (only_known and self._recognition == "anywhere"):
+            _known_loops.setdefault(places[depth], []).append(occasion)
+        code, line = places[depth]
         callers = [describe_call(frame.f_code, frame.f_lineno) for frame in frames[:depth]]
         return frames[0].f_code.co_name, (
             *callers,

@@ -14,7 +14,8 @@ from paxos_des.errors import RunawayError, describe_call
 from paxos_des.names import NodeId
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent
-from paxos_des.simulation.guard.endless_handlers import HandlerTimer
+from paxos_des.sim.scheduler import ScheduledEnvironment
+from paxos_des.simulation.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
 from paxos_des.simulation.guard.frames import (
     active_node,
     handler_stack,
@@ -36,6 +37,7 @@ class Guard:
         self._cluster, self._is_quiet = cluster, is_quiet
         self._storms = StormDetector(cluster)
         self._timer: HandlerTimer | None = None
+        self._recognition = present_recognition()
         self._actions = 0
         self._finding: tuple[NodeId, str, str, tuple[str, ...]] | None = None
         self._unwinding: Unwinding | None = None
@@ -88,11 +90,18 @@ class Guard:
         self._finding = node, frames[0].f_code.co_name if frames else "", text, calls
         raise _UncatchableError
 
+    def _occasion(self) -> Occasion:
+        cluster, node = self._cluster, active_node(self._cluster.env)
+        # Seed and schedule do not tell what a scheduler does, or a search outside of all processes.
+        is_determined = node and not isinstance(cluster.env, ScheduledEnvironment)
+        moment = cluster.env.now, node, self._actions, cluster.scenario
+        return Occasion(moment, cluster.choices.origin if is_determined else object())
+
     def _look(self, frame: FrameType, cpu_s: float) -> bool:
         """Stop a handler that does not return. The watchdog's thread calls this."""
         cluster, stack = self._cluster, handler_stack(frame)
-        timer = self._timer = self._timer or HandlerTimer(cluster.scenario)
-        if found := timer.sample(stack, cpu_s, self._actions):
+        timer = self._timer = self._timer or HandlerTimer(cluster.scenario, self._recognition)
+        if found := timer.sample(stack, cpu_s, self._actions, self._occasion()):
             limit_us = cluster.scenario.handler_cpu_limit_us
             text = (
                 f"does not return within {format_duration(limit_us)} of CPU time; if it needs "
