@@ -74,7 +74,8 @@ class BreadthFirst:
         last, opening = self._last, self._opening
         while last is not None:
             steps[:0] = last[1].steps
-            last, opening = self.visited[last[0]], self._openings.get(last[0], [])
+            opening = self._openings.get(last[0], [])
+            last = self.visited[last[0]]
         return opening + steps
 
     def _start(
