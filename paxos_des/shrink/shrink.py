@@ -136,7 +136,8 @@ def shrink(
     except KeyboardInterrupt:
         was_interrupted = True
     try:
-        small = shrinker.to_failure(shrinker.oracle.best)
+        with recognising_loops("same run"):
+            small = shrinker.to_failure(shrinker.oracle.best)
     except InputError:
         if not guesses:
             raise

@@ -16,6 +16,7 @@ from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.shrink import shrink
 from paxos_des.sim.choices import Choice
+from paxos_des.simulation.guard.endless_handlers import recognising_loops
 from paxos_des.simulation.run import Run, simulate
 from paxos_des.simulation.untested import UntestedWarning
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
@@ -163,7 +164,8 @@ def _failure_of(run: Run, check: str) -> Failure | None:
     """
     if run.seed is None:
         return _shrink(run.scenario, run.overrides, check, 0)
-    return _shrink(run.scenario, run.unverified_schedule(), check, SHRINK_RUNS)
+    with recognising_loops("same moment"):
+        return _shrink(run.scenario, run.unverified_schedule(), check, SHRINK_RUNS)
 
 
 @lru_cache(maxsize=8)  # Hypothesis asks several times

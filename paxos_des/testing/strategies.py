@@ -8,7 +8,7 @@ from hypothesis import note, reject
 from hypothesis import strategies as st
 
 from paxos_des.checks.suite import CHECKS
-from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.errors import InputError, is_runaway, mismatch, short_repr
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.run import Run
@@ -73,6 +73,8 @@ def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run
         run = _draw_run(draw, scenarios, tally)
         add_to_tally(run)
     for violation in run._violations:
+        if tally.failed_at_s is None and is_runaway(violation.message):
+            tally.has_run_away = True
         if violation.check == "no-exceptions" and not isinstance(run, SmallestRun):
             note(f"The run ended with an exception in {violation.message}")
     run._used.clear()
@@ -108,6 +110,11 @@ def _draw_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario], tally: Ta
     seed, kept = draw(_SEED), draw(_KEPT)
     if tally.failed_at_s is not None and process_time() > tally.failed_at_s + SHRINK_SECONDS:
         reject()
+    drawn = hash((scenario, seed, kept))
+    if tally.failed_at_s is None:
+        tally.tried.add(drawn)
+    elif tally.has_run_away and drawn not in tally.tried:
+        reject()  # each new run takes seconds; `SmallestRun` needs none
     if form > 1:
         # Two bytes for each group, as one of them is often 0 by chance.
         is_kept = [one or other for one, other in zip(kept[::2], kept[1::2], strict=True)]

@@ -32,6 +32,9 @@ class Tally:
     messages: dict[str, str] = field(default_factory=dict)
     failed_at_s: float | None = None
     """The CPU time when the first example failed."""
+    tried: set[int] = field(default_factory=set)
+    """The hashes of the runs that were drawn until then."""
+    has_run_away: bool = False
 
     def add(
         self, scenario: Scenario, verdicts: Mapping[str, Verdict], *, has_learned: bool
