@@ -10,14 +10,14 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-from experiments.arguments import parser_of, run_until_interrupted
+from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import in_a_child
 from paxos_des import Scenario
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.fuzz.report import FuzzProgress
 from paxos_des.mutants import MUTANTS
 
-FIRST_SEEDS = (0, 1_000_000, 2_000_000)
+SEEDS_APART = 1_000_000
 LIMIT_S, QUICK_S, OVERRIDES_MAX = 60, 10, 12
 FILES = {
     "Raft": "raft/mistakes.py",
@@ -56,34 +56,34 @@ def cpu_s() -> float:
     return sum(os.times()[:4])
 
 
-def measure(group: str, bug: str, first_seed: int) -> Result:
+def measure(group: str, bug: str, first_seed: int, limit_s: int) -> Result:
     began_s = cpu_s()
 
     def give_up(progress: FuzzProgress) -> None:
-        if not progress.failures and cpu_s() - began_s > LIMIT_S:
+        if not progress.failures and cpu_s() - began_s > limit_s:
             raise TimeoutError
 
     seeds = range(first_seed, first_seed + 10**9)
     try:
         report = fuzz(scenario_of(group, bug), seeds, max_failures=1, on_progress=give_up)
     except TimeoutError:
-        return LIMIT_S, None
+        return limit_s, None
     return cpu_s() - began_s, len(report.bugs[0].failure.schedule)
 
 
-def table(group: str, bugs: list[str]) -> Iterator[str]:
+def table(group: str, bugs: list[str], first_seeds: range, limit_s: int) -> Iterator[str]:
     yield f"\n## {group}\n"
-    yield f"| bug | {' | '.join(f'from seed {seed:,}' for seed in FIRST_SEEDS)} |"
-    yield "|---|" + "--:|" * len(FIRST_SEEDS)
+    yield f"| bug | {' | '.join(f'from seed {seed:,}' for seed in first_seeds)} |"
+    yield "|---|" + "--:|" * len(first_seeds)
     small: list[float] = []
     for bug in bugs:
-        found = [in_a_child(partial(measure, group, bug, seed)) for seed in FIRST_SEEDS]
+        found = [in_a_child(partial(measure, group, bug, seed, limit_s)) for seed in first_seeds]
         small += [took for took, size in found if size is not None and size <= OVERRIDES_MAX]
         cells = ("not found" if size is None else f"{took:.1f} s, {size}" for took, size in found)
         yield f"| {bug} | {' | '.join(cells)} |"
     in_time, quick = (sum(took <= limit for took in small) for limit in (LIMIT_S, QUICK_S))
     yield (
-        f"\nOf {len(bugs) * len(FIRST_SEEDS)} searches, {in_time} end with at most {OVERRIDES_MAX} "
+        f"\nOf {len(bugs) * len(first_seeds)} searches, {in_time} end with at most {OVERRIDES_MAX} "
         f"overrides within {LIMIT_S} s, and {quick} within {QUICK_S} s."
     )
 
@@ -91,15 +91,21 @@ def table(group: str, bugs: list[str]) -> Iterator[str]:
 def main() -> int:
     parser = parser_of(__doc__)
     parser.add_argument("bugs", nargs="*", metavar="BUG", help="default: all")
-    wanted = parser.parse_args().bugs
+    parser.add_argument("--searches", type=positive, default=3, help="for each bug")
+    parser.add_argument("--seconds", type=positive, default=LIMIT_S, help="to find a failure")
+    parser.add_argument("--every", type=positive, default=1, metavar="N", help="N-th mutant")
+    asked = parser.parse_args()
+    wanted, first_seeds = asked.bugs, range(0, asked.searches * SEEDS_APART, SEEDS_APART)
     for name in set(wanted).difference(*BUGS.values()):
         parser.error(f"unknown bug {name!r}")
     show = partial(print, flush=True)
     show("# Results\n\nCPU time until the failure is shrunk, and its overrides.")
     show(f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}.")
+    show(f"A search is given up after {asked.seconds} s without a failure.")
     for group, bugs in BUGS.items():
         chosen = [bug for bug in bugs if bug in wanted or not wanted]
-        for line in table(group, chosen) if chosen else ():
+        chosen = chosen if group in FILES else chosen[:: asked.every]
+        for line in table(group, chosen, first_seeds, asked.seconds) if chosen else ():
             show(line)
     return 0
 
