@@ -145,6 +145,7 @@ class Program(Node):
         system = self.__system
         if system.is_current:  # as by `super().on_request`
             return handler(*arguments)
+        system.collect_garbage()
         now_us, clock = system.machine.now_us(), system.machine.clock
         system.clock.begin_event(now_us, now_us if clock is None else clock.local_us())
         try:

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from paxos_des.hosting.program import Program
     from paxos_des.sim.machine import Machine
 
+COLLECT_EVERY = 50_000
+"""Events of the trace between two garbage collections."""
 _ONE_AT_A_TIME = threading.RLock()
 """All threads share `sys.modules` and the standard library."""
 
@@ -62,6 +64,7 @@ class System:
         )
         self.modules = ModuleCopies(self, tuple(program.packages))
         self.loop = NodeLoop(self)
+        self._collections = machine.network.trace.events // COLLECT_EVERY
         self.has_ended = False
 
     @property
@@ -75,6 +78,13 @@ class System:
     def later(self, function: Callable[..., object], *arguments: Any) -> None:
         if not self.has_ended:
             self.effects.append((function, arguments))
+
+    def collect_garbage(self) -> None:
+        """Collect if it is due: at the same events in each repetition of the run."""
+        due = self.machine.network.trace.events // COLLECT_EVERY
+        if due > self._collections:
+            self._collections = due
+            gc.collect()
 
     def __enter__(self) -> None:
         _ONE_AT_A_TIME.acquire()

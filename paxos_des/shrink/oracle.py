@@ -242,16 +242,19 @@ class Oracle:
         env, slice_us, slices, events = simulation.env, 1_000, 0, 0
         choices.now_us = lambda: env.now
         try:
-            simulation.start()
-            while not env.has_stopped and env.now < scenario.horizon_us and events <= events_max:
-                if time.process_time() >= self.ends_at_s:
-                    raise BudgetExhaustedError
-                simulation.advance(min(env.now + slice_us, scenario.horizon_us))
-                before, events = events, env.executed_calls - slices  # each ends with a call
-                slices += 1
-                slice_us = 2 * slice_us if events - before < SLICE_EVENTS else slice_us // 2 + 1
-                if self.is_strict and choices.is_mistimed:
-                    return None, events
+            with simulation.repeatable_finalizers():
+                simulation.start()
+                while (
+                    not env.has_stopped and env.now < scenario.horizon_us and events <= events_max
+                ):
+                    if time.process_time() >= self.ends_at_s:
+                        raise BudgetExhaustedError
+                    simulation.advance(min(env.now + slice_us, scenario.horizon_us))
+                    before, events = events, env.executed_calls - slices  # each ends with a call
+                    slices += 1
+                    slice_us = 2 * slice_us if events - before < SLICE_EVENTS else slice_us // 2 + 1
+                    if self.is_strict and choices.is_mistimed:
+                        return None, events
             if events > events_max and self.is_final:
                 return None, events
             simulation.finish()

@@ -1,7 +1,8 @@
 """A cluster under its checks. Every kind of run is a `Simulation`."""
 
-from collections.abc import Collection
-from contextlib import AbstractContextManager, nullcontext
+import gc
+from collections.abc import Collection, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import make_check_suite
@@ -22,6 +23,15 @@ from paxos_des.values.classes import is_of_package
 def _has_users_code(scenario: Scenario) -> bool:
     classes = scenario.definition.classes
     return bool(prepare(scenario).replacements) or not all(map(is_of_package, classes))
+
+
+@contextmanager
+def _paused_collector() -> Iterator[None]:
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.enable()
 
 
 class Simulation:
@@ -52,8 +62,9 @@ class Simulation:
 
     def run(self) -> None:
         """Simulate from the start up to a violation, the stop condition or the horizon."""
-        self.start()
-        self.advance(self.scenario.horizon_us)
+        with self.repeatable_finalizers():
+            self.start()
+            self.advance(self.scenario.horizon_us)
         self.finish()
 
     def start(self) -> None:
@@ -112,6 +123,13 @@ class Simulation:
         self.suite.break_cycles()
         if self._guard is not None:
             self._guard.break_cycles()
+
+    def repeatable_finalizers(self) -> AbstractContextManager[None]:
+        """Return the context for a whole run. In it, only a `Program` starts the garbage collector,
+        at fixed events: the finalizers of a hosted library can change the run.
+        """
+        pauses = self._guard and self.scenario.definition.hosted_packages and gc.isenabled()
+        return _paused_collector() if pauses else nullcontext()
 
     def guarded(self) -> AbstractContextManager[None]:
         """Return the context for anything that runs code of the protocol: see `Guard`."""

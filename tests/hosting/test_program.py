@@ -260,3 +260,51 @@ def test_hosted_packages_enter_the_fingerprint():
         packages = ("pysyncobj",)
 
     assert "pysyncobj" in fingerprint_of([scenario_of(Silent).protocol]).packages
+
+
+def test_the_garbage_collector_does_not_change_a_run(host):
+    source = """
+        import asyncio, weakref
+        class Cycle: pass
+        async def main(node):
+            cycle = Cycle()
+            cycle.itself, weak = cycle, weakref.ref(cycle)
+            del cycle
+            await asyncio.sleep(1)
+            return weak() is None
+    """
+    before, found = gc.get_threshold(), []
+    try:
+        for threshold in (10, 10**9):
+            gc.set_threshold(threshold)
+            found += host(source)
+    finally:
+        gc.set_threshold(*before)
+    assert found == [False, False]
+    assert gc.isenabled()
+
+
+@pytest.mark.slow
+def test_the_watchdog_keeps_no_file_open(host):
+    source = """
+        import asyncio
+        def save():
+            file = open("state", "w")
+            file.write("saved")
+            for _ in range(100_000): pass
+        async def main(node):
+            for _ in range(200):
+                save()
+                assert open("state").read() == "saved"
+                await asyncio.sleep(0.01)
+    """
+    assert host(source) == [None]
+
+
+@pytest.mark.slow
+def test_an_endless_loop_of_a_library_is_a_violation(host):
+    real = open
+    with pytest.raises(AssertionError, match=r"does not return.*guest.py, line 2"):
+        host("def main(node):\n while True:\n  node.name", handler_cpu_limit="100ms")
+    assert open is real
+    assert gc.isenabled()

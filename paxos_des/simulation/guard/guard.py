@@ -6,7 +6,6 @@ trace like any exception of a node, and stops the run.
 
 import sys
 from threading import get_ident
-from types import FrameType
 
 from paxos_des.cluster.cluster import Cluster, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
@@ -27,6 +26,8 @@ from paxos_des.simulation.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.simulation.guard.unwinding import Unwinding
 from paxos_des.simulation.guard.watchdog import WATCHDOG, raise_in
 
+STALLED_S = 0.25
+"""The CPU time of one event after which the stack of a hosted library is sampled."""
 _active: dict[int, "Guard"] = {}  # by thread
 
 
@@ -39,6 +40,8 @@ class Guard:
         self._timer: HandlerTimer | None = None
         self._recognition = present_recognition()
         self._actions = 0
+        self._hosts_library = bool(cluster.scenario.definition.hosted_packages)
+        self._progress = (-1, -1), 0.0  # a moment of the run, and the CPU time when it was seen
         self._finding: tuple[NodeId, str, str, tuple[str, ...]] | None = None
         self._unwinding: Unwinding | None = None
 
@@ -97,9 +100,17 @@ class Guard:
         moment = cluster.env.now, node, self._actions, cluster.scenario
         return Occasion(moment, cluster.choices.origin if is_determined else object())
 
-    def _look(self, frame: FrameType, cpu_s: float) -> bool:
+    def _is_stalled(self, cpu_s: float) -> bool:
+        moment = self._cluster.env.now, self._cluster.trace.events
+        if moment != self._progress[0]:
+            self._progress, self._timer = (moment, cpu_s), None
+        return cpu_s - self._progress[1] >= STALLED_S
+
+    def _look(self, cpu_s: float) -> bool:
         """Stop a handler that does not return. The watchdog's thread calls this."""
-        cluster, stack = self._cluster, handler_stack(frame)
+        if self._hosts_library and not self._is_stalled(cpu_s):
+            return False  # a sample keeps local variables alive, so files would be closed later
+        cluster, stack = self._cluster, handler_stack(sys._current_frames()[self._thread])
         timer = self._timer = self._timer or HandlerTimer(cluster.scenario, self._recognition)
         if found := timer.sample(stack, cpu_s, self._actions, self._occasion()):
             limit_us = cluster.scenario.handler_cpu_limit_us

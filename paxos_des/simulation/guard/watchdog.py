@@ -5,14 +5,12 @@ It needs no signals, so it works on any system and for any thread.
 
 import ctypes
 import os
-import sys
 import threading
 import time
 from collections.abc import Callable
-from types import FrameType
 
-Look = Callable[[FrameType, float], bool]
-"""Gets the innermost frame of a thread and its CPU seconds. Returns whether to look again soon."""
+Look = Callable[[float], bool]
+"""Gets the CPU seconds of a thread. Returns whether to look again soon."""
 
 INTERVAL_S, SHORT_INTERVAL_S = 0.1, 0.01
 
@@ -65,10 +63,7 @@ class Watchdog:
                 if must_stop or not self._watched:
                     self._thread = None
                     return
-                answers = [
-                    look(sys._current_frames()[thread], self._cpu_s(thread))
-                    for thread, look in self._watched.items()
-                ]
+                answers = [look(self._cpu_s(thread)) for thread, look in self._watched.items()]
             interval_s = SHORT_INTERVAL_S if any(answers) else INTERVAL_S
 
     @staticmethod
