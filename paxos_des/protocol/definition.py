@@ -115,7 +115,9 @@ class ProtocolDefinition:
     @property
     def hosted_packages(self) -> tuple[str, ...]:
         """The packages that its `Program` classes run."""
-        found = (getattr(kind, "_hosted_packages", tuple)() for kind in self.classes)
+        found: list[tuple[str, ...]] = [
+            getattr(kind, "_hosted_packages", tuple)() for kind in self.classes
+        ]
         return tuple(sorted({name for names in found for name in names}))
 
     @property

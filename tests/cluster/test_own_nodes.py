@@ -687,8 +687,9 @@ def test_a_failure_is_replayed_from_any_folder_and_whatever_the_order_of_sets(
     assert outside(*fuzz, "--out", "found", cwd=tmp_path)[0] == 1
 
     (failure,) = (tmp_path / "found").glob("*.json")
+    assert outside("replay", str(failure), cwd=tmp_path.parent)[0] == 2  # code beside the failure
     for _ in range(3):
-        code, printed = outside("replay", str(failure), cwd=tmp_path.parent)
+        code, printed = outside("replay", str(failure), "--trust", cwd=tmp_path.parent)
         assert (code, ", the same as when the failure was saved" in printed) == (1, True)
 
 
