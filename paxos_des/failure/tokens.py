@@ -13,6 +13,7 @@ import msgspec
 
 from paxos_des.errors import FailureError
 from paxos_des.failure.failure import Failure
+from paxos_des.scenario.scenario import Scenario
 
 PREFIX = "px1-"
 TOKEN_MAX = 700
@@ -29,11 +30,20 @@ def token_of(failure: Failure) -> str | None:
     document = replace(failure, message="", time_us=0, found={}, core=None, original=None).to_dict()
     for override in document["schedule"]:
         del override["says"]
+    _remove_new_defaults(document["scenario"])
     document["digest"] = bytes.fromhex(failure.digest)  # half as long
     compressor = zlib.compressobj(9, zdict=_dictionary())
     compressed = compressor.compress(msgspec.msgpack.encode(document)) + compressor.flush()
     token = PREFIX + urlsafe_b64encode(compressed).decode().rstrip("=")
     return token if len(token) <= TOKEN_MAX else None
+
+
+def _remove_new_defaults(keys: dict[str, object]) -> None:
+    """Remove keys that the dictionary cannot shorten, if their absence means the same."""
+    known, defaults = msgspec.msgpack.decode(_dictionary())[0], Scenario().to_dict()
+    for key in defaults.keys() - known.keys() - {"default_random"}:  # see `saved_scenario`
+        if key in keys and keys[key] == defaults[key]:
+            del keys[key]
 
 
 def failure_of(token: str, *, trust: bool = False) -> Failure:
