@@ -315,6 +315,7 @@ def assert_bears(file: Path, content: bytes, number: int) -> int:
     return code
 
 
+@pytest.mark.slow
 def test_fuzzed_files_are_refused_or_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

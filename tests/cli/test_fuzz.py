@@ -51,6 +51,7 @@ def test_it_says_in_how_many_schedules_requests_have_no_answer(tmp_path: Path) -
     assert "liveness is violated" in printed
 
 
+@pytest.mark.slow
 def test_it_prints_one_json_document(tmp_path: Path) -> None:
     arguments = (*BROKEN, "--check", "promises", "--json")
     code, printed, complaint = in_process(*arguments, "--seeds", "0:20", "--out", str(tmp_path))
@@ -69,6 +70,7 @@ def test_it_prints_one_json_document(tmp_path: Path) -> None:
     assert (failure["file"], failure["failure"]["format"]) == (None, "paxos-des-failure")
 
 
+@pytest.mark.slow
 def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
     folder = tmp_path / "found here"
     code, printed, _ = in_process(
@@ -109,6 +111,7 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
         assert failure.replay().first_violation is not None
 
 
+@pytest.mark.slow
 def test_the_same_command_again_reports_at_once(tmp_path: Path) -> None:
     arguments = (*BROKEN, "--seeds", "0:30", "--check", "promises", "--out", str(tmp_path))
     first, second = (in_process(*arguments)[1] for _ in range(2))

@@ -46,6 +46,7 @@ def test_the_examples_have_valid_arguments() -> None:
         command.make_context(name, arguments)
 
 
+@pytest.mark.slow
 def test_the_examples_work(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     names = ("run", "check", "scenarios", "mutants", "replay", "show", "shrink")

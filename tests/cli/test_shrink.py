@@ -16,6 +16,7 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "Duel 0.json"
 
 
+@pytest.mark.slow
 def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
     code, printed, _ = in_process("shrink", str(path))
 
@@ -43,6 +44,7 @@ def test_another_file_may_be_written(path: Path) -> None:
     assert path.read_bytes() == before
 
 
+@pytest.mark.slow
 def test_a_failure_is_found_again_though_its_schedule_no_longer_fits(path: Path) -> None:
     document = json.loads(path.read_bytes())
     for override in document["schedule"]:

@@ -22,6 +22,7 @@ class Echo(Node):
 """
 
 
+@pytest.mark.slow
 def test_it_prints_a_line_for_each_point_and_draws_them(tmp_path: Path) -> None:
     out = tmp_path / "out"
     arguments = ("--vary", "acceptors=1,3", "--vary", "failed_acceptors=0:3", *SMALL, "--plot")
@@ -120,6 +121,7 @@ def test_missing_packages_are_named_in_one_sentence(tmp_path, monkeypatch):
     assert_refuses("pip install pandas scipy", said)
 
 
+@pytest.mark.slow
 def test_an_interrupt_ends_it_in_one_line_and_keeps_what_is_finished(tmp_path: Path) -> None:
     points = tmp_path / "out" / "points"
 

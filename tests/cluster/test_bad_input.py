@@ -317,6 +317,7 @@ strange = st.recursive(
         max_size=3,
     )
 )
+@pytest.mark.slow
 def test_whatever_is_given_makes_a_scenario_or_one_sentence(keys: dict[str, object]) -> None:
     try:
         scenario = Scenario(**keys)

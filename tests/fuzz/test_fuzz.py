@@ -67,6 +67,7 @@ def test_a_failure_that_does_not_replay_is_reported_apart(monkeypatch: pytest.Mo
     assert report.verdict == "unknown"
 
 
+@pytest.mark.slow
 def test_few_failures_are_shrunk_if_every_seed_has_the_same_bug(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -97,6 +97,7 @@ def shrunk(case: str) -> Shrunk:
     return shrink(first_failure(case))
 
 
+@pytest.mark.slow
 def test_no_smaller_failure_violates_the_same_check() -> None:
     """Neither without an override, nor with a simpler one, nor in a smaller scenario."""
     for case in CASES:

@@ -162,7 +162,7 @@ def test_ignoring_resets_is_a_failure_that_shrinks_to_one_reset():
 @pytest.mark.parametrize(
     ("keys", "sentence"),
     [
-        ({"transport": "tcp"}, "transport: expected one of datagram, ordered"),
+        ({"transport": "tcp"}, "transport: expected one of datagram, first-come, ordered"),
         ({"transport": "ordered", "pump": "adversarial"}, "pump: expected plain"),
         ({"faults": [{"at": "1s", "reset": ["*", "*"]}]}, "transport: expected ordered"),
         ({"nemesis": {"kinds": ["reset"]}}, "transport: expected ordered"),

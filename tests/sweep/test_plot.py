@@ -72,6 +72,7 @@ def test_texts_stand_on_the_axis_in_their_order(table: pd.DataFrame) -> None:
     assert [label.get_text() for label in axes.get_xticklabels()] == ["none", "few", "many"]
 
 
+@pytest.mark.slow
 def test_the_same_table_gives_the_same_files_with_their_origin(
     table: pd.DataFrame, tmp_path: Path
 ) -> None:

@@ -64,6 +64,7 @@ def test_natural_properties_hold_on_the_right_protocol() -> None:
     run_state_machine_as_test(Natural, settings=QUICK)
 
 
+@pytest.mark.slow
 def test_a_violation_is_reported_like_that_of_a_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -79,6 +80,7 @@ def test_a_violation_is_reported_like_that_of_a_run(
     assert "paxos-des replay" in str(error)
 
 
+@pytest.mark.slow
 def test_a_property_of_ones_own_is_broken_by_a_request_and_time() -> None:
     _, steps = broken_by(NothingIsEverLearned, "something is learned", QUICK)
 

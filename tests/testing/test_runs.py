@@ -63,6 +63,7 @@ def test_a_violation_is_shown_once_as_small_as_shrinking_makes_it(
         assert f"  {number}  {describe(override)}" in str(error)
 
 
+@pytest.mark.slow
 def test_a_property_of_the_user_keeps_few_overrides() -> None:
     def ends_early(run: Run) -> None:
         assert run.stats.simulated_us < 150_000
@@ -84,6 +85,7 @@ def test_a_property_of_the_user_is_not_confused_with_a_violated_check() -> None:
         learned(pasted(error))
 
 
+@pytest.mark.slow
 def test_the_smallest_run_is_also_shown_if_runs_are_filtered() -> None:
     strategy = runs(BROKEN).filter(lambda run: run.verdict == "violated")
 
