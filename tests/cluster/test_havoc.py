@@ -66,6 +66,8 @@ class FakeClock:
 class FakeMachine:
     """A machine that notes what is done to it."""
 
+    is_failed = False
+
     def __init__(self, stage: "Stage", name: str) -> None:
         self._stage = stage
         self.name = name
