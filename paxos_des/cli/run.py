@@ -160,7 +160,8 @@ def _end(done: Run) -> str:
         return f"{at}, at the first violation"
     if done.finished:
         what = done.scenario.definition.awaited(done.scenario)
-        return f"{at}, when every {what} was {done.scenario.stop_when}"
+        rest = " or given up" if done.scenario.client_retries == "off" else ""
+        return f"{at}, when every {what} was {done.scenario.stop_when}{rest}"
     return f"{at}, at the horizon"
 
 
