@@ -44,6 +44,11 @@ class Translation:
         found = self.table(keys, names)
         if isinstance(keys.get("heartbeat_timeout_us"), int):
             found["heartbeat_timeout"] = f"{keys['heartbeat_timeout_us']}us"
+        if keys.get("pump") == "adversarial" and keys.get("live_within", "none") != "none":
+            found["liveness_deadline"] = "none"
+            notify(
+                "live_within is not checked with the adversarial pump, which has no longest delay"
+            )
         return {key: self._value(key, value) for key, value in found.items()}
 
     def table(self, table: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:

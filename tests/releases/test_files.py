@@ -94,3 +94,12 @@ def test_a_sweep_takes_its_folder_and_keeps_the_points(project):
 
     assert in_process(*command.split())[0] == 0
     assert {file: file.read_bytes() for file in points} == points
+
+
+def test_an_old_deadline_with_the_adversarial_pump_is_left_out_with_a_warning(tmp_path):
+    file = tmp_path / "old.toml"
+    file.write_text('values = 2\npump = "adversarial"\nlive_within = "30s"\n')
+
+    code, _, told = in_process("run", str(file))
+
+    assert (code, "live_within is not checked" in told) == (0, True)
