@@ -1,6 +1,7 @@
 """Long searches and sweeps use all cores, and their results are those of one process."""
 
 import json
+import multiprocessing
 import os
 
 import pytest
@@ -11,6 +12,16 @@ from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.sweep.runner import sweep
 
 
+@pytest.fixture
+def forked_workers():
+    """Only forked workers have the constants that a test has patched."""
+    before = multiprocessing.get_start_method(allow_none=True)
+    multiprocessing.set_start_method("fork", force=True)
+    yield
+    multiprocessing.set_start_method(before, force=True)
+
+
+@pytest.mark.usefixtures("forked_workers")
 def test_guided_search_does_not_depend_on_processes_or_interruptions(monkeypatch, tmp_path):
     monkeypatch.setattr("paxos_des.fuzz.worker.shrink", shrink_nothing)
     monkeypatch.setattr("paxos_des.fuzz.strategies.coverage_guided.ROUND_MAX", 15)
