@@ -55,7 +55,7 @@ def process_pool(
         except BaseException:
             for process in tuple(pool._processes.values()):
                 process.terminate()  # a task may take a minute, and its result is not needed
-            manager = pool._executor_manager_thread
+            manager = vars(pool).get("_executor_manager_thread")
             pool.shutdown(wait=False, cancel_futures=True)
             if manager is not None:
                 manager.join(5)  # else Python's exit may write to a pipe that this thread closes
