@@ -31,7 +31,14 @@ class NotReproducibleError(InputError):
 
 
 class NotSimulatedError(InputError):
-    """A hosted library uses something that is not simulated, so the verdict is unknown."""
+    """A hosted library uses something that is not simulated, so the verdict is unknown.
+
+    `simulate` returns such a run: see `Run.gap`. Functions that judge or measure runs raise this.
+    """
+
+
+GAP = "not simulated"
+"""The `check` of the `ErrorEvent` for a NotSimulatedError. No invariant can have this name."""
 
 
 class FailureError(InputError):

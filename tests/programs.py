@@ -3,6 +3,7 @@
 from inspect import iscoroutine
 
 from paxos_des import Program, Scenario, simulate
+from paxos_des.simulation.run import require_simulated
 
 
 def scenario_of(kind, **keys):
@@ -22,6 +23,7 @@ def results_of(function, packages=(), seed=0, **keys):
     Host.packages = tuple(packages)
     run = simulate(scenario_of(Host, **keys), seed=seed)
     found = results[:]
+    require_simulated(run)
     assert run.first_violation is None, run.first_violation.message
     return found
 

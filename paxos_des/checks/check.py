@@ -5,6 +5,7 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 import msgspec
 
+from paxos_des.errors import GAP
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Slot
 from paxos_des.sim.events import ErrorEvent
@@ -85,6 +86,8 @@ class NoErrors(Check):
     """
 
     name: ClassVar[str] = "no-exceptions"
+    gap: str | None = None
+    """What a hosted library has used that is not simulated. It violates nothing."""
 
     def __init__(self, name: str = name, known: Collection[str] | None = None) -> None:
         self._known = known
@@ -94,7 +97,11 @@ class NoErrors(Check):
         return {ErrorEvent: self._on_error}
 
     def _on_error(self, entry: ErrorEvent) -> None:
-        if entry.check == self.name or (self._known is not None and entry.check not in self._known):
+        if entry.check == GAP:
+            self.gap = entry.error
+        elif entry.check == self.name or (
+            self._known is not None and entry.check not in self._known
+        ):
             where = f" ({entry.traceback[-1]})" if entry.traceback else ""
             message = f"{entry.error}{where}"
             if self.name == NoErrors.name:

@@ -73,7 +73,8 @@ class Suite:
         if names is not CHECKS:
             _validate(names, (*CHECKS, *known))
             checks = [check for check in (*checks, *further) if check.name in names]
-        self.checks = (*checks, NoErrors(known=known))
+        self._errors = NoErrors(known=known)
+        self.checks = (*checks, self._errors)
         # The order matters. What several checks share is updated before they are called; slots are
         # dropped after all checks have seen that they are truncated.
         self._observers = [self._evidence.observers()] if keeps_evidence else []
@@ -130,12 +131,18 @@ class Suite:
         """Run the checks that need to know when the run ended."""
         for check in self.checks:
             check.on_violation = ignore  # type: ignore[method-assign] # the run has already ended
-            check.finish(end_us)
+            if self._errors.gap is None:
+                check.finish(end_us)
 
     def break_cycles(self) -> None:
         """Break reference cycles, so that the run is freed without a garbage collection."""
         self._watermark.on_rise.clear()
         self.votes.break_cycles()
+
+    @property
+    def gap(self) -> str | None:
+        """What ended the run because it is not simulated. Then no check is "ok"."""
+        return self._errors.gap
 
     @property
     def violations(self) -> tuple[Violation, ...]:
@@ -153,6 +160,8 @@ class Suite:
         for check in self.checks:
             if check.name in self._names or check.violation is not None:
                 verdicts[check.name] = check.verdict
+        if self._errors.gap is not None:
+            verdicts |= {name: "unknown" for name, one in verdicts.items() if one == "ok"}
         return verdicts
 
     @property

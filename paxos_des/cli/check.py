@@ -100,12 +100,15 @@ def _check_trace(
                 "verdict": verdict,
                 "verdicts": verdicts,
                 "violations": violations,
+                "gap": suite.gap,
                 "entries": count,
                 "chosen": suite.votes.commands.count,
             }
         )
         return EXIT_CODES[verdict]
     rows = [("events", f"{count:,}"), *verdict_rows(verdicts), ("digest", digest)]
+    if suite.gap is not None:
+        rows.insert(1, ("ended", suite.gap))
     if suite.votes.slots:
         rows.insert(1, ("chosen", f"{suite.votes.commands.count:,} commands"))
     print_text(f"{trace}: {scenario.name}, seed {header.seed}: {verdict}", "")

@@ -158,6 +158,8 @@ def _end(done: Run) -> str:
     at = f"after {format_duration(done.stats.simulated_us)} of simulated time"
     if done.verdict == "violated":
         return f"{at}, at the first violation"
+    if done.gap is not None:
+        return f"{at}: {done.gap}"
     if done.finished:
         what = done.scenario.definition.awaited(done.scenario)
         rest = " or given up" if done.scenario.client_retries == "off" else ""
@@ -175,6 +177,7 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
         "verdict": done.verdict,
         "verdicts": done.verdicts,
         "violations": done.violations,
+        "gap": done.gap,
         "chosen": stats.chosen,
         "answered": stats.answered,
         "unanswered": stats.unanswered,

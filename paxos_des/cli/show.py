@@ -13,7 +13,7 @@ from paxos_des.checks.check import Violation
 from paxos_des.cli.console import print_diagram, print_json, print_page, print_text
 from paxos_des.cli.files import limited_time, load_failure, scenario_of_trace, suite_without_code
 from paxos_des.cluster.check_selection import make_saved_suite
-from paxos_des.errors import InputError, printable
+from paxos_des.errors import InputError, NotSimulatedError, printable
 from paxos_des.failure import limit_trace
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page, variation
@@ -23,7 +23,7 @@ from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TRACE_FORMAT
-from paxos_des.simulation.run import Run, simulate
+from paxos_des.simulation.run import Run, require_simulated, simulate
 from paxos_des.simulation.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.support.files import short_path
 from paxos_des.support.text import stream_lines
@@ -115,7 +115,7 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
             stop_at=stop_at,
         )
         if _unordered_digest(run.trace) == saved:
-            return run
+            return require_simulated(run)
     message = (
         f"cannot make a page of {short_path(path)}: the code has changed, and this seed and "
         "schedule now give another run"
@@ -155,6 +155,8 @@ def _trace(path: Path, *, trust: bool) -> Shown:
         scenario, suite = suite_without_code(path, header)
         named = f"{scenario.name}, protocol {header.protocol} (not imported: see --trust)"
     check_lines(suite, lines)
+    if suite.gap is not None and not suite.violations:
+        raise NotSimulatedError(suite.gap)
     violation = suite.violations[0] if suite.violations else None
     heading = [f"{path}: {named}, seed {header.seed}"]
     if violation is not None:

@@ -39,7 +39,7 @@ from paxos_des.scenario.user_code import hosting_record
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe
 from paxos_des.sim.trace import Recording
-from paxos_des.simulation.run import Run, simulate
+from paxos_des.simulation.run import Run, require_simulated, simulate
 from paxos_des.support.files import (
     BYTES_MAX,
     FAILURE_FORMAT,
@@ -322,9 +322,10 @@ def replay(
     record: Recording = "digest",
 ) -> Run:
     """Simulate a schedule without random choices, with a single check. A run that is longer than
-    `ENTRIES_MAX` or `ENCODED_MAX` is a FailureError.
+    `ENTRIES_MAX` or `ENCODED_MAX` is a FailureError, and one with a gap a NotSimulatedError.
     """
-    return simulate(scenario, schedule=schedule, record=record, checks=(check,), extend=limit_trace)
+    run = simulate(scenario, schedule=schedule, record=record, checks=(check,), extend=limit_trace)
+    return require_simulated(run)
 
 
 def _parse_scenario(

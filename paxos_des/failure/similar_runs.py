@@ -8,7 +8,7 @@ from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.possible_runs import is_possible
 from paxos_des.failure.size_limits import fault_of, limit_trace
 from paxos_des.sim.choices import Choice, Random
-from paxos_des.simulation.run import simulate
+from paxos_des.simulation.run import require_simulated, simulate
 
 Schedule = tuple[Choice, ...]
 
@@ -44,7 +44,7 @@ def find_again(failure: Failure, events: int) -> Failure | None:
             record="nothing",
             extend=limit_trace,
         )
-        if is_same_bug(run.first_violation, failure):
+        if is_same_bug(require_simulated(run).first_violation, failure):
             similar = Failure.of(
                 failure.scenario, run.unverified_schedule(), failure.check, failure.found
             )

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.suite import CHECKS
-from paxos_des.errors import InputError, short_repr
+from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.possible_runs import is_possible
@@ -64,6 +64,8 @@ def replay_failure(failure: Failure) -> Replayed:
         if run.first_violation is None:
             run = simulate(failure.scenario, schedule=run.overrides, extend=limit_trace)
         replayed = _in_other_runs(failure, run)
+    except NotSimulatedError as error:
+        return Replayed(failure, "unknown", str(error), None)
     except InputError:
         raise
     except Exception as error:  # noqa: BLE001 - the protocol's own: the checks could not decide

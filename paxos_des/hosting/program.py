@@ -10,13 +10,21 @@ from importlib.util import find_spec
 from types import CoroutineType, ModuleType
 from typing import Any, ClassVar, Self
 
-from paxos_des.errors import ScenarioError, describe_exception, mismatch, short_repr
+from paxos_des.errors import (
+    GAP,
+    NotSimulatedError,
+    ScenarioError,
+    describe_exception,
+    mismatch,
+    short_repr,
+)
 from paxos_des.hosting.gaps import abandon
 from paxos_des.hosting.packets import Description, Packet, default_description, message_for
 from paxos_des.hosting.sockets import addresses_of
 from paxos_des.hosting.system import System
 from paxos_des.hosting.time_functions import UPTIME_US
 from paxos_des.node import Node, Request
+from paxos_des.runtime.events import ErrorEvent
 from paxos_des.runtime.mistakes import SHORT_US, refuse_result
 from paxos_des.values import copy_of
 
@@ -156,6 +164,8 @@ class Program(Node):
                 self.__raise_errors()
         finally:
             system.clock.end_event()
+            if isinstance(system.refusal, NotSimulatedError):
+                system.machine.record(ErrorEvent, (GAP, "", str(system.refusal)))
             if system.refusal is not None:
                 raise system.refusal from None
             effects, system.effects = system.effects, []

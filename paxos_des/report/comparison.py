@@ -54,7 +54,7 @@ def _passing(failure: Failure) -> Iterator[tuple[str, list[TimelineEvent]]]:
             failure.scenario, seed=seed, schedule=overrides, checks=(failure.check,),
             record="trace", extend=limit_trace,
         )  # fmt: skip
-        if run.first_violation is None:
+        if run.first_violation is None and run.gap is None:
             yield name, list(timeline(run.trace, view_of(run.scenario).wording))
 
 

@@ -45,6 +45,8 @@ def picture_of(run: Run, overview: Overview | None = None) -> Picture:
     drawing.paragraph(title_of(run))
     if violation is not None:
         drawing.paragraph(f"{violation.check} is violated: {violation.message}", "bad")
+    elif run.gap is not None:
+        drawing.paragraph(f"The verdict is unknown: {run.gap}", "bad")
     drawing.y += MARGIN
     draw_overview(drawing, overview, None if violation is None else violation.time_us)
     chart = chart_of_violation(overview.exchanges, violation, run.scenario)

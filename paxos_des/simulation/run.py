@@ -17,6 +17,7 @@ from paxos_des.cluster.overrides import check_choice, read_schedule
 from paxos_des.errors import (
     InputError,
     NotReproducibleError,
+    NotSimulatedError,
     mismatch,
 )
 from paxos_des.names import did_you_mean
@@ -114,6 +115,13 @@ def simulate(
     return Run(scenario, seed, overrides, record, checks, extend, observe, stop_at)
 
 
+def require_simulated(run: "Run") -> "Run":
+    """Return a run. It is a NotSimulatedError if a gap has ended it before any violation."""
+    if run.verdict == "unknown" and run.gap is not None:
+        raise NotSimulatedError(run.gap)
+    return run
+
+
 class _Finished(NamedTuple):
     """The objects of a finished simulation."""
 
@@ -153,6 +161,9 @@ class Run:
         "ok".
     verdicts
         The verdict of each check, by name.
+    gap
+        A sentence with the line in which a hosted library used something that is not simulated, or
+        None. The run has ended there, and no check is "ok".
     leader_histories
         For each leader, the values that it has learned, by slot.
     stats
@@ -192,6 +203,7 @@ class Run:
         self.digest = cluster.trace.digest()
         self.verdicts: dict[str, Verdict] = suite.verdicts
         self.verdict: Verdict = worst(self.verdicts.values())
+        self.gap: str | None = suite.gap
         self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
         self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)
         self.finished = cluster.stop_condition.is_met
@@ -358,7 +370,12 @@ class Run:
             self.extend(cluster)
         if observe is not None:
             observe(cluster, suite.votes)
-        simulation.run()
+        try:
+            simulation.run()
+        except NotSimulatedError:
+            if suite.gap is None:  # it is that of another run, which `extend` has started
+                raise
+            simulation.finish()
         histories = self.scenario.definition.histories(cluster)
         simulation.break_cycles()
         return _Finished(cluster, suite, choices, collector, histories, faults.checksum)

@@ -21,7 +21,7 @@ from paxos_des.failure import Failure
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
-from paxos_des.simulation.run import simulate
+from paxos_des.simulation.run import require_simulated, simulate
 from paxos_des.support.files import format_json
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
@@ -106,6 +106,8 @@ def sweep(
     ------
     InputError
         If an argument is wrong, there is nothing to measure, or a worker process died.
+    NotSimulatedError
+        If a hosted library uses something that is not simulated, in any run.
     """
     scenario = Scenario.named(scenario) if isinstance(scenario, str) else scenario
     if not isinstance(scenario, Scenario):
@@ -234,6 +236,7 @@ def _run(task: Task, seed: int) -> Row:
 
     metrics, extend = task.functions
     run = simulate(task.scenario, seed=seed, record="nothing", extend=extend, observe=observe)
+    require_simulated(run)  # the other runs alone would give biased numbers
     row: Row = {**task.cells, "seed": seed, "verdict": run.verdict, "violation": None}
     row |= {"failure": None, **dict.fromkeys(COLUMNS), **dict.fromkeys(metrics, math.nan)}
     if run.first_violation is None:

@@ -5,7 +5,7 @@ from contextlib import closing, suppress
 from functools import cached_property, lru_cache
 
 from paxos_des.checks.check import Violation
-from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import why_not_reproducible
@@ -85,6 +85,7 @@ def assert_safe(run: Run) -> None:
     """Raise an error if a run violates a safety check.
 
     A run whose verdict is `unknown` passes: compare `run.verdict` with `ok` if that is not enough.
+    Only a run with a `gap` is a NotSimulatedError.
     `liveness` and `something-chosen` are not checked, as a schedule may prevent all progress.
 
     The error shows the schedule, a diagram, and the command that replays it. The run of a seed is
@@ -96,6 +97,7 @@ def assert_safe(run: Run) -> None:
     for violation in run._violations:
         if violation.check not in NOT_SAFETY:
             raise SafetyViolation(run, violation)
+    refuse_gap(run)
 
 
 def assert_histories_agree(run: Run) -> None:
@@ -115,6 +117,7 @@ def assert_histories_agree(run: Run) -> None:
     for violation in run._violations:
         if violation.check in HISTORY_CHECKS:
             raise SafetyViolation(run, violation)
+    refuse_gap(run)
     tally = current_tally()
     tally.compares_histories = True
     tally.has_learned |= _has_learned(run)
@@ -130,6 +133,13 @@ def add_to_tally(run: Run) -> None:
 
 def _has_learned(run: Run) -> bool:
     return any(vars(run)["leader_histories"].values())  # not a use by the test: see `DrawnRun`
+
+
+def refuse_gap(run: Run) -> None:
+    """Fail a test whose run has a gap, even after a violation that the test ignores."""
+    __tracebackhide__ = True
+    if gap := vars(run).get("gap"):  # a `SmallestRun` has none yet
+        raise NotSimulatedError(gap)
 
 
 def _require_run(run: object) -> None:

@@ -19,6 +19,7 @@ from paxos_des.testing.assertions import (
     SafetyViolation,
     add_to_tally,
     agreement_run,
+    refuse_gap,
     smallest_run,
 )
 from paxos_des.testing.engine import after_example, is_trial, stop_tracing, untimed
@@ -72,6 +73,7 @@ def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run
     with untimed():
         run = _draw_run(draw, scenarios, tally)
         add_to_tally(run)
+    refuse_gap(run)
     for violation in run._violations:
         if tally.failed_at_s is None and is_runaway(violation.message):
             tally.has_run_away = True

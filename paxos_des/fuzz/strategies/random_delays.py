@@ -7,7 +7,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
-from paxos_des.simulation.run import simulate
+from paxos_des.simulation.run import require_simulated, simulate
 from paxos_des.simulation.signature import TraceSignature
 
 
@@ -47,6 +47,7 @@ class RandomDelays:
             checks=self.checks,
             extend=extend,
         )
+        require_simulated(run)  # other seeds would pass without this part of the library
         return Attempt(
             run.verdict,
             run.first_violation,

@@ -208,7 +208,9 @@ class _Encoder:
         first = next((one for one in steps if one.kind == "first-broken"), None)
         broken = next((one for one in reversed(steps) if one.kind == "broken"), None)
         head: Text = ("No check is violated.",)
-        if failing is not None and differs < 0:
+        if story.run.gap is not None and violation is None:
+            head = (f"The verdict is unknown: {story.run.gap}.",)
+        elif failing is not None and differs < 0:
             head = ("This changes nothing.",)
         elif broken is not None:
             head = broken.text

@@ -1,0 +1,114 @@
+"""A run that has not tested its library is never "ok"."""
+
+import time
+from dataclasses import replace
+
+import pytest
+from hypothesis import given, settings
+from programs import scenario_of
+from shell import in_process
+
+from paxos_des import Program, simulate
+from paxos_des.errors import NotSimulatedError
+from paxos_des.failure import Failure
+from paxos_des.failure.similar_runs import find_again
+from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.fuzz.strategies import STRATEGIES
+from paxos_des.testing import assert_histories_agree, assert_safe, runs
+
+LINE = r"node-0 uses a blocking time.sleep, .*\(test_verdicts.py, line \d+, in on_request\)"
+ADAPTER = """
+import time
+from paxos_des import Program
+class Sleeper(Program):
+    packages = []
+    def on_request(self, request):
+        assert request.number < 2
+        self.reply(request)
+"""
+
+
+class Sleeper(Program):
+    """After some answers, it blocks in a part of the runs."""
+
+    packages = ()
+
+    def on_request(self, request):
+        self.learned(request.number, "value")
+        self.reply(request)
+        if request.number == 2 and self.random.random() < 0.3:
+            time.sleep(1)
+
+
+SLEEPS = scenario_of(Sleeper, requests=3, clients=1, stop_when="answered")
+
+
+@pytest.fixture(scope="module")
+def with_gap():
+    found = [simulate(SLEEPS, seed=seed) for seed in range(10)]
+    assert found[0].verdict == "ok"
+    return next(run for run in found if run.gap)
+
+
+def test_a_gap_leaves_no_check_ok(with_gap, tmp_path):
+    assert (with_gap.verdict, with_gap.violations) == ("unknown", ())
+    assert set(with_gap.verdicts.values()) == {"unknown", "not checked"}
+    assert with_gap.gap in [entry.get("error") for entry in with_gap.trace]
+    with_gap.timeline(tmp_path / "page.html")
+    assert "The verdict is unknown" in with_gap.picture()
+
+
+@pytest.mark.parametrize("assertion", [assert_safe, assert_histories_agree])
+def test_assertions_refuse_a_gap(with_gap, assertion):
+    with pytest.raises(NotSimulatedError, match=LINE):
+        assertion(with_gap)
+
+
+@pytest.mark.slow
+def test_a_gap_fails_a_hypothesis_test_that_asserts_nothing():
+    with pytest.raises(NotSimulatedError, match=LINE):
+        settings(phases=["generate"])(given(runs(SLEEPS))(lambda run: None))()  # noqa: ARG005
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
+def test_a_gap_in_some_seeds_ends_the_search(strategy):
+    with pytest.raises(NotSimulatedError, match=LINE):
+        fuzz(SLEEPS, range(30), strategy=strategy)
+
+
+def test_a_gap_in_a_similar_run_ends_the_search_for_a_failure():
+    failure = Failure(
+        scenario=SLEEPS, check="agreement", message="", time_us=0, schedule=(), digest=""
+    )
+    with pytest.raises(NotSimulatedError, match=LINE):
+        find_again(failure, 30_000)
+
+
+@pytest.mark.slow
+def test_a_gap_in_some_seeds_ends_a_sweep():
+    from paxos_des.sweep import sweep  # noqa: PLC0415 - it imports pandas
+
+    with pytest.raises(NotSimulatedError, match=LINE):
+        sweep({"delay": ["1ms"]}, SLEEPS, replications=10)
+
+
+def test_commands_name_the_gap_of_a_failure_or_trace(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    blocking = ADAPTER.replace("assert request.number < 2", "time.sleep(request.number // 2)")
+    (tmp_path / "before.py").write_text(ADAPTER)
+    (tmp_path / "after.py").write_text(blocking)
+    before, after = (SLEEPS.replace(protocol=f"{one}.py:Sleeper") for one in ("before", "after"))
+    replace(Failure.of(before, (), "no-exceptions"), scenario=after).save("failure.json")
+    saved = (tmp_path / "failure.json").read_bytes()
+    for command in (
+        "run --protocol after.py:Sleeper --trace trace.jsonl",
+        "run --protocol after.py:Sleeper --json",
+        "check trace.jsonl",
+        "show trace.jsonl",
+        "show trace.jsonl --trust --html page.html",
+        *(f"{one} failure.json --trust" for one in ("replay", "replay --json", "show", "shrink")),
+    ):
+        code, *printed = in_process(*command.split())
+        assert code == 3, (command, printed)
+        assert "not simulated (after.py, line 7" in "".join(printed), command
+    assert (tmp_path / "failure.json").read_bytes() == saved
