@@ -8,6 +8,7 @@ import re
 from pathlib import Path
 from traceback import walk_tb
 from types import CodeType
+from typing import NamedTuple
 
 
 class InputError(ValueError):
@@ -39,6 +40,14 @@ class NotSimulatedError(InputError):
 
 GAP = "not simulated"
 """The `check` of the `ErrorEvent` for a NotSimulatedError. No invariant can have this name."""
+
+
+class Tolerated(NamedTuple):
+    """An exception that a `Program` has tolerated. Observers of the trace get it, but it is no
+    entry of the trace.
+    """
+
+    what: str  # its class and its line
 
 
 class FailureError(InputError):

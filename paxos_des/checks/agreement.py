@@ -144,8 +144,8 @@ class SomethingChosen(Check):
 
     name: ClassVar[str] = "something-chosen"
 
-    def __init__(self, learned: LearnedValues) -> None:
-        self._learned = learned
+    def __init__(self, learned: LearnedValues, *, needs_answer: bool = False) -> None:
+        self._learned, self._needs_answer = learned, needs_answer
         self._is_answered = False
 
     def observers(self) -> Observers:
@@ -156,4 +156,5 @@ class SomethingChosen(Check):
 
     @property
     def verdict(self) -> Verdict:
-        return "ok" if self._is_answered or self._learned.has_command else "unknown"
+        has_learned = self._learned.has_command and not self._needs_answer
+        return "ok" if self._is_answered or has_learned else "unknown"

@@ -140,6 +140,10 @@ class CheckContext(msgspec.Struct, frozen=True, kw_only=True):
     """Whether nodes can restart from disk. Without it, no vote can be lost."""
     may_apply: bool = True
     """Whether there may be replicas. Without them, their checks have nothing to judge."""
+    needs_answer: bool = False
+    """Whether only an answer shows progress. A hosted library learns commands even if its adapter
+    fails before each reply.
+    """
 
     @property
     def may_truncate(self) -> bool:

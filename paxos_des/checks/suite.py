@@ -95,7 +95,7 @@ class Suite:
         checks: list[Check] = [
             Agreement(learned, watermark, evidence),
             NeverUnlearned(learned, evidence),
-            SomethingChosen(learned),
+            SomethingChosen(learned, needs_answer=context.needs_answer),
         ]
         if context.may_apply:
             checks += [ExactlyOnce(watermark, evidence), InOrderApply(learned, watermark)]

@@ -141,6 +141,12 @@ def verdict_rows(verdicts: Mapping[str, Verdict]) -> list[Row]:
     return [(verdict, ", ".join(names)) for verdict, names in by_verdict.items() if names]
 
 
+def tolerated_rows(counts: Mapping[str, int]) -> list[Row]:
+    """Return a row for each exception that a `Program` has tolerated, the most frequent first."""
+    ordered = sorted(counts, key=lambda what: -counts[what])
+    return [("tolerated", f"{counts[what]:,} {what}") for what in ordered]
+
+
 def print_violations(violations: Iterable[Violation]) -> None:
     for one in violations:
         print_text("", f"{one.check} is violated at {format_duration(one.time_us)}: {one.message}")

@@ -17,6 +17,7 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
     print_violations,
+    tolerated_rows,
     verdict_rows,
 )
 from paxos_des.cli.files import scenario_of
@@ -107,6 +108,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
         yield "answered", f"{pluralize(stats.answered, 'request')}{_latencies(stats.reply_us)}"
     if stats.unanswered:
         yield "unanswered", pluralize(stats.unanswered, "request")
+    yield from tolerated_rows(done.tolerated)
     yield from _histories(done)
     yield "messages", messages
     yield from _faults(done)
@@ -178,6 +180,7 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
         "verdicts": done.verdicts,
         "violations": done.violations,
         "gap": done.gap,
+        "tolerated": done.tolerated,
         "chosen": stats.chosen,
         "answered": stats.answered,
         "unanswered": stats.unanswered,

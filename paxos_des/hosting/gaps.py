@@ -3,8 +3,10 @@
 import os
 import sys
 import threading
+from collections.abc import Iterable
 from functools import cache
 from traceback import walk_stack
+from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from paxos_des.errors import InputError, NotSimulatedError, describe_call
@@ -35,6 +37,7 @@ _AUDITED = {
     },
 }
 """Audit events of Python. They also report a function that was looked up before the run."""
+_NOT_FOREIGN = {"paxos_des", "simpy", *sys.stdlib_module_names}
 _SOURCE_READERS = ("tokenize", "importlib._bootstrap_external")
 """They read lines of code for tracebacks and warnings."""
 
@@ -64,14 +67,19 @@ def abandon(error: InputError) -> NoReturn:
 
 def gap(what: str) -> NoReturn:
     """End the run without a verdict, and name the innermost line outside the standard library."""
-    ours = {"paxos_des", "simpy", *sys.stdlib_module_names}
-    calls = (
-        f" ({describe_call(frame.f_code, line)})"
-        for frame, line in walk_stack(sys._getframe())
-        if str(frame.f_globals.get("__name__")).partition(".")[0] not in ours
-    )
-    name = running_system().name
-    abandon(NotSimulatedError(f"{name} uses {what}, which is not simulated{next(calls, '')}"))
+    name, (_, where) = running_system().name, first_foreign(walk_stack(sys._getframe()))
+    abandon(NotSimulatedError(f"{name} uses {what}, which is not simulated{where}"))
+
+
+def first_foreign(calls: Iterable[tuple[FrameType, int]]) -> tuple[str, str]:
+    """Return the module of the first call outside the simulator and the standard library, and its
+    place as the end of a sentence. Both are empty if there is none.
+    """
+    for frame, line in calls:
+        module = str(frame.f_globals.get("__name__"))
+        if module.partition(".")[0] not in _NOT_FOREIGN:
+            return module, f" ({describe_call(frame.f_code, line)})"
+    return "", ""
 
 
 def gap_function(what: str) -> Any:  # noqa: ANN401 - it stands for any function

@@ -7,6 +7,7 @@ from asyncio import CancelledError, IncompleteReadError, Task
 from collections.abc import Callable, Sequence
 from functools import lru_cache, wraps
 from importlib.util import find_spec
+from traceback import walk_tb
 from types import CoroutineType, ModuleType
 from typing import Any, ClassVar, Self
 
@@ -14,11 +15,12 @@ from paxos_des.errors import (
     GAP,
     NotSimulatedError,
     ScenarioError,
+    Tolerated,
     describe_exception,
     mismatch,
     short_repr,
 )
-from paxos_des.hosting.gaps import abandon
+from paxos_des.hosting.gaps import abandon, first_foreign
 from paxos_des.hosting.packets import Description, Packet, default_description, message_for
 from paxos_des.hosting.sockets import addresses_of
 from paxos_des.hosting.system import System
@@ -48,6 +50,7 @@ class Program(Node):
         The longest time between two calls of `tick`, in seconds.
     tolerated
         Exceptions that may end a task or a callback of asyncio. Others violate `no-exceptions`.
+        Classes besides the default ones count only if the library raises them, not the adapter.
     """
 
     packages: ClassVar[Sequence[str]]
@@ -196,8 +199,20 @@ class Program(Node):
         if self.__main is not None and self.__main.done() and not self.__main.cancelled():
             self.__main.result()
         for error in self.__system.loop.take_errors():
-            if not isinstance(error, (CancelledError, self.tolerated)):
-                raise error
+            if not isinstance(error, CancelledError):
+                self.__tolerate(error)
+
+    def __tolerate(self, error: BaseException) -> None:
+        """Report an exception of a task or callback, or raise it if it is not tolerated."""
+        system = self.__system
+        module, where = first_foreign(reversed([*walk_tb(error.__traceback__)]))
+        is_adapters = any(module == base.__module__ for base in type(self).__mro__)
+        # The adapter may wait for a connection or set a timeout itself. All else is its own bug.
+        is_bug = is_adapters and not isinstance(error, Program.tolerated)
+        if is_bug or not isinstance(error, self.tolerated):
+            raise error
+        for observer in system.machine.network.trace.observers[Tolerated]:
+            system.later(observer, Tolerated(f"{type(error).__name__}{where}"))
 
     def __set_timer(self, now_us: int, *, is_busy: bool) -> None:
         due_us = [now_us + BUSY_US] if is_busy else []

@@ -230,6 +230,7 @@ class ProtocolDefinition:
             replica=next(models, scenario.state_machine),
             may_recover=scenario.has_disks,
             may_apply=False,
+            needs_answer=bool(self.hosted_packages and scenario.total_requests),
         )
 
     def make_suite(

@@ -11,6 +11,7 @@ import msgspec
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.errors import Tolerated
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Command, Slot
 from paxos_des.runtime.messages import Redirect, Reply, Request
@@ -161,7 +162,9 @@ class StatsCollector:
         self._reply_us = array("q")
         self._elections = 0
         self._leased_reads = 0
+        self.tolerated: dict[str, int] = {}
         votes.on_chosen.append(self._on_chosen)
+        trace.observe(Tolerated, self._on_tolerated)
         trace.observe(InvokeEvent, self._on_invoke)
         trace.observe(CompleteEvent, self._on_complete)
         trace.observe(PrimaryEvent, self._on_primary)
@@ -195,6 +198,9 @@ class StatsCollector:
             return
         self._reply_us.append(entry.time_us - self._invoked_at_us.pop(entry.command))
         self._leased_reads += entry.slot is None
+
+    def _on_tolerated(self, error: Tolerated) -> None:
+        self.tolerated[error.what] = self.tolerated.get(error.what, 0) + 1
 
     def _on_primary(self, entry: PrimaryEvent) -> None:
         self._elections += entry.primary == entry.node

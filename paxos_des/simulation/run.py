@@ -164,6 +164,8 @@ class Run:
     gap
         A sentence with the line in which a hosted library used something that is not simulated, or
         None. The run has ended there, and no check is "ok".
+    tolerated
+        How often a `Program` has tolerated each exception, by its class and line.
     leader_histories
         For each leader, the values that it has learned, by slot.
     stats
@@ -204,6 +206,7 @@ class Run:
         self.verdicts: dict[str, Verdict] = suite.verdicts
         self.verdict: Verdict = worst(self.verdicts.values())
         self.gap: str | None = suite.gap
+        self.tolerated: dict[str, int] = collector.tolerated
         self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
         self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)
         self.finished = cluster.stop_condition.is_met

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from time import process_time
 
 from paxos_des.checks.check import Verdict, Violation
+from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.simulation.untested import UntestedWarning, unused_classes, why_skipped
 from paxos_des.testing.engine import per_test
@@ -23,6 +24,8 @@ class Tally:
     has_other_results: bool = False
     """Whether a run without learned values had answers or invariants, and these were judged."""
     compares_histories: bool = False
+    answered: set[bool] = field(default_factory=set)
+    """For runs of a hosted library: whether a request was answered."""
     unused: dict[str, set[str]] = field(default_factory=dict)
     """By protocol, a sentence for each class that no run has used."""
     liveness: set[str | None] = field(default_factory=set)
@@ -44,6 +47,8 @@ class Tally:
             judged = (one for name, one in verdicts.items() if name not in _SAY_NOTHING)
             is_idle = verdicts.get("something-chosen") == "unknown"
             self.has_other_results |= "ok" in judged and not is_idle
+        if make_check_context(scenario).needs_answer:
+            self.answered.add(verdicts.get("something-chosen") != "unknown")
         unused = set(unused_classes(scenario))
         self.unused[scenario.protocol] = self.unused.get(scenario.protocol, unused) & unused
         if scenario.liveness_deadline_us is not None:
@@ -63,6 +68,8 @@ class Tally:
         sentences = sorted(set().union(*self.unused.values()))
         if not self.has_learned and (self.compares_histories or not self.has_other_results):
             sentences.append("nothing was learned in any run, so no histories were compared")
+        if self.answered == {False}:
+            sentences.append("no request was answered in any run")
         if None not in self.liveness:
             sentences += [f"liveness was not checked in any run: {why}" for why in self.liveness]
         sentences += [

@@ -226,19 +226,6 @@ def test_tcp_needs_ordered_links():
         results_of(read_numbers, nodes=2, transport="datagram")
 
 
-@pytest.mark.parametrize("kinds", [[], [ZeroDivisionError]])
-def test_a_task_that_fails_is_a_violation_unless_it_is_tolerated(kinds):
-    class Failing(Program):
-        packages, tolerated = (), kinds
-
-        async def on_request(self, _):
-            await asyncio.sleep(0.1)
-            return 1 / 0
-
-    violation = simulate(scenario_of(Failing, requests=1), seed=0).first_violation
-    assert violation is None if kinds else "in on_request" in violation.message
-
-
 @pytest.mark.parametrize(
     ("attributes", "said"),
     [

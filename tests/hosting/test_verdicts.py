@@ -2,6 +2,7 @@
 
 import time
 from dataclasses import replace
+from importlib import import_module, invalidate_caches
 
 import pytest
 from hypothesis import given, settings
@@ -14,7 +15,7 @@ from paxos_des.failure import Failure
 from paxos_des.failure.similar_runs import find_again
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.fuzz.strategies import STRATEGIES
-from paxos_des.testing import assert_histories_agree, assert_safe, runs
+from paxos_des.testing import UntestedWarning, assert_histories_agree, assert_safe, runs
 
 LINE = r"node-0 uses a blocking time.sleep, .*\(test_verdicts.py, line \d+, in on_request\)"
 ADAPTER = """
@@ -112,3 +113,65 @@ def test_commands_name_the_gap_of_a_failure_or_trace(tmp_path, monkeypatch):
         assert code == 3, (command, printed)
         assert "not simulated (after.py, line 7" in "".join(printed), command
     assert (tmp_path / "failure.json").read_bytes() == saved
+
+
+@pytest.fixture
+def failing(tmp_path, monkeypatch):
+    """Returns a scenario whose adapter learns each request, and calls a function before a reply."""
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "divider.py").write_text("def divide(number): return 1 / number")
+    invalidate_caches()
+
+    def scenario(function, kinds=(ZeroDivisionError,)):
+        class Failing(Program):
+            packages, tolerated = ("divider",), kinds
+
+            async def on_request(self, request):
+                self.learned(request.number, "value")
+                function(request.number, import_module("divider"))
+                self.reply(request)
+
+        return scenario_of(Failing, requests=4, clients=1, client_retries="off")
+
+    return scenario
+
+
+def every_other(number, library):
+    library.divide(number % 2)
+
+
+def test_a_task_that_fails_is_a_violation(failing):
+    assert "in divide" in simulate(failing(every_other, kinds=())).first_violation.message
+
+
+def test_tolerated_exceptions_are_counted_by_their_line(failing):
+    scenario, what = failing(every_other), "ZeroDivisionError (divider.py, line 1, in divide)"
+    run = simulate(scenario)
+    assert (run.verdict, run.tolerated) == ("ok", {what: 2})
+    options = "--set", "clients=1", "--set", "requests=4", "--set", "client_retries=off"
+    assert f"2 {what}" in in_process("run", "--protocol", scenario.protocol, *options)[1]
+
+
+def test_a_bug_of_the_adapter_is_not_tolerated(failing):
+    assert "ZeroDivision" in simulate(failing(lambda *_: 1 / 0)).first_violation.message
+
+
+def test_a_timeout_of_the_adapter_is_tolerated(failing):
+    def time_out(*_):
+        raise TimeoutError
+
+    assert sum(simulate(failing(time_out, Program.tolerated)).tolerated.values()) == 4
+
+
+def test_an_adapter_that_never_answers_is_not_ok(failing):
+    scenario = failing(lambda _, library: library.divide(0))
+    run = simulate(scenario)
+    assert (run.verdict, run.verdicts["agreement"]) == ("unknown", "ok")
+
+
+@pytest.mark.slow
+def test_searches_notice_an_adapter_that_never_answers(failing):
+    scenario = failing(lambda _, library: library.divide(0))
+    assert fuzz(scenario, range(3)).verdict == "unknown"
+    with pytest.warns(UntestedWarning, match="no request was answered"):
+        settings(max_examples=3)(given(runs(scenario))(assert_histories_agree))()
