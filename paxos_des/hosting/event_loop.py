@@ -61,12 +61,14 @@ class NodeLoop(BaseSelectorEventLoop):
             self.create_task(generator.aclose())
 
     def next_timer_us(self) -> int | None:
+        if not self._scheduled:
+            return None
         due = [timer.when() for timer in self._scheduled if not timer.cancelled()]
         return round(min(*due, self.time() + 3600) * 1e6) if due else None
 
     def take_errors(self) -> list[BaseException]:
         """Return the exceptions of callbacks, and of tasks whose result nobody has asked for."""
-        for task in [task for task in self.tasks if task.done()]:
+        for task in [task for task in self.tasks if task.done()] if self.tasks else ():
             del self.tasks[task]
             if task._log_traceback and (error := task.exception()):
                 self._errors.append(error)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from paxos_des.hosting.gaps import RUNNING, gap, os_error
+from paxos_des.hosting.gaps import gap, os_error, outside_node
 
 FileChange = tuple[Any, ...]
 _SYNCHRONOUS = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
@@ -111,6 +111,8 @@ class FileSystem:
             return self.descriptor(path).path
         start = self._folder if folder is None else self.descriptor(folder).path
         text = os.fsdecode(path)
+        if (full := f"{start}/{text}") in self._paths and text:
+            return full
         full = "/" + posixpath.normpath(posixpath.join(start, text)).lstrip("/")
         if full in self._paths and text:
             return full
@@ -284,8 +286,5 @@ class FileSystem:
 
 def _refuse_real_file(path: str) -> None:
     """Refuse a file that the library would find outside the simulator, such as its settings."""
-    system, RUNNING.system = RUNNING.system, None
-    is_real = os.path.isabs(path) and os.path.isfile(path)  # noqa: PTH113, PTH117 - never raise
-    RUNNING.system = system
-    if is_real:
+    if posixpath.isabs(path) and outside_node(os.path.isfile, path):
         gap(f"the real file {path}")

@@ -3,17 +3,18 @@
 import os
 import sys
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import cache
 from traceback import walk_stack
 from types import FrameType
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from paxos_des.errors import InputError, NotSimulatedError, describe_call
 
 if TYPE_CHECKING:
     from paxos_des.hosting.system import System
 
+Result = TypeVar("Result")
 _AUDITED = {
     "open": "a real file",
     "sqlite3.connect": "SQLite",
@@ -56,6 +57,15 @@ class Abandoned(BaseException):
 def running_system() -> "System":
     assert RUNNING.system is not None, "no Program is running"
     return RUNNING.system
+
+
+def outside_node(function: Callable[..., Result], *arguments: object) -> Result:
+    """Call a function of the simulator that needs real files."""
+    system, RUNNING.system = RUNNING.system, None
+    try:
+        return function(*arguments)
+    finally:
+        RUNNING.system = system
 
 
 def abandon(error: InputError) -> NoReturn:

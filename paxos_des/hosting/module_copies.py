@@ -4,6 +4,7 @@
 
 import ast
 import builtins
+import marshal
 import sys
 from collections.abc import Callable
 from functools import lru_cache
@@ -13,7 +14,7 @@ from importlib.util import module_from_spec
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.hosting.gaps import RUNNING, gap
+from paxos_des.hosting.gaps import gap, outside_node
 from paxos_des.hosting.stable_set import StableSet
 
 if TYPE_CHECKING:
@@ -40,15 +41,23 @@ class _Deterministic(ast.NodeTransformer):
 
 
 @lru_cache(maxsize=4096)
-def _compiled(name: str, folders: tuple[str, ...]) -> tuple[ModuleSpec | None, CodeType | None]:
+def _spec_of(name: str, folders: tuple[str, ...]) -> ModuleSpec | None:
     path = list(folders) if "." in name else None
-    specs = (finder.find_spec(name, path) for finder in sys.meta_path)
-    spec = next(filter(None, specs), None)
-    if spec is None or spec.origin is None or not spec.origin.endswith(".py"):
-        return spec, None
-    source = SourceFileLoader(name, spec.origin).get_data(spec.origin)
-    tree = ast.fix_missing_locations(_Deterministic().visit(ast.parse(source, spec.origin)))
-    return spec, compile(tree, spec.origin, "exec", dont_inherit=True)
+    return next(filter(None, (finder.find_spec(name, path) for finder in sys.meta_path)), None)
+
+
+@lru_cache(maxsize=4096)
+def _compiled(file: str) -> bytes:
+    source = SourceFileLoader("", file).get_data(file)
+    tree = ast.fix_missing_locations(_Deterministic().visit(ast.parse(source, file)))
+    return marshal.dumps(compile(tree, file, "exec", dont_inherit=True))
+
+
+@lru_cache(maxsize=4096)
+def _code_of(file: str, _node: str) -> CodeType:
+    """Python adapts code to the classes that it meets, so nodes that share it slow each other."""
+    code: CodeType = marshal.loads(_compiled(file))  # noqa: S302 - compiled above
+    return code
 
 
 class ModuleCopies:
@@ -84,20 +93,15 @@ class ModuleCopies:
     def load(self, name: str) -> ModuleType:
         """Import a module of a hosted package."""
         parent, _, last = name.rpartition(".")
-        package = import_module(parent) if parent else None
+        package = (sys.modules.get(parent) or import_module(parent)) if parent else None
         if name in sys.modules:
             return sys.modules[name]
         folders = tuple(getattr(package, "__path__", ()) if parent else sys.path)
-        RUNNING.system = None  # the files of code are real
-        try:
-            spec, code = _compiled(name, folders)
-        finally:
-            RUNNING.system = self._system
-        if spec is None:
-            message = f"No module named {name!r}"
-            raise ModuleNotFoundError(message, name=name)
-        if code is None and spec.origin is not None:
-            gap(f"the compiled module {name}")
+        spec, code = self._find(name, folders), None
+        if spec.origin is not None:
+            if not spec.origin.endswith(".py"):
+                gap(f"the compiled module {name}")
+            code = outside_node(_code_of, spec.origin, self._system.name)
         module = self._copies[name] = sys.modules[name] = module_from_spec(spec)
         vars(module)["__builtins__"] = self._own_builtins()
         try:
@@ -109,6 +113,18 @@ class ModuleCopies:
         if parent:
             setattr(package, last, module)
         return module
+
+    def require_found(self, name: str) -> None:
+        """Refuse a shared module that does not exist. Libraries try such imports in each life."""
+        if "." not in name and name not in sys.modules:
+            self._find(name, tuple(sys.path))
+
+    def _find(self, name: str, folders: tuple[str, ...]) -> ModuleSpec:
+        spec = outside_node(_spec_of, name, folders)
+        if spec is None:
+            message = f"No module named {name!r}"
+            raise ModuleNotFoundError(message, name=name)
+        return spec
 
     def clear(self) -> None:
         """Remove all global names, so that code which still runs cannot reach real files."""
@@ -126,9 +142,10 @@ class ModuleCopies:
         }
         return self._builtins
 
-    def _import(self, *arguments: Any, **options: Any) -> ModuleType:
-        module = __import__(*arguments, **options)
-        return self._clock_modules.get(getattr(module, "__name__", ""), module)
+    def _import(self, name: str, *arguments: Any, **options: Any) -> ModuleType:
+        module = __import__(name, *arguments, **options)
+        own = self._clock_modules.get(name)
+        return own if own is not None and module.__name__ == name else module
 
     def _finalizer(self, function: Callable[[Any], None]) -> Callable[[Any], None]:
         return lambda one: function(one) if self._system.is_running else None

@@ -28,11 +28,12 @@ from paxos_des.hosting.time_functions import UPTIME_US
 from paxos_des.node import Node, Request
 from paxos_des.runtime.events import ErrorEvent
 from paxos_des.runtime.mistakes import SHORT_US, refuse_result
+from paxos_des.runtime.timers import Timer
 from paxos_des.values import copy_of
 
 ROUNDS_MAX, BUSY_US = 200, 1_000
 """A library that is still busy after so many rounds continues after this time."""
-_TIMER = "wake"
+_TIMER = Timer("wake")
 _HANDLERS = ("on_start", "on_restart", "on_message", "on_timer", "on_connection_reset", "run")
 
 
@@ -97,6 +98,7 @@ class Program(Node):
         runtime: Any = self.host
         self.__system = System(self, runtime.platform)
         self.__wake_us: int | None = None
+        self.__leader: str | None = None
         self.__main: Task[Any] | None = None
         runtime.on_end = self.__system.end
         self._handle_event(self.__start)
@@ -127,7 +129,9 @@ class Program(Node):
         self.__system.later(super().learned, index, self.__copy(value, "learned"))
 
     def believes(self, leader: str | None) -> None:
-        self.__system.later(super().believes, leader)
+        if leader != self.__leader:  # adapters say it at each tick
+            self.__leader = leader
+            self.__system.later(super().believes, leader)
 
     def emit(self, event: Any) -> None:
         self.__system.later(super().emit, self.__copy(event, "emit"))
@@ -220,10 +224,10 @@ class Program(Node):
             due_us.append(now_us + round(self.tick_interval * 1e6))
         if (timer_us := self.__system.loop.next_timer_us()) is not None:
             due_us.append(timer_us - UPTIME_US)
-        if due_us and min(due_us) != self.__wake_us:
-            self.__wake_us = min(due_us)
-            after_us = min(max(1, self.__wake_us - now_us), SHORT_US)
-            self.set_timer_us(_TIMER, after_us, is_steady=True)
+        if due_us and (wake_us := min(due_us)) != self.__wake_us:
+            self.__wake_us = wake_us
+            after_us = min(max(1, wake_us - now_us), SHORT_US)
+            self.host.set_timer(_TIMER, after_us, after_us, is_steady=True)
 
 
 def _as_event(handler: Callable[..., object]) -> Any:

@@ -11,11 +11,11 @@ import io
 import os
 import random
 import re
-from collections.abc import Callable, Iterator
-from functools import wraps
+import time
+from collections.abc import Callable, Iterable, Iterator
 from importlib import import_module
 from importlib.util import find_spec
-from operator import attrgetter, itemgetter
+from operator import attrgetter
 from types import BuiltinFunctionType
 from typing import Any
 
@@ -25,7 +25,7 @@ from paxos_des.hosting.gaps import RUNNING, gap_function, running_system
 from paxos_des.hosting.polling import Poll, Selector, select_simulated
 from paxos_des.hosting.sockets import Socket
 from paxos_des.hosting.stable_set import StableSet
-from paxos_des.hosting.time_functions import Unbound, time_functions
+from paxos_des.hosting.time_functions import time_functions
 
 _HARMLESS = re.compile(
     r"W[A-Z]+|get\w*(id|groups?|grouplist|login|pgrp|terminal_size)|fspath|strerror|cpu_count|uname"
@@ -48,7 +48,9 @@ def _import(name: str, *further: Any) -> Any:
     system = running_system()
     if system.modules.hosts(name):
         return system.modules.load(name)
+    system.modules.require_found(name)
     system.leave()
+    FUNCTIONS.restore()
     try:
         return _FIND_AND_LOAD(name, *further)
     finally:
@@ -141,55 +143,78 @@ def _functions() -> dict[str, dict[str, Any]]:
     }
 
 
-_CLASSES: dict[str, dict[str, type]] = {
-    "socket": {"socket": Socket},
-    "mmap": {"mmap": MappedFile},
-    "random": {"Random": NodeRandom},
-    "asyncio.tasks": {"set": StableSet},  # tasks are hashed by their addresses
-    "asyncio.taskgroups": {"set": StableSet},
-}
+class _Switch:
+    """Stands for a function. It adds no frame: `forbidden_calls` has to see who calls."""
+
+    def __init__(self, module: str, name: str, real: Any, simulated: Any) -> None:
+        self.__module__, self.__name__, self.__qualname__ = module, name, name
+        self.__wrapped__, self._simulated = real, simulated
+
+    @property
+    def __call__(self) -> Any:
+        return self.__wrapped__ if RUNNING.system is None else self._simulated
+
+    def __reduce__(self) -> str:
+        return self.__name__  # `copy` and `pickle` then treat it as a function
 
 
-def _either(real: Any, simulated: Any) -> Any:
-    @wraps(real, updated=())
-    def call(*arguments: Any, **options: Any) -> Any:
-        return (real if RUNNING.system is None else simulated)(*arguments, **options)
-
-    return Unbound(call)
-
-
-class _Patch:
-    """The replacements in one module."""
-
-    def __init__(self, module: str, functions: dict[str, Any], classes: dict[str, type]) -> None:
-        names = self.names = vars(import_module(module))
-        for name in (functions | classes).keys() & vars(builtins).keys():
-            names.setdefault(name, vars(builtins)[name])
-        self.simulated = classes | {
-            name: _either(names[name], one) for name, one in functions.items() if name in names
-        }
-        self.read = itemgetter(*self.simulated)
-        self.remember()
-
-    def remember(self) -> None:
-        self.values = self.read(self.names)
-        self.real = {name: self.names[name] for name in self.simulated}
+def _names_of(module: str, wanted: Iterable[str]) -> dict[str, Any]:
+    """Return the global names of a module, to which the wanted built-in ones are added."""
+    names = vars(import_module(module)) if find_spec(module.partition(".")[0]) else {}
+    for name in vars(builtins).keys() & wanted:
+        names.setdefault(name, vars(builtins)[name])
+    return names
 
 
-_PATCHES = [
-    _Patch(module, functions, _CLASSES.get(module, {}))
-    for module, functions in ({name: dict[str, Any]() for name in _CLASSES} | _functions()).items()
-    if find_spec(module.partition(".")[0])
+class _Functions:
+    """The replaced functions. They may stay between events, where they call the real ones."""
+
+    def __init__(self) -> None:
+        self._places: list[tuple[dict[str, Any], str]] = []
+        self._switches: list[_Switch] = []
+        self._clock: object = None  # the switch for `time.time`, while all are in place
+        for module, functions in _functions().items():
+            names = _names_of(module, functions)
+            for name in filter(names.__contains__, functions):
+                self._places.append((names, name))
+                self._switches.append(_Switch(module, name, names[name], functions[name]))
+
+    def replace(self) -> None:
+        if time.time is self._clock:  # else `forbidden_calls` may have replaced some since
+            return
+        for index, (names, name) in enumerate(self._places):
+            found, switch = names[name], self._switches[index]
+            if found is not switch and found is not switch.__wrapped__:  # somebody's replacement
+                switch = _Switch(switch.__module__, name, found, switch._simulated)
+            names[name] = self._switches[index] = switch
+        self._clock = time.time
+
+    def restore(self) -> None:
+        self._clock = None
+        for (names, name), switch in zip(self._places, self._switches, strict=True):
+            if names[name] is switch:
+                names[name] = switch.__wrapped__
+
+
+FUNCTIONS = _Functions()
+_CLASSES = [
+    (_names_of(module, [name]), name, kind)
+    for module, name, kind in (
+        ("socket", "socket", Socket),
+        ("mmap", "mmap", MappedFile),
+        ("random", "Random", NodeRandom),
+        ("asyncio.tasks", "set", StableSet),  # tasks are hashed by their addresses
+        ("asyncio.taskgroups", "set", StableSet),
+    )
 ]
+_real_classes: list[Any] = [None] * len(_CLASSES)
 
 
-def simulate_standard_library() -> None:
-    for patch in _PATCHES:
-        if patch.read(patch.names) != patch.values:  # somebody else has replaced one
-            patch.remember()
-        patch.names.update(patch.simulated)
+def replace_classes() -> None:
+    for index, (names, name, kind) in enumerate(_CLASSES):
+        _real_classes[index], names[name] = names[name], kind
 
 
-def restore_standard_library() -> None:
-    for patch in _PATCHES:
-        patch.names.update(patch.real)
+def restore_classes() -> None:
+    for index, (names, name, _) in enumerate(_CLASSES):
+        names[name] = _real_classes[index]

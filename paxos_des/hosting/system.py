@@ -6,7 +6,8 @@ import asyncio
 import gc
 import logging
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from itertools import count
 from random import Random
 from typing import TYPE_CHECKING, Any
@@ -19,9 +20,10 @@ from paxos_des.hosting.module_copies import ModuleCopies
 from paxos_des.hosting.polling import FIRST_DESCRIPTOR
 from paxos_des.hosting.sockets import SocketTable
 from paxos_des.hosting.standard_library import (
+    FUNCTIONS,
     NodeRandom,
-    restore_standard_library,
-    simulate_standard_library,
+    replace_classes,
+    restore_classes,
 )
 from paxos_des.hosting.time_functions import ProgramClock
 
@@ -33,6 +35,27 @@ COLLECT_EVERY = 50_000
 """Events of the trace between two garbage collections."""
 _ONE_AT_A_TIME = threading.RLock()
 """All threads share `sys.modules` and the standard library."""
+_runs: list[None] = []
+"""An item for each `whole_run` that has not ended."""
+
+
+@contextmanager
+def whole_run() -> Iterator[None]:
+    """Pause the garbage collector, and keep the replaced functions of the standard library between
+    events. Changing them all for each event would take a seventh of the time.
+    """
+    was_collecting = gc.isenabled()
+    gc.disable()
+    _runs.append(None)
+    try:
+        yield
+    finally:
+        with _ONE_AT_A_TIME:
+            _runs.pop()
+            if not _runs and RUNNING.system is None:
+                FUNCTIONS.restore()
+        if was_collecting:
+            gc.enable()
 
 
 class System:
@@ -102,12 +125,15 @@ class System:
         self._outer_loop = asyncio._get_running_loop()
         asyncio._set_running_loop(self.loop)
         self.modules.show()
-        simulate_standard_library()
+        FUNCTIONS.replace()
+        replace_classes()
         RUNNING.system = self
 
     def leave(self) -> None:
         RUNNING.system = None
-        restore_standard_library()
+        restore_classes()
+        if not _runs:
+            FUNCTIONS.restore()
         self.modules.hide()
         asyncio._set_running_loop(self._outer_loop)
 

@@ -83,11 +83,16 @@ class ProgramClock:
     def wall_us(self) -> int:
         return self.steady_us + self._wall_ahead_us
 
-    def read_steady_us(self) -> int:
+    def read_seconds(self, clock: int | None = None) -> float:
+        """Stand for `monotonic` and `clock_gettime`, which libraries call most."""
         if self._reads_left:
             self._reads_left -= 1
         else:
             self.steady_us += READ_US
+        return (self.wall_us if clock == _REALTIME else self.steady_us) / 1e6
+
+    def read_steady_us(self) -> int:
+        self.read_seconds()
         return self.steady_us
 
     def read_wall_us(self) -> int:
@@ -97,10 +102,14 @@ class ProgramClock:
         """Return what hosted packages get if they import `time` or `datetime`."""
         own_time, own_datetime = ModuleType("time"), ModuleType("datetime")
         functions = time_functions(self.read_steady_us, self.read_wall_us)
-        vars(own_time).update(_REAL, **{name: Unbound(one) for name, one in functions.items()})
+        functions |= dict.fromkeys(("monotonic", "clock_gettime"), self.read_seconds)
+        vars(own_time).update(_REAL, **{name: _Unbound(one) for name, one in functions.items()})
         vars(own_datetime).update(vars(dt), datetime=_Datetime)
         return {"time": own_time, "datetime": own_datetime}
 
 
-Unbound = staticmethod
-"""Like a built-in function, it does not become a method if a class has it as an attribute."""
+class _Unbound(staticmethod):  # type: ignore[type-arg] # it is generic only for mypy
+    """Like a built-in function, it does not become a method of a class, and is never copied."""
+
+    def __reduce__(self) -> str:
+        return "a function of time"

@@ -373,12 +373,13 @@ class Run:
             self.extend(cluster)
         if observe is not None:
             observe(cluster, suite.votes)
-        try:
-            simulation.run()
-        except NotSimulatedError:
-            if suite.gap is None:  # it is that of another run, which `extend` has started
-                raise
-            simulation.finish()
-        histories = self.scenario.definition.histories(cluster)
-        simulation.break_cycles()
+        with simulation.repeatable_finalizers():  # one collection afterwards frees all libraries
+            try:
+                simulation.run()
+            except NotSimulatedError:
+                if suite.gap is None:  # it is that of another run, which `extend` has started
+                    raise
+                simulation.finish()
+            histories = self.scenario.definition.histories(cluster)
+            simulation.break_cycles()
         return _Finished(cluster, suite, choices, collector, histories, faults.checksum)

@@ -1,8 +1,7 @@
 """A cluster under its checks. Every kind of run is a `Simulation`."""
 
-import gc
-from collections.abc import Collection, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from collections.abc import Collection
+from contextlib import AbstractContextManager, nullcontext
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import make_check_suite
@@ -23,15 +22,6 @@ from paxos_des.values.classes import is_of_package
 def _has_users_code(scenario: Scenario) -> bool:
     classes = scenario.definition.classes
     return bool(prepare(scenario).replacements) or not all(map(is_of_package, classes))
-
-
-@contextmanager
-def _paused_collector() -> Iterator[None]:
-    gc.disable()
-    try:
-        yield
-    finally:
-        gc.enable()
 
 
 class Simulation:
@@ -128,8 +118,11 @@ class Simulation:
         """Return the context for a whole run. In it, only a `Program` starts the garbage collector,
         at fixed events: the finalizers of a hosted library can change the run.
         """
-        pauses = self._guard and self.scenario.definition.hosted_packages and gc.isenabled()
-        return _paused_collector() if pauses else nullcontext()
+        if self._guard is None or not self.scenario.definition.hosted_packages:
+            return nullcontext()
+        from paxos_des.hosting.system import whole_run  # noqa: PLC0415 - few runs need it
+
+        return whole_run()
 
     def guarded(self) -> AbstractContextManager[None]:
         """Return the context for anything that runs code of the protocol: see `Guard`."""

@@ -14,7 +14,7 @@ from textwrap import dedent
 import pytest
 from programs import results_of, scenario_of
 
-from paxos_des import Program, simulate
+from paxos_des import Node, Program, simulate
 from paxos_des.errors import NotSimulatedError, ScenarioError
 from paxos_des.workers.shipment import fingerprint_of
 
@@ -295,3 +295,42 @@ def test_an_endless_loop_of_a_library_is_a_violation(host):
         host("def main(node):\n while True:\n  node.name", handler_cpu_limit="100ms")
     assert open is real
     assert gc.isenabled()
+
+
+def test_between_events_files_are_real_and_the_real_clock_is_forbidden():
+    def reads_the_clock(_):
+        assert Path(__file__).is_file()
+        time.time()
+
+    class Watched(Program):
+        packages, invariants = ("pysyncobj",), (reads_the_clock,)
+
+    assert "time.time gives another" in simulate(scenario_of(Watched)).first_violation.message
+
+
+def test_a_run_between_two_events_leaves_the_clock_simulated():
+    class Other(Node):
+        pass
+
+    class Reader(Program):
+        packages = ("pysyncobj",)
+
+        def tick(self):
+            assert time.monotonic() == pytest.approx(1000 + self.now)
+
+    def extend(cluster):
+        cluster.env.call_at(70_000, simulate, other)
+
+    other = scenario_of(Other)
+    simulate(other)
+    assert simulate(scenario_of(Reader, horizon="200ms"), extend=extend).first_violation is None
+
+
+def test_settings_with_replaced_functions_can_be_copied(host):
+    source = """
+        import copy, os, time
+        def main(node):
+            settings = [time.time, time.monotonic, os.getpid]
+            return copy.deepcopy(settings) == settings
+    """
+    assert host(source) == [True]
