@@ -6,6 +6,8 @@ import asyncio
 import sys
 from asyncio.selector_events import BaseSelectorEventLoop
 from contextlib import suppress
+from heapq import heappush
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.hosting.gaps import gap, gap_function
@@ -21,6 +23,22 @@ def _nothing(*_: Any, **__: Any) -> Any:
     """Stand for a method that wakes another thread or handles signals."""
 
 
+class _Timer(asyncio.TimerHandle):
+    """Timers with the same time fire in the order in which they were set, as on a real clock."""
+
+    rank: tuple[float, int]
+
+    def __lt__(self, other: Any) -> bool:
+        return bool(self.rank < other.rank)
+
+
+def _is_waiter(callback: Any) -> bool:
+    """Whether a callback of a task is that of `await`, `gather`, `wait` or the like."""
+    module = getattr(getattr(callback, "func", callback), "__module__", None)
+    is_wakeup = isinstance(getattr(callback, "__self__", None), asyncio.Task)
+    return is_wakeup or module in ("asyncio.tasks", "asyncio.taskgroups")
+
+
 class NodeLoop(BaseSelectorEventLoop):
     """It runs one round at a time, and never waits."""
 
@@ -30,9 +48,10 @@ class NodeLoop(BaseSelectorEventLoop):
 
     def __init__(self, system: "System") -> None:
         self._system = system
-        self.tasks: dict[asyncio.Task[Any], None] = {}  # the garbage collector must not end one
-        self._errors: list[BaseException] = []
-        self._created = 0
+        # The garbage collector must not end a task. With each: whether its end had a waiter.
+        self.tasks: dict[asyncio.Task[Any], bool] = {}
+        self._errors: list[tuple[BaseException, bool]] = []
+        self._created = self._timers = 0
         super().__init__(Selector())
         self._debug = False
         self._clock_resolution = 0.5e-6
@@ -66,12 +85,14 @@ class NodeLoop(BaseSelectorEventLoop):
         due = [timer.when() for timer in self._scheduled if not timer.cancelled()]
         return round(min(*due, self.time() + 3600) * 1e6) if due else None
 
-    def take_errors(self) -> list[BaseException]:
-        """Return the exceptions of callbacks, and of tasks whose result nobody has asked for."""
+    def take_errors(self) -> list[tuple[BaseException, bool]]:
+        """Return the exceptions of callbacks, and of tasks whose result nobody has asked for. With
+        each: whether something waits for its task, and so may still ask.
+        """
         for task in [task for task in self.tasks if task.done()] if self.tasks else ():
-            del self.tasks[task]
+            is_awaited = self.tasks.pop(task)
             if task._log_traceback and (error := task.exception()):
-                self._errors.append(error)
+                self._errors.append((error, is_awaited))
         errors, self._errors = self._errors, []
         return errors
 
@@ -90,8 +111,20 @@ class NodeLoop(BaseSelectorEventLoop):
             return None  # the garbage collector has no effect
         task = getattr(callback, "__self__", None)
         if isinstance(task, asyncio.Task):
-            self.tasks[task] = None
+            self.tasks.setdefault(task, False)
+        ended = arguments[0] if arguments else None
+        if isinstance(ended, asyncio.Task) and ended in self.tasks and _is_waiter(callback):
+            self.tasks[ended] = True
         return super().call_soon(callback, *arguments, context=context)
+
+    def call_at(self, when: float, callback: Any, *arguments: Any, context: Any = None) -> Any:  # type: ignore[override]
+        if self.time() < when < inf:  # a real timer is late: `now - start >= delay` holds after it
+            when = (round(when * 1e6) + 1) / 1e6
+        timer: Any = _Timer(when, callback, arguments, self, context)
+        self._timers += 1
+        timer.rank, timer._scheduled = (when, self._timers), True
+        heappush(self._scheduled, timer)
+        return timer
 
     def create_task(self, coro: Any, *, name: Any = None, **options: Any) -> Any:
         self._created += 1  # asyncio would count the tasks of all runs
@@ -104,7 +137,7 @@ class NodeLoop(BaseSelectorEventLoop):
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         error = context.get("exception")
         if error is not None and "future" not in context:
-            self._errors.append(error)
+            self._errors.append((error, False))
 
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
         return self._system.sockets.getaddrinfo(host, port, **options)

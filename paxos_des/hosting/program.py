@@ -202,18 +202,18 @@ class Program(Node):
             mapped.require_recorded()
         if self.__main is not None and self.__main.done() and not self.__main.cancelled():
             self.__main.result()
-        for error in self.__system.loop.take_errors():
+        for error, is_awaited in self.__system.loop.take_errors():
             if not isinstance(error, CancelledError):
-                self.__tolerate(error)
+                self.__tolerate(error, is_awaited=is_awaited)
 
-    def __tolerate(self, error: BaseException) -> None:
+    def __tolerate(self, error: BaseException, *, is_awaited: bool) -> None:
         """Report an exception of a task or callback, or raise it if it is not tolerated."""
         system = self.__system
         module, where = first_foreign(reversed([*walk_tb(error.__traceback__)]))
         is_adapters = any(module == base.__module__ for base in type(self).__mro__)
         # The adapter may wait for a connection or set a timeout itself. All else is its own bug.
         is_bug = is_adapters and not isinstance(error, Program.tolerated)
-        if is_bug or not isinstance(error, self.tolerated):
+        if is_bug or not (is_awaited or isinstance(error, self.tolerated)):
             raise error
         for observer in system.machine.network.trace.observers[Tolerated]:
             system.later(observer, Tolerated(f"{type(error).__name__}{where}"))

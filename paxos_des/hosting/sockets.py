@@ -14,6 +14,7 @@ from functools import lru_cache
 from ipaddress import IPv4Address
 from itertools import count
 from typing import Any, NoReturn, Self
+from weakref import proxy
 
 from paxos_des.errors import ScenarioError
 from paxos_des.hosting.gaps import RUNNING, abandon, gap, os_error, running_system
@@ -112,6 +113,7 @@ class Socket(ABC):  # noqa: B024 - real sockets are registered as instances, for
     """Stands for `socket.socket`."""
 
     family = socket.AF_INET
+    _number = -1  # also once it is closed
 
     def __new__(cls, *arguments: Any, **options: Any) -> Any:
         return super().__new__(cls) if RUNNING.system else _RealSocket(*arguments, **options)
@@ -125,7 +127,8 @@ class Socket(ABC):  # noqa: B024 - real sockets are registered as instances, for
         self._table = self._system.sockets
         self.type, self.proto = _UDP if type == _UDP else _TCP, proto
         self._number = next(self._table.numbers)
-        self._table.by_number[self._number] = self
+        self._weak: Socket = proxy(self)  # for the table: a socket that is dropped closes
+        self._table.by_number[self._number] = self._weak
         self._state = "new"  # or listening, connecting, connected, reset
         self._local: Address = ANY_HOST, 0
         self._peer: Address | None = None
@@ -192,7 +195,7 @@ class Socket(ABC):  # noqa: B024 - real sockets are registered as instances, for
         if host not in (ANY_HOST, LOOPBACK, table.own):
             raise os_error(errno.EADDRNOTAVAIL)
         port = port or next(one for one in table.free_ports if (self.type, one) not in table.bound)
-        if table.bound.setdefault((self.type, port), self) is not self:
+        if table.bound.setdefault((self.type, port), self._weak) is not self._weak:
             raise os_error(errno.EADDRINUSE)
         self._local = host, port
 
@@ -243,14 +246,14 @@ class Socket(ABC):  # noqa: B024 - real sockets are registered as instances, for
             self._put("Close")
 
     def close(self) -> None:
-        if self._number < 0 or not self._system.is_running:  # the garbage collector has no effect
+        if self._number < 0:
             return
         table, port = self._table, self._local[1]
         del table.by_number[self._number]
         self._number = -1
-        if table.bound.get((self.type, port)) is self:
+        if table.bound.get((self.type, port)) is self._weak:
             del table.bound[self.type, port]
-        if self._peer and table.connections.get((port, self._peer)) is self:
+        if self._peer and table.connections.get((port, self._peer)) is self._weak:
             del table.connections[port, self._peer]
             if self._stream or not self._has_write_end:
                 self._put("Reset" if self._stream else "Close")
@@ -258,6 +261,8 @@ class Socket(ABC):  # noqa: B024 - real sockets are registered as instances, for
             unaccepted._put("Reset")
             unaccepted._has_write_end = True
             unaccepted.close()
+
+    __del__ = close
 
     # Data.
 
@@ -350,11 +355,12 @@ class Socket(ABC):  # noqa: B024 - real sockets are registered as instances, for
         self._local, self._peer = (self._table.local_host_for(peer[0]), port), peer
         self._state, self._has_read_end, self._has_write_end = "connected", False, False
         if self.type == _TCP:
-            self._table.connections[port, peer] = self
+            self._table.connections[port, peer] = self._weak
 
     def _put(self, kind: PacketKind, data: bytes = b"") -> None:
         assert self._peer is not None, kind
-        self._table.send(self._peer[0], Packet(kind, self._local[1], self._peer[1], data))
+        if self._system.is_running:  # the garbage collector sends nothing
+            self._table.send(self._peer[0], Packet(kind, self._local[1], self._peer[1], data))
 
     def _target(self, address: Address) -> Address:
         host = self._table.gethostbyname(address[0])

@@ -73,7 +73,8 @@ class StableSet(set[Any], metaclass=_LikeSet):
         return super().pop()
 
     def clear(self) -> None:
-        StableSet.__init__(self)
+        super().clear()
+        self._order.clear()
 
     def update(self, *others: Iterable[Any]) -> None:
         for added in map(dict.fromkeys, others):
@@ -94,7 +95,10 @@ class StableSet(set[Any], metaclass=_LikeSet):
         self._reorder(*items)
 
     def _reorder(self, *added: Any) -> None:
-        self._order = {item: None for item in (*self._order, *added) if item in self}
+        """Change the order in place, so that a loop over the set fails as in Python."""
+        self._order.update(dict.fromkeys(added))
+        for item in [item for item in self._order if item not in self]:
+            del self._order[item]
 
     copy = union = _on_copy(update)
     difference = _on_copy(difference_update)

@@ -7,13 +7,16 @@ Other threads still get the real functions.
 # ruff: noqa: ANN401 - arguments are passed on
 
 import builtins
+import glob
 import io
 import os
 import random
 import re
+import sched
 import time
 from collections.abc import Callable, Iterable, Iterator
-from importlib import import_module
+from functools import partial
+from importlib import import_module, metadata
 from importlib.util import find_spec
 from operator import attrgetter
 from types import BuiltinFunctionType
@@ -21,7 +24,7 @@ from typing import Any
 
 from paxos_des.hosting.file_objects import FolderScan, MappedFile, open_simulated
 from paxos_des.hosting.file_system import TEMPORARY, FileSystem
-from paxos_des.hosting.gaps import RUNNING, gap_function, running_system
+from paxos_des.hosting.gaps import RUNNING, gap_function, outside_node, running_system
 from paxos_des.hosting.polling import Poll, Selector, select_simulated
 from paxos_des.hosting.sockets import Socket
 from paxos_des.hosting.stable_set import StableSet
@@ -41,6 +44,13 @@ class NodeRandom(random.Random):
 
     def seed(self, a: Any = None, version: int = 2) -> None:
         super().seed(os.urandom(16) if a is None else a, version)
+
+
+class _Scheduler(sched.scheduler):
+    """The defaults of the real class are the real functions."""
+
+    def __init__(self, timefunc: Any = None, delayfunc: Any = None) -> None:
+        super().__init__(timefunc or time.monotonic, delayfunc or time.sleep)
 
 
 def _import(name: str, *further: Any) -> Any:
@@ -109,6 +119,8 @@ def _functions() -> dict[str, dict[str, Any]]:
         "time": time_functions(
             lambda: running_system().clock.steady_us, lambda: running_system().clock.wall_us
         ),
+        "timeit": {"default_timer": lambda: time.perf_counter()},  # noqa: PLW0108 - the replaced one
+        "importlib.metadata": {"version": partial(outside_node, metadata.version)},
         "logging": {
             "open": lambda *_, **__: io.StringIO(),  # for the same reason
             "_addHandlerRef": _of_system("log_handlers.append"),
@@ -166,6 +178,12 @@ def _names_of(module: str, wanted: Iterable[str]) -> dict[str, Any]:
     return names
 
 
+def _set_zone(zone: str | None) -> None:
+    os.environ.pop("TZ", None)
+    os.environ.update({} if zone is None else {"TZ": zone})
+    time.tzset()
+
+
 class _Functions:
     """The replaced functions. They may stay between events, where they call the real ones."""
 
@@ -173,6 +191,7 @@ class _Functions:
         self._places: list[tuple[dict[str, Any], str]] = []
         self._switches: list[_Switch] = []
         self._clock: object = None  # the switch for `time.time`, while all are in place
+        self._own_zone: list[str | None] = []  # that of the process, while UTC replaces it
         for module, functions in _functions().items():
             names = _names_of(module, functions)
             for name in filter(names.__contains__, functions):
@@ -188,14 +207,29 @@ class _Functions:
                 switch = _Switch(switch.__module__, name, found, switch._simulated)
             names[name] = self._switches[index] = switch
         self._clock = time.time
+        # `datetime` and `mktime` get the time zone from the C library.
+        if (time.timezone or time.daylight) and hasattr(time, "tzset"):
+            self._own_zone = [os.environ.get("TZ")]
+            _set_zone("UTC0")
 
     def restore(self) -> None:
         self._clock = None
+        if self._own_zone:
+            _set_zone(self._own_zone.pop())
         for (names, name), switch in zip(self._places, self._switches, strict=True):
             if names[name] is switch:
                 names[name] = switch.__wrapped__
 
 
+def _bind_globbing_late() -> None:
+    """From Python 3.13 on, `Path.glob` keeps functions of `os`. Let it look them up instead."""
+    for kind in (vars(glob).get(name) for name in ("_Globber", "_StringGlobber")):
+        for name, one in list(getattr(kind, "__dict__", {}).items()):
+            if isinstance(one, staticmethod) and one.__func__ is vars(os).get(name):
+                setattr(kind, name, staticmethod(lambda path, name=name: vars(os)[name](path)))
+
+
+_bind_globbing_late()
 FUNCTIONS = _Functions()
 _CLASSES = [
     (_names_of(module, [name]), name, kind)
@@ -205,6 +239,8 @@ _CLASSES = [
         ("random", "Random", NodeRandom),
         ("asyncio.tasks", "set", StableSet),  # tasks are hashed by their addresses
         ("asyncio.taskgroups", "set", StableSet),
+        ("_weakrefset", "set", StableSet),
+        ("sched", "scheduler", _Scheduler),
     )
 ]
 _real_classes: list[Any] = [None] * len(_CLASSES)

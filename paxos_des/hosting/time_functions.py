@@ -16,7 +16,7 @@ UPTIME_US = 1_000_000_000
 FREE_READS, READ_US = 500, 1_000
 """After so many reads in one event, each takes time: a loop that waits for the clock must end."""
 
-_REAL = dict(vars(time))
+_REAL = vars(time) | {"timezone": 0, "altzone": 0, "daylight": 0, "tzname": ("UTC", "UTC")}
 _REALTIME = _REAL.get("CLOCK_REALTIME", 0)
 
 

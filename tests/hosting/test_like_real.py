@@ -8,11 +8,15 @@ import mmap
 import operator
 import os
 import pickle
+import sched
 import select
 import shutil
 import socket
 import sys
 import tempfile
+import time
+import timeit
+from importlib import metadata
 from pathlib import Path
 from random import Random
 
@@ -163,6 +167,16 @@ async def datagrams(_=None):
         return [*found, outcome(one.send, b""), *(outcome(other.recv, 9) for _ in range(3))]
 
 
+async def dropped(_=None):
+    address = new_socket().getsockname()
+    with socket.create_server(address) as server, new_socket() as client:
+        client.connect_ex(address)
+        await asyncio.sleep(0.01)
+        server.accept()
+        await asyncio.sleep(0.01)
+        return outcome(client.recv, 1)
+
+
 async def streams(_=None):
     async def serve(reader, writer):
         async for line in reader:
@@ -186,9 +200,39 @@ async def streams(_=None):
     return [*found, end.value.partial]
 
 
-@pytest.mark.parametrize("program", [random_tcp_calls, refused, datagrams, streams])
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+@pytest.mark.parametrize("program", [random_tcp_calls, refused, datagrams, streams, dropped])
 def test_sockets(program):
     assert results_of(program)[0] == asyncio.run(program())
+
+
+async def timers(_=None):
+    found, scheduler = [], sched.scheduler()
+    for number in range(8):
+        asyncio.get_running_loop().call_later(0.01, found.append, number)
+    scheduler.enter(0.01, 0, found.append, ("scheduled",))
+    for delay in (0.02, 0.01, 1 / 300):
+        began = time.monotonic(), timeit.default_timer()
+        await asyncio.sleep(delay)
+        found += time.monotonic() - began[0] >= delay, timeit.default_timer() - began[1] >= delay
+    scheduler.run(blocking=False)
+    return found
+
+
+async def installed_version(_=None):
+    return metadata.version("simpy")
+
+
+@pytest.mark.parametrize("program", [timers, installed_version])
+def test_standard_library(program):
+    assert results_of(program)[0] == asyncio.run(program())
+
+
+@pytest.mark.parametrize("change", [operator.isub, operator.ixor, lambda one, _: one.clear()])
+def test_a_stable_set_must_not_change_in_a_loop_over_it(change):
+    items = StableSet("ab")
+    with pytest.raises(RuntimeError, match="changed size"):
+        [change(items, {item}) for item in items]
 
 
 def test_a_stable_set_has_the_elements_of_a_set():

@@ -74,10 +74,11 @@ def test_only_the_wall_clock_jumps(host):
             await asyncio.sleep(2)
             after = time.monotonic(), time.time(), datetime.now()
             while time.monotonic() < after[0] + 0.1: pass
-            return [str(b - a) for a, b in zip(before, after)]
+            return [str(b - a if isinstance(a, datetime) else round(b - a, 6))
+                    for a, b in zip(before, after)]
     """
     jump = {"at": "1s", "clock-jump": "node-0", "amount": "5s"}
-    assert host(source, faults=[jump]) == [["2.0", "7.0", "0:00:07"]]
+    assert host(source, faults=[jump]) == [["2.000001", "7.000001", "0:00:07.000001"]]
 
 
 def test_sets_keep_the_order_of_insertion(host):
@@ -332,5 +333,32 @@ def test_settings_with_replaced_functions_can_be_copied(host):
         def main(node):
             settings = [time.time, time.monotonic, os.getpid]
             return copy.deepcopy(settings) == settings
+    """
+    assert host(source) == [True]
+
+
+def test_the_time_zone_is_utc_whatever_that_of_the_process_is(host, monkeypatch):
+    source = """
+        import time
+        from datetime import datetime
+        def main(node): return datetime.now().timestamp() - time.time(), time.timezone
+    """
+    try:
+        with monkeypatch.context() as patch:
+            patch.setenv("TZ", "EAST-5")
+            time.tzset()
+            assert host(source) == [(0, 0)]
+            assert (os.environ["TZ"], time.localtime(0).tm_hour) == ("EAST-5", 5)
+    finally:
+        time.tzset()
+
+
+def test_a_weak_set_keeps_the_order_of_insertion(host):
+    source = """
+        import weakref
+        class Peer: pass
+        def main(node):
+            peers = [Peer() for _ in range(30)]
+            return list(weakref.WeakSet(peers)) == peers
     """
     assert host(source) == [True]

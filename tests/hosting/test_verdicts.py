@@ -1,5 +1,6 @@
 """A run that has not tested its library is never "ok"."""
 
+import asyncio
 import time
 from dataclasses import replace
 from importlib import import_module, invalidate_caches
@@ -150,6 +151,21 @@ def test_tolerated_exceptions_are_counted_by_their_line(failing):
     assert (run.verdict, run.tolerated) == ("ok", {what: 2})
     options = "--set", "clients=1", "--set", "requests=4", "--set", "client_retries=off"
     assert f"2 {what}" in in_process("run", "--protocol", scenario.protocol, *options)[1]
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [lambda *all_: asyncio.gather(*all_, return_exceptions=True), lambda *all_: asyncio.wait(all_)],
+)
+def test_a_task_that_fails_while_others_are_awaited_is_only_listed(failing, wait):
+    async def divide(library):
+        library.divide(0)
+
+    def start(_, library):
+        asyncio.ensure_future(wait(*map(asyncio.create_task, (divide(library), asyncio.sleep(1)))))  # noqa: RUF006
+
+    run = simulate(failing(start, kinds=()))
+    assert (run.verdict, sum(run.tolerated.values())) == ("ok", 4)
 
 
 def test_a_bug_of_the_adapter_is_not_tolerated(failing):
