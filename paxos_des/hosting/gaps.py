@@ -106,8 +106,10 @@ def watch_real_calls() -> None:
     sys.addaudithook(_audit)
 
 
-def _audit(event: str, _: object) -> None:
+def _audit(event: str, arguments: tuple[object, ...]) -> None:
     if event in _AUDITED and RUNNING.system is not None:
+        if event == "open" and arguments[0] in ("<unknown>", "<string>"):
+            return  # Python looks for the line of a SyntaxError
         reader = sys._getframe(1).f_globals.get("__name__")
         if reader not in _SOURCE_READERS:
             gap(_AUDITED[event])

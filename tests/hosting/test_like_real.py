@@ -2,6 +2,7 @@
 
 # ruff: noqa: PTH102, PTH104, PTH106, PTH107, PTH123, PTH208, SIM115 - these functions are the subject
 
+import ast
 import asyncio
 import gzip
 import mmap
@@ -223,7 +224,13 @@ async def installed_version(_=None):
     return metadata.version("simpy")
 
 
-@pytest.mark.parametrize("program", [timers, installed_version])
+async def syntax_error(_=None):
+    with pytest.raises(SyntaxError) as error:
+        ast.literal_eval("1 +")
+    return error.value.msg
+
+
+@pytest.mark.parametrize("program", [timers, installed_version, syntax_error])
 def test_standard_library(program):
     assert results_of(program)[0] == asyncio.run(program())
 
