@@ -226,7 +226,7 @@ async def installed_version(_=None):
 
 async def syntax_error(_=None):
     with pytest.raises(SyntaxError) as error:
-        ast.literal_eval("1 +")
+        ast.parse("1 +")
     return error.value.msg
 
 
