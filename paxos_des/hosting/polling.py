@@ -72,12 +72,10 @@ class Poll:
         del self._masks[_number(file)]
 
     def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
-        find = self._sockets.get
-        found = [
-            (number, events)
-            for number, mask in self._masks.items()
-            if (events := _events(find(number)) & mask)
-        ]
+        sockets, found = self._sockets, []
+        for number, mask in self._masks.items():
+            if events := _events(sockets.get(number)) & mask:
+                found.append((number, events))
         return found if found or timeout == 0 else gap("a poll with a timeout other than 0")
 
 

@@ -191,6 +191,7 @@ class _Functions:
         self._places: list[tuple[dict[str, Any], str]] = []
         self._switches: list[_Switch] = []
         self._clock: object = None  # the switch for `time.time`, while all are in place
+        self.real_classes: list[tuple[dict[str, Any], str, Any]] = []
         self._own_zone: list[str | None] = []  # that of the process, while UTC replaces it
         for module, functions in _functions().items():
             names = _names_of(module, functions)
@@ -207,6 +208,7 @@ class _Functions:
                 switch = _Switch(switch.__module__, name, found, switch._simulated)
             names[name] = self._switches[index] = switch
         self._clock = time.time
+        self.real_classes = [(names, name, names[name]) for names, name, _ in CLASSES]
         # `datetime` and `mktime` get the time zone from the C library.
         if (time.timezone or time.daylight) and hasattr(time, "tzset"):
             self._own_zone = [os.environ.get("TZ")]
@@ -231,7 +233,7 @@ def _bind_globbing_late() -> None:
 
 _bind_globbing_late()
 FUNCTIONS = _Functions()
-_CLASSES = [
+CLASSES = [
     (_names_of(module, [name]), name, kind)
     for module, name, kind in (
         ("socket", "socket", Socket),
@@ -243,14 +245,4 @@ _CLASSES = [
         ("sched", "scheduler", _Scheduler),
     )
 ]
-_real_classes: list[Any] = [None] * len(_CLASSES)
-
-
-def replace_classes() -> None:
-    for index, (names, name, kind) in enumerate(_CLASSES):
-        _real_classes[index], names[name] = names[name], kind
-
-
-def restore_classes() -> None:
-    for index, (names, name, _) in enumerate(_CLASSES):
-        names[name] = _real_classes[index]
+"""They are replaced only during events."""

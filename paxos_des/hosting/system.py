@@ -20,10 +20,9 @@ from paxos_des.hosting.module_copies import ModuleCopies
 from paxos_des.hosting.polling import FIRST_DESCRIPTOR
 from paxos_des.hosting.sockets import SocketTable
 from paxos_des.hosting.standard_library import (
+    CLASSES,
     FUNCTIONS,
     NodeRandom,
-    replace_classes,
-    restore_classes,
 )
 from paxos_des.hosting.time_functions import ProgramClock
 
@@ -126,12 +125,14 @@ class System:
         asyncio._set_running_loop(self.loop)
         self.modules.show()
         FUNCTIONS.replace()
-        replace_classes()
+        for names, name, kind in CLASSES:
+            names[name] = kind
         RUNNING.system = self
 
     def leave(self) -> None:
         RUNNING.system = None
-        restore_classes()
+        for names, name, kind in FUNCTIONS.real_classes:
+            names[name] = kind
         if not _runs:
             FUNCTIONS.restore()
         self.modules.hide()
