@@ -59,10 +59,10 @@ class WatermarkSet:
 
     def add(self, client: NodeId, sequence: int) -> bool:
         """Add a command; return whether it is new."""
-        if self.has(client, sequence):
+        below, above = self._below.get(client, 0), self._above
+        if 0 <= sequence < below or (client, sequence) in above:
             return False
         self.count += 1
-        below, above = self._below.get(client, 0), self._above
         if sequence != below:
             above.add((client, sequence))
             return True

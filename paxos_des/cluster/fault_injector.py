@@ -6,6 +6,7 @@ holds at once.
 """
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from itertools import chain
 from typing import Any
 
@@ -35,9 +36,10 @@ class PrimaryTracker:
 
     def primary(self) -> NodeId:
         """Return who last took itself for the primary, or else whom another leader did."""
-        latest = tuple(reversed(self._believed.items()))
-        own = [node for node, primary in latest if node == primary]
-        return (*own, *(primary for _, primary in latest), *self._leaders[-1:])[0]
+        for node, primary in reversed(self._believed.items()):
+            if node == primary:
+                return node
+        return next(reversed(self._believed.values()), self._leaders[-1])
 
 
 NEMESIS: NodeId = "nemesis"
@@ -141,6 +143,16 @@ class FaultInjector:
                 return self._begin(fault, self._applied)
         return True
 
+    def begin(self, fault: Fault) -> Callable[[], None] | None:
+        """Apply a fault, and return the function that ends it, whatever its duration is. None if
+        it is of a kind that does not simply last.
+        """
+        if fault.kind not in (*_STATES, *_ON_LINKS, "partition"):
+            self.apply(fault)
+            return None
+        self._applied += 1
+        return partial(self._release, (self._applied, self._hold(fault, self._applied)))
+
     def heal_all(self) -> None:
         """Undo all faults, restart all nodes, and cancel what is still to come of faults."""
         self._healings += 1
@@ -161,6 +173,12 @@ class FaultInjector:
 
     def _begin(self, fault: Fault, number: int) -> bool:
         """Hold all places of a fault for its time."""
+        holds = self._hold(fault, number)
+        if holds and fault.duration_us is not None:
+            self._later(fault.duration_us, self._release, (number, holds))
+        return bool(holds)
+
+    def _hold(self, fault: Fault, number: int) -> list[Hold]:
         kind: str = fault.kind
         if kind == "partition":
             self._note_whole(fault)
@@ -174,9 +192,7 @@ class FaultInjector:
                 self._machines[hold[1][0]].crash(fault.when)
             else:
                 self._set(*hold)
-        if holds and fault.duration_us is not None:
-            self._later(fault.duration_us, self._release, (number, holds))
-        return bool(holds)
+        return holds
 
     def _release(self, it: tuple[int, list[Hold]]) -> None:
         """End the holds of one fault, and undo what nothing else holds."""
@@ -322,8 +338,10 @@ class FaultInjector:
 
     def _note_whole(self, fault: Fault) -> None:
         """Add a fault to the trace that consists of several, which are in the trace too."""
-        table = fault.to_dict()
-        del table["at"]
+        table = None
+        if self._trace.is_recording or self._trace.observers[NemesisEvent]:
+            table = fault.to_dict()
+            del table["at"]
         self.note(NEMESIS, None, fault.kind, table)
 
     def note(self, node: NodeId, peer: NodeId | None, action: str, detail: object = None) -> None:

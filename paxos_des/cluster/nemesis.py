@@ -13,7 +13,7 @@ they are undone in the end. So is a pause of all nodes together.
 
 from collections import Counter
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace
@@ -167,6 +167,7 @@ WHILE_IT_LASTS: tuple[str, ...] = (
     "wipe",
     "power-loss",
 )
+_OF_VOTERS = frozenset((*PERMANENT, *WHILE_IT_LASTS))
 
 
 class FaultTolerance(NamedTuple):
@@ -186,26 +187,29 @@ class FaultBudget:
         self._assumptions = assumptions
         self._harmed = [(name, 0, assumptions.healed_us) for name in assumptions.failed]
         self._for_ever: tuple[NodeId, ...] = ()
+        self._verdicts: dict[frozenset[NodeId], bool] = {}  # of `_is_enough`
         self.is_kept = True
 
     def allows(self, fault: Fault) -> bool:
         known = self._assumptions
         if fault.kind == "clock-rate" and known.drift_ppm is not None:
             return abs(fault.rate_ppm - TRUE_RATE_PPM) <= known.drift_ppm
-        if fault.kind not in (*PERMANENT, *WHILE_IT_LASTS):
+        if fault.kind not in _OF_VOTERS:
             return True
         harmed = self._voters_of(fault)
+        if not harmed:
+            return fault.kind not in PERMANENT
         from_us, until_us = self._span(fault)
         if fault.kind in PERMANENT:
             lost = (*self._for_ever, *harmed)
             rest = [name for name in known.roles.voters if name not in lost]
             spared = all(self._is_enough((*lost, name)) for name in rest)
-            if not harmed or not rest or not spared:
+            if not rest or not spared:
                 return False
-        meanwhile = tuple(
+        meanwhile = [
             name for name, start, end in self._harmed if start <= until_us and from_us <= end
-        )
-        return not harmed or self._is_enough((*self._for_ever, *meanwhile, *harmed))
+        ]
+        return self._is_enough((*self._for_ever, *meanwhile, *harmed))
 
     def forget_before(self, at_us: int) -> None:
         """Forget faults that are over: no later one begins before this time."""
@@ -213,15 +217,22 @@ class FaultBudget:
 
     def take(self, fault: Fault) -> None:
         self.is_kept = self.is_kept and self.allows(fault)
-        if fault.kind in PERMANENT:
-            self._for_ever += self._voters_of(fault)
-        if fault.kind in (*PERMANENT, *WHILE_IT_LASTS):
-            self._harmed += ((name, *self._span(fault)) for name in self._voters_of(fault))
+        self.add(fault)
+
+    def add(self, fault: Fault) -> None:
+        """Count a fault that is known to keep the bound."""
+        if fault.kind in _OF_VOTERS:
+            for name in self._voters_of(fault):
+                self._harmed.append((name, *self._span(fault)))
+                if fault.kind in PERMANENT:
+                    self._for_ever += (name,)
 
     def _voters_of(self, fault: Fault) -> tuple[NodeId, ...]:
         roles = self._assumptions.roles
         if fault.kind == "pause" and fault.nodes == (EVERYONE,):
             return ()  # only time is lost
+        if fault.nodes[0] in roles.voters:
+            return fault.nodes[:1]
         return tuple(name for name in roles.nodes(fault, roles.leaders[0]) if name in roles.voters)
 
     def _span(self, fault: Fault) -> tuple[int, int]:
@@ -234,11 +245,19 @@ class FaultBudget:
 
     def _is_enough(self, harmed: tuple[NodeId, ...]) -> bool:
         """Return whether the other voters of each set can make progress."""
-        return all(
-            voters.can_progress(frozenset(voters.members).difference(harmed))
-            for voters in self._assumptions.sets
-            if voters.is_spared
-        )
+        down = frozenset(harmed)
+        if down not in self._verdicts:
+            self._verdicts[down] = all(
+                voters.can_progress(frozenset(voters.members) - down)
+                for voters in self._assumptions.sets
+                if voters.is_spared
+            )
+        return self._verdicts[down]
+
+
+@cache
+def _stream_of(name: str) -> int:
+    return stream_id("nemesis", (NEMESIS,), name)
 
 
 ATTEMPTS = 6
@@ -302,24 +321,28 @@ class Nemesis:
 
     def _take_step(self, step: int) -> None:
         self._drawn.forget_before(self._env.now)
-        if not self._chooser.has_keys((NEMESIS,)):  # an override may name an earlier time
-            self._done.forget_before(self._env.now)
         fault = self._draw(step) if self._chooser.random is not None and self.kinds else None
         if fault is not None:
-            self._drawn.take(fault)
-            if is_left_out(fault, self._model.without):
+            self._drawn.add(fault)
+            if self._model.without and is_left_out(fault, self._model.without):
                 fault = None
         if self._chooser.has_keys((NEMESIS,)):
-            drawn = NOTHING if fault is None else fault.to_text()
-            answer = self._answer({"step": step}, drawn, NOTHING)
-            if answer != drawn:
-                fault = None if answer == NOTHING else Fault.from_text(answer, "schedule")
+            fault = self._overridden(step, fault)
+        if fault is not None:
+            self._env.call_at(max(fault.at_us, self._env.now), self._let_happen, fault)
+
+    def _overridden(self, step: int, fault: Fault | None) -> Fault | None:
+        """Return the fault that the schedule has for a step. It may exceed the bound."""
+        drawn = NOTHING if fault is None else fault.to_text()
+        answer = self._answer({"step": step}, drawn, NOTHING)
+        if answer != drawn:
+            fault = None if answer == NOTHING else Fault.from_text(answer, "schedule")
         if fault is not None:
             was_bounded = self.bounded
             self._done.take(fault)
             if was_bounded != self.bounded:
                 self._note_bounds()
-            self._env.call_at(max(fault.at_us, self._env.now), self._let_happen, fault)
+        return fault
 
     def _draw(self, step: int) -> Fault | None:
         """Draw the fault of a step; None if none of the attempts is within the bound."""
@@ -343,7 +366,7 @@ class Nemesis:
         random = self._chooser.random
         if random is None:
             return 0
-        return random.bits(stream_id("nemesis", (NEMESIS,), name), count) * size >> 64
+        return random.bits(_stream_of(name), count) * size >> 64
 
     def _answer(self, what: dict[str, object], drawn: str, default: str) -> str:
         key = ChoiceKey("nemesis", (NEMESIS,), canonical_json(what), 1)

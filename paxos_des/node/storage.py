@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Self, SupportsIndex, cast
 
 from paxos_des.errors import mismatch, short_repr
 from paxos_des.values import copy_of
+from paxos_des.values.classes import SCALARS
 
 if TYPE_CHECKING:
     from paxos_des.node import Node
@@ -216,12 +217,15 @@ class Storage(StoredMap):
         """Set several items in one write. For the name of a map or a log, this replaces its
         content.
         """
-        given = dict(*content, **named)
-        new = {name: copy_of(value, f"storage[{name!r}]") for name, value in given.items()}
+        new = dict(*content, **named)
+        for name, value in new.items():
+            if type(value) not in SCALARS:
+                new[name] = copy_of(value, f"storage[{name!r}]")
+        changes = []
         for name, value in new.items():
             self._set(name, value)
-        if new:
-            changes = ((name, None, copy_of(self[name]), False) for name in new)
+            changes.append((name, None, copy_of(self[name]), False))
+        if changes:
             self._node.host.write(tuple(changes))
 
     def map(self, name: str) -> StoredMap:

@@ -5,6 +5,7 @@ Connectivity* (Ng, Haridi, Carbone, EuroSys 2023, section 2).
 """
 
 from collections.abc import Iterable
+from functools import lru_cache
 
 from paxos_des.names import NodeId
 
@@ -28,6 +29,12 @@ SHAPES = {
 
 def cut_among_peers(shape: str, nodes: Names, primary: NodeId, draw: int) -> Links:
     """Return the links that a shape cuts where every node does the same, as in the paper."""
+    variants = len(nodes) * max(len(nodes) - 1, 1) * 2  # then all remainders of `draw` repeat
+    return _cut_among_peers(shape, nodes, primary, draw % variants)
+
+
+@lru_cache(maxsize=4096)
+def _cut_among_peers(shape: str, nodes: Names, primary: NodeId, draw: int) -> Links:
     others = all_but(nodes, (primary,))
     others = some_of(others, len(others), draw)
     size = len(nodes) // 2 + 1

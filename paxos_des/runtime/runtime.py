@@ -216,11 +216,11 @@ class Runtime:
     def write(self, write: Write) -> None:
         if self.roster.on_action is not None:
             self.roster.on_action()
-        item, key, value, _ = write[0]
-        is_constant = type(value) in CONSTANT_STRUCTS or type(value) in SIMPLE
-        is_simple = is_constant and type(item) is str and type(key) in SIMPLE and len(write) == 1
-        if self.watched or not is_simple:
-            write = self.watched.copy_write(write, self.node.storage)
+        for item, key, value, _ in write:
+            is_constant = type(value) in CONSTANT_STRUCTS or IS_CONSTANT[type(value)](value)
+            if self.watched or not (is_constant and type(item) is str and type(key) in SIMPLE):
+                write = self.watched.copy_write(write, self.node.storage)
+                break
         if self.roster.on_write is not None and self.name in self.roster.names:
             for change in write:
                 self.roster.on_write(self.name, change[0])
@@ -276,7 +276,13 @@ class Runtime:
         if type(index) is not int or not 0 <= index < INDEX_END or value is None:
             expected = f"an index from 0 to {INDEX_END - 1:,} and a value"
             refuse_argument("learned", expected, (index, value))
-        platform, value = self.platform, recorded(copy_of(value, "learned"))
+        platform, known = self.platform, self.roster.last_learned.get(index)
+        if known is not None and known[0] is value:
+            value = known[1]
+        else:
+            copied = copy_of(value, "learned")
+            value = recorded(copied)
+            self.roster.last_learned[index] = copied, value
         if platform.outbox is not None and platform.outbox.is_pending:
             platform.outbox.hold(self._record_learned, index, value)
         else:

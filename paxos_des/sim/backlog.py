@@ -31,6 +31,8 @@ class Backlog:
         machine = self._machine
         if not machine.is_up:
             self._drop(envelope, "down")
+        elif machine.is_failed and not (machine.is_paused or machine.connections or self.slow_us):
+            self._drop(envelope, "stopped")
         elif self._holds_messages:
             self._arrived.append(envelope)
         elif self.slow_us or (self._processing and machine.connections is not None):

@@ -46,6 +46,8 @@ RecordChoices = Literal["nothing", "schedule", "decisions"]
 
 _GOLDEN = 0x9E3779B97F4A7C15
 _MASK = 2**64 - 1
+_SINGLY, _AHEAD = 24, 256
+"""The first bits of a stream are computed one by one, and later ones in blocks of this size."""
 
 
 class ChoiceKey(msgspec.Struct, frozen=True, gc=False):
@@ -140,13 +142,23 @@ class SeededRandom:
         self.seed = seed
         self.root = _root_of(seed)
         self._starts: dict[int, int] = {}
+        self._ahead: dict[int, tuple[int, list[int]]] = {}  # by stream: bits from a number on
 
     def bits(self, stream: int, count: int) -> int:
         """Return the bits number `count` of a stream."""
+        if count >= _SINGLY:
+            first, ahead = self._ahead.get(stream) or (0, [])
+            if 0 <= count - first < len(ahead):
+                return ahead[count - first]
         start = self._starts.get(stream)
         if start is None:
             start = self._starts[stream] = _mix(self.root ^ stream)
-        return _mix((start + (count + 1) * _GOLDEN) & _MASK)
+        if count < _SINGLY:
+            return _mix((start + (count + 1) * _GOLDEN) & _MASK)
+        first = count - count % _AHEAD
+        block: list[int] = _mix_block(_steps(first, _AHEAD) + np.uint64(start)).tolist()
+        self._ahead[stream] = first, block
+        return block[count - first]
 
     def block(self, streams: NDArray[np.uint64], start: int, size: int) -> NDArray[np.uint64]:
         """Return `size` bits from number `start` on, for each stream: shape (…, size)."""
@@ -316,11 +328,13 @@ class ChoiceSource:
 
         A schedule may let it fire at any other time, even if the range has one time only.
         """
-        if low_us == high_us and not self.has_keys((node,)):
-            return low_us  # most timers of ordinary runs
-        size = high_us - low_us + 1
-        sample = None if size == 1 else lambda bits: low_us + (bits * size >> 64)
-        return self.random_timer_us(node, name, low_us, sample)
+        drawn, keyed = low_us, self.keyed_places
+        if high_us != low_us and self.random is not None:
+            stream = stream_id("timer", (node,), canonical_json(name))
+            drawn += self.random.bits(stream, self.count(stream)) * (high_us - low_us + 1) >> 64
+        if keyed is not None and (node,) not in keyed:
+            return drawn
+        return int(self.answer("timer", (node,), self.name_next((node,), name), drawn, low_us))
 
     def random_timer_us(
         self, node: NodeId, name: object, default_us: int, sample: Callable[[int], int] | None
@@ -433,7 +447,7 @@ class Random:
         return self.randrange(size) == 0
 
     def choice(self, things: Sequence[T]) -> T:
-        return things[self.randrange(len(things))]
+        return things[self.getrandbits64() * len(things) >> 64]
 
     def shuffled(self, things: Sequence[T]) -> list[T]:
         found = list(things)

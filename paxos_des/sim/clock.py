@@ -94,15 +94,17 @@ class Timers:
 
         If the clock jumps, timers that are not steady fire earlier or later.
         """
-        if timer in self._running:
-            self.cancel(timer)
-        at_us = self._env._now + after_us
+        env, order = self._env, self._running.pop(timer, None)
+        if order is not None and env.has_scheduler:
+            env.withdraw(order)
+        at_us = env._now + after_us
         if self.clock is not None:
             clock = self.clock.steady if is_steady else self.clock
             ticks = clock.ticks() + after_us * NOMINAL_RATE_PPM
             self._due[timer] = clock, ticks
             at_us = clock.time_when(ticks)
-        self._schedule(timer, at_us)
+        order = self._running[timer] = env.next_order()
+        env.call_in_order(at_us, order, self.on_due, (timer, order))
 
     def cancel(self, timer: Any) -> None:  # noqa: ANN401
         order = self._running.pop(timer, None)
@@ -126,15 +128,12 @@ class Timers:
             del self._running[timer]
             self._fire(timer)
 
-    def _schedule(self, timer: Any, at_us: int) -> None:  # noqa: ANN401
-        order = self._running[timer] = self._env.next_order()
-        self._env.call_in_order(at_us, order, self.on_due, (timer, order))
-
     def _reschedule(self) -> None:
         """Schedule all timers again after a change of the clock, in the order of its time."""
         due = [(*self._due[timer], timer) for timer in self._running]
         for clock, ticks, timer in sorted(due, key=lambda one: one[1] - one[0].ticks()):
-            self._schedule(timer, clock.time_when(ticks))
+            order = self._running[timer] = self._env.next_order()
+            self._env.call_in_order(clock.time_when(ticks), order, self.on_due, (timer, order))
 
 
 def _require_rate(found: object) -> None:

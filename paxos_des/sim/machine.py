@@ -23,7 +23,7 @@ from paxos_des.sim.delays import Delay, PoissonGap, median_us, quantile_function
 from paxos_des.sim.disk import CorruptDisk, Disk, DiskFaultModel
 from paxos_des.sim.environment import MAX_TIME_US
 from paxos_des.sim.event_kinds import Subject, event_of_kind
-from paxos_des.sim.events import DeliverEvent, SendEvent
+from paxos_des.sim.events import SendEvent
 from paxos_des.sim.network import Network
 from paxos_des.sim.ordered_network import ConnectionReset, OrderedNetwork
 from paxos_des.sim.processes import Processes
@@ -120,7 +120,7 @@ class Machine:
             return
         now_us = self.env._now
         if now_us == self._handled_us:  # not the first thing in this microsecond: see `SendEvent`
-            self._trace.add(DeliverEvent, now_us, self.name, envelope.index)
+            self._trace.add_delivery(now_us, self.name, envelope.index)
         else:
             self._handled_us = now_us
         handle = self.handle  # CPython 3.11 calls a variable faster than an attribute
@@ -134,7 +134,7 @@ class Machine:
     def handle_late(self, envelope: SendEvent) -> None:
         """Handle a message, and add to the trace that this happens now."""
         self._handled_us = self.env._now
-        self._trace.add(DeliverEvent, self.env._now, self.name, envelope.index)
+        self._trace.add_delivery(self.env._now, self.name, envelope.index)
         if type(envelope.message) is ConnectionReset:
             self._on_reset(envelope.node, envelope.message)
         else:
@@ -159,7 +159,8 @@ class Machine:
 
     def set_timer(self, timer: Any, low_us: int, high_us: int, *, is_steady: bool) -> None:  # noqa: ANN401
         after_us = self.choices.timer_us(self.name, timer, low_us, high_us)
-        self._deferred_timers.pop(timer, None)
+        if self._deferred_timers:
+            self._deferred_timers.pop(timer, None)
         self.timers.set(timer, after_us, is_steady=is_steady)
 
     def set_random_timer(self, timer: Any, delay: Delay | PoissonGap) -> None:  # noqa: ANN401

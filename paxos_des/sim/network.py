@@ -241,7 +241,8 @@ class Network:
         self._outcomes = plan.first_outcomes(choices.random)
         self.links: dict[tuple[NodeId, NodeId], Link] = {}
         self.send = self._sender()
-        if choices.keyed_places is None or choices.keyed_places:
+        keyed = choices.keyed_places
+        if keyed is None or any(len(place) > 1 for place in keyed):
             for source, outcomes in self._outcomes.items():
                 for target in outcomes:
                     if choices.has_keys((source, target)):

@@ -132,7 +132,7 @@ class ScheduledEnvironment(DeterministicEnvironment):
             return None
         action, place = choice
         event, call = enabled.pop(place), self._enabled_calls.pop(place)
-        if queue and self._make_calls((at_us, event.number)):
+        if queue and queue[0][0] <= at_us and self._make_calls((at_us, event.number)):
             return None
         self._now, self._current, self.executed_calls = at_us, event.number, steps + 1
         if action != "happen":

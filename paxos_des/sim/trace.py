@@ -17,7 +17,7 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node import Write
-from paxos_des.sim.events import DurableEvent, EmitEvent, SendEvent, TraceEvent
+from paxos_des.sim.events import DeliverEvent, DurableEvent, EmitEvent, SendEvent, TraceEvent
 from paxos_des.values.encoding import encodable, to_json, to_table
 
 TRACE_FORMAT = "paxos-des-trace"
@@ -95,6 +95,15 @@ class Trace:
                 observer(event)
             if self.is_recording:
                 self.block.append(event)
+
+    def add_delivery(self, time_us: int, node: NodeId, message_id: int) -> None:
+        """Do the same for a `DeliverEvent`, in half the time: every other message may need one."""
+        index = self.events
+        self.events = index + 1
+        if self.is_recording:
+            self.block.append(DeliverEvent(index, time_us, node, message_id))
+        for observer in self.observers[DeliverEvent]:
+            observer(DeliverEvent(index, time_us, node, message_id))
 
     def add_write(self, time_us: int, node: NodeId, write: Write) -> None:
         """Add that the changes of a write have become durable."""

@@ -28,7 +28,12 @@ _encode = msgspec.json.Encoder(order="deterministic").encode
 
 def same_value(one: object, other: object) -> bool:
     """Whether two values are equal. Each may be `recorded` already."""
-    return one is other or value_key(one) == value_key(other)
+    if one is other:
+        return True
+    kind = type(one)
+    if kind is type(other) and (kind is int or kind is str):
+        return one == other
+    return value_key(one) == value_key(other)
 
 
 def value_key(value: object) -> bytes:
@@ -43,6 +48,8 @@ def recorded(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
     kind: Any = type(value)
     if kind in _AS_THEY_ARE or (kind is int and value in INTEGERS):
         return value
+    if kind is tuple or kind is list:
+        return [part if type(part) in _AS_THEY_ARE else recorded(part) for part in value]
     if isinstance(value, Enum):
         return _recorded_member(value)
     names, _ = fields_of(kind)

@@ -38,7 +38,9 @@ class AcceptorState:
 
     def bind(self, slot: Slot, ballot: Ballot) -> Ballot:
         """Note a promise or a vote; return the highest ballot before it."""
-        highest = self.highest(slot)
+        highest = self.bounds.get(slot)
+        if highest is None or highest < self.promised_to_all:
+            highest = self.promised_to_all
         if ballot > highest:
             self.bounds[slot] = ballot
         return highest
