@@ -5,7 +5,8 @@ has more of some faults, and none of others (Groce et al., *Swarm Testing*, ISST
 few requests: such runs are fast, and their failures are small.
 
 A variant keeps the assumptions of the scenario. It has no other kind of fault, no more clients or
-requests in flight, and no delay outside the scenario's range.
+requests in flight, and no delay outside the scenario's range. Clients ask other nodes, or retry
+sooner, only if they can time out anyway. Faults last longer only if they can overlap anyway.
 """
 
 from contextlib import suppress
@@ -19,15 +20,16 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Random
 from paxos_des.sim.delays import ALL, Exponential, Lognormal, Quantiles, quantile_function
 
-VARIANTS = 61
-"""Preparing a scenario takes longer than a short run, so variants are used again."""
 SMALL_FIRST = 8
 """So many runs at the start of a search have the fewest requests."""
-UNCHANGED_ONE_IN = 4
+UNCHANGED_ONE_IN = 8
 REQUESTS_PER_CLIENT = (2, 2, 3, 4, 8)
 RATES = (0.05, 0.1, 0.2, 0.3)
 """Of loss and of duplication."""
 FAULT_EVERY_US_MIN = 1_000
+_HEAVY_TAIL = {0.0: 0, 0.25: 100, 0.5: 500, 0.75: 900, 0.95: 980, 1.0: 999}
+_MOSTLY_MEDIAN = {0.0: 0, 0.05: 500, 0.85: 500, 0.86: 900, 0.96: 980, 1.0: 999}
+"""For shares of a new delay, the quantiles of the scenario's delay that they get, per mille."""
 
 
 def has_deadline(scenario: Scenario) -> bool:
@@ -43,12 +45,12 @@ def alternatives(scenario: Scenario) -> dict[str, list[Any]]:
     counts = [min(scenario.requests, each * scenario.clients) for each in REQUESTS_PER_CLIENT]
     found: dict[str, list[Any]] = {"requests": counts}
     if not has_deadline(scenario):
-        found["think_max_us"] = [scenario.think_min_us, scenario.think_max_us]
+        found |= _other_clients(scenario)
         for key in ("drop", "duplicate"):
             if rate := getattr(scenario, key):
                 found[key] = [0.0, rate, *RATES]
         if scenario.latency_matrix is None:
-            found["delay"] = [scenario.delay, *_with_heavier_tail(scenario)]
+            found["delay"] = [scenario.delay, *_other_delays(scenario)]
         if scenario.nemesis is not None:
             found["nemesis"] = [None, *_with_other_rates(scenario.nemesis)]
     return {
@@ -65,52 +67,87 @@ def varied_keys(scenario: Scenario, strategy: str) -> list[str]:
     return [key.removesuffix("_us") for key in varied]
 
 
+def _other_clients(scenario: Scenario) -> dict[str, list[Any]]:
+    shortest_us, longest_us = scenario.think_min_us, scenario.think_max_us
+    found: dict[str, list[Any]] = {
+        "think_max_us": [shortest_us, shortest_us, longest_us, longest_us, 8 * longest_us]
+    }
+    timeout_us = scenario.request_timeout_us
+    if (scenario.drop or scenario.nemesis) and 2 * timeout_us < scenario.horizon_us:
+        if scenario.first_contact == "highest":
+            found["first_contact"] = ["highest", "own", "own"]
+        if scenario.client_retries == "on":
+            found["request_timeout_us"] = [timeout_us, max(1, timeout_us // 4)]
+    return found
+
+
 def _with_other_rates(nemesis: NemesisConfig) -> list[NemesisConfig]:
     """Return a nemesis as it is, with many short faults, and with a few long ones."""
     (low_us, high_us), every_us = nemesis.lasts_us, nemesis.every_us
     often_us = max(FAULT_EVERY_US_MIN, every_us // 4)
-    return [
+    found = [
         nemesis,
         replace(nemesis, every_us=often_us, lasts_us=(low_us, max(low_us, high_us // 32))),
         replace(nemesis, every_us=4 * every_us, lasts_us=(max(low_us, high_us // 2), high_us)),
     ]
+    if high_us >= every_us:
+        found.append(replace(nemesis, every_us=8 * every_us, lasts_us=(high_us, 4 * high_us)))
+    return found
 
 
-def _with_heavier_tail(scenario: Scenario) -> list[Quantiles]:
-    """Return a delay of which a quarter is as slow as the slowest tenth of the scenario's."""
+def _other_delays(scenario: Scenario) -> list[Quantiles]:
+    """Return a delay of which a quarter is as slow as the slowest tenth of the scenario's. Also
+    return one that is the median unless it is that slow: a failure then needs few overrides.
+    """
     if not isinstance(scenario.delay, Exponential | Lognormal | Quantiles):
         return []
     sample = quantile_function(scenario.delay).sample
-    permille = {0.0: 0, 0.25: 100, 0.5: 500, 0.75: 900, 0.95: 980, 1.0: 999}
-    return [Quantiles(tuple((at, sample(ALL * old // 1000)) for at, old in permille.items()))]
+    return [
+        Quantiles(tuple((at, sample(ALL * old // 1000)) for at, old in permille.items()))
+        for permille in (_HEAVY_TAIL, _MOSTLY_MEDIAN, _MOSTLY_MEDIAN)
+    ]
 
 
 class Variation:
-    """Gives the scenario of each random run of a search."""
+    """Gives the scenario of each random run of a search. Preparing a scenario takes longer than a
+    short run, so `seeds_each` adjacent seeds share a variant.
+    """
 
-    def __init__(self, scenario: Scenario) -> None:
+    def __init__(self, scenario: Scenario, seeds_each: int) -> None:
         self._scenario = scenario
+        self._seeds_each = seeds_each
         self._alternatives = alternatives(scenario)
-        self._variants: dict[tuple[int, bool], Scenario] = {}
+        self._latest: tuple[tuple[int, bool], Scenario] | None = None
 
     def scenario_of(self, seed: int, earlier_runs: int) -> Scenario:
         is_small = earlier_runs < SMALL_FIRST and "requests" in self._alternatives
         if not self._alternatives or (not is_small and earlier_runs % UNCHANGED_ONE_IN == 0):
             return self._scenario
-        key = seed % VARIANTS, is_small
-        if key not in self._variants:
-            self._variants[key] = self._draw(Random(key[0], "variant"), is_small=is_small)
-        return self._variants[key]
+        key = seed // self._seeds_each, is_small
+        if self._latest is None or self._latest[0] != key:
+            self._latest = key, self._draw(Random(key[0], "variant"), is_small=is_small)
+        return self._latest[1]
 
     def _draw(self, random: Random, *, is_small: bool) -> Scenario:
         keys = {key: random.choice(values) for key, values in self._alternatives.items()}
         if is_small:
             keys["requests"] = min(self._alternatives["requests"])
-        if (nemesis := keys.get("nemesis")) and keys.get("requests"):
-            # A run lasts at least as long as its nemesis.
-            span_us = nemesis.until_us - nemesis.from_us
-            share_us = max(nemesis.every_us, span_us * keys["requests"] // self._scenario.requests)
-            keys["nemesis"] = replace(nemesis, until_us=nemesis.from_us + min(span_us, share_us))
+        if nemesis := keys.get("nemesis"):
+            if not isinstance(nemesis.kinds, str) and random.chance(2):
+                nemesis = replace(nemesis, kinds=(random.choice(nemesis.kinds),))
+            keys["nemesis"] = self._ended_early(nemesis, keys.get("requests"))
         with suppress(ScenarioError):  # other keys may need the values as they are
             return self._scenario.replace(**keys)
         return self._scenario
+
+    def _ended_early(self, nemesis: NemesisConfig, requests: int | None) -> NemesisConfig:
+        """Shorten a nemesis, as a run lasts at least as long: with fewer requests, and with more
+        frequent faults.
+        """
+        usual = self._scenario.nemesis
+        if usual is None or not requests:
+            return nemesis
+        span_us = nemesis.until_us - nemesis.from_us
+        share = requests / self._scenario.requests * (nemesis.every_us / usual.every_us) ** 0.5
+        share_us = max(nemesis.every_us, round(span_us * share / 1_000) * 1_000)
+        return replace(nemesis, until_us=nemesis.from_us + min(span_us, share_us))

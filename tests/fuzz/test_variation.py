@@ -10,7 +10,7 @@ OWN = Scenario.named("own")
 
 
 def variants(scenario):
-    variation = Variation(scenario)
+    variation = Variation(scenario, 1)
     return [variation.scenario_of(seed, seed) for seed in range(24)]
 
 
@@ -21,6 +21,8 @@ def test_small_runs_come_first_and_the_scenario_itself_follows():
     assert found[SMALL_FIRST] is OWN
     for key in ("requests", "think_max_us", "drop", "duplicate", "delay", "nemesis"):
         assert len({getattr(one, key) for one in found}) > 1, key
+    assert {one.first_contact for one in found} == {"highest", "own"}
+    assert {one.request_timeout_us for one in found} == {300_000, 75_000}
 
 
 def test_a_key_that_was_set_stays_even_if_it_has_the_value_of_the_preset(tmp_path):
@@ -34,7 +36,26 @@ def test_a_key_that_was_set_stays_even_if_it_has_the_value_of_the_preset(tmp_pat
         Scenario.load(tmp_path / "own.toml"),
     ):
         for one in (scenario, pickle.loads(pickle.dumps(scenario))):  # noqa: S301
-            assert alternatives(one).keys() - {"duplicate", "delay"} == {"requests"}
+            assert alternatives(one).keys().isdisjoint({"drop", "think_max_us", "nemesis"})
+            assert "requests" in alternatives(one)
+    assert "first_contact" not in alternatives(OWN.replace(first_contact="highest"))
+    assert "request_timeout_us" not in alternatives(OWN.replace(request_timeout="300ms"))
+
+
+def test_clients_that_never_time_out_keep_their_node_and_their_timeout():
+    for keys in ({"drop": 0, "nemesis": "none"}, {"request_timeout": "60s"}):
+        varied = alternatives(OWN.replace(**keys))
+        assert varied.keys().isdisjoint({"first_contact", "request_timeout_us"})
+    assert "request_timeout_us" not in alternatives(OWN.replace(client_retries="off"))
+
+
+def test_faults_last_longer_only_if_they_can_overlap_anyway():
+    def longest_us(every):
+        scenario = OWN.replace(**{"nemesis.every": every}).with_given_keys(())
+        return max(one.lasts_us[1] for one in alternatives(scenario)["nemesis"] if one)
+
+    assert longest_us("50ms") == 2_000_000
+    assert longest_us("1s") == 500_000
 
 
 def test_no_fault_is_added_and_no_delay_leaves_its_range():
@@ -42,7 +63,7 @@ def test_no_fault_is_added_and_no_delay_leaves_its_range():
     for one in variants(OWN):
         sample = quantile_function(one.delay).sample
         assert 1_000 <= sample(0) <= sample(ALL - 1) <= 1_000_000
-        assert one.nemesis is None or one.nemesis.kinds == OWN.nemesis.kinds
+        assert one.nemesis is None or set(one.nemesis.kinds) <= set(OWN.nemesis.kinds)
 
 
 def test_with_a_deadline_only_the_number_of_requests_varies():

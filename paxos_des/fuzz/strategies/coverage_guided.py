@@ -3,8 +3,8 @@
 Coverage is a set of abstract states of the protocol; see its `observe_states`. The choices up to
 the first time that a state was reached are a *prefix*, which is kept in the corpus. A new run
 replays a prefix as it is, mutated, or spliced with another one; then `OverlappingRounds` continues.
-Prefixes that were replayed less often come first, and those that end where there are votes for more
-values, or where only one leader has learned a value.
+Short prefixes come first, those that were replayed less often, and those that end where there are
+votes for more values, or where only one leader has learned a value.
 
 This finds bugs that need three competing ballots. But controlled scheduling has no clocks and no
 injected faults, so every other seed has random delays. They find most bugs, and run the
@@ -29,12 +29,15 @@ from paxos_des.simulation.scheduled_run import ScheduledRun, limit_requests, run
 ACTIONS: tuple[Action, ...] = ("happen", "lose", "double")
 CANDIDATES = 24
 """So many prefixes are drawn, and the best of them is replayed."""
+START_STEPS = 20
+"""Starting a run takes as long as so many steps."""
 PREFIXES_MAX = 4096
 """Size of the corpus; the oldest prefixes are removed."""
 
 ROUND_WORK = 2**16
 """Seeds of a round, times requests, times nodes. A round then takes a few seconds."""
 ROUND_MIN, ROUND_MAX = 32, 4096
+SEEDS_PER_VARIANT_MIN = 4
 
 MUTATIONS = ("splice", "change", "cut", "extend", "extend", "extend", "extend", "extend")
 """What is done with a prefix. In each case, another scheduler continues at its end."""
@@ -56,12 +59,12 @@ class PrefixScheduler:
     ) -> tuple[Action, int] | None:
         step = len(self.recorded)
         if step < len(self._prefix):
-            self._continuation.observe(events)
             place, which = divmod(self._prefix[step], len(ACTIONS))
             place %= len(events)
             action = ACTIONS[which]
             if action not in may or events[place].kind != "deliver":
                 action = "happen"
+            self._continuation.happened[events[place].number] = events[place]
         else:
             choice = self._continuation.next_event(events, may)
             if choice is None:
@@ -78,6 +81,10 @@ class Prefix:
     choices: Choices
     contention: int
     replays: int = 0
+
+    def price(self) -> float:
+        """Return the steps of its replays, with the next one, in relation to its contention."""
+        return (self.replays + 1) * (START_STEPS + len(self.choices)) / self.contention
 
 
 class Corpus:
@@ -98,12 +105,9 @@ class Corpus:
         del self.prefixes[:-PREFIXES_MAX]
 
     def choose(self, random: Random) -> Choices:
-        """Return a prefix to replay, and count the replay.
-
-        Of some that are drawn, it is the one with the fewest replays in relation to its contention.
-        """
+        """Return the cheapest of some prefixes that are drawn, and count its replay."""
         drawn = [random.choice(self.prefixes) for _ in range(CANDIDATES)]
-        best = min(drawn, key=lambda one: (one.replays + 1) / one.contention)
+        best = min(drawn, key=Prefix.price)
         best.replays += 1
         return best.choices
 
@@ -135,10 +139,10 @@ class CoverageGuided:
 
     def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
         self._checks = checks
-        self._variation = Variation(scenario)
         self._scenario = limit_requests(scenario) if is_schedulable(scenario) else None
         work = (scenario.total_requests or Scenario.requests) * len(scenario.node_names)
         self.round_size = min(max(ROUND_WORK // work, ROUND_MIN), ROUND_MAX)
+        self._variation = Variation(scenario, max(SEEDS_PER_VARIANT_MIN, self.round_size // 128))
         self.start_round()
 
     def start_round(self) -> None:

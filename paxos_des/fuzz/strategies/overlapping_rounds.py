@@ -12,8 +12,9 @@ It draws the round that continues. A few of the nodes that the phase queries get
 and reply at once. The other messages of the phase arrive late.
 """
 
-from bisect import bisect_left
+from bisect import bisect_right
 from collections.abc import Hashable
+from itertools import accumulate
 
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
@@ -45,33 +46,27 @@ class OverlappingRounds:
     def __init__(self, seed: int) -> None:
         self._random = Random(seed, "overlapping-rounds")
         self._doubles = self._random.chance(3)
-        self._last_number = -1
-        # By event number.
+        # By event number. Whoever chooses events in place of this scheduler adds to the first.
+        self.happened: dict[int, EnabledEvent] = {}
         self._group: dict[int, Hashable] = {}
-        self._origin: dict[int, str] = {}  # the node where the event's round started
-        self._timers: dict[int, tuple[str, object]] = {}
         # The phases of which a message has arrived, and the messages that arrive now.
         self._begun: set[Hashable] = set()
         self._current: set[int] = set()
 
-    def observe(self, events: list[EnabledEvent]) -> None:
-        """Find the groups of new events; called also while another scheduler chooses."""
-        if events[-1].number > self._last_number:
-            for event in events[bisect_left(events, (self._last_number + 1,)) :]:
-                self._group[event.number] = self._group_of(event)
-            self._last_number = events[-1].number
+    def _origin_of(self, event: EnabledEvent) -> str:
+        """Return the node where the round of an event started."""
+        while event.kind in ("deliver", "fsync") and event.parent in self.happened:
+            event = self.happened[event.parent]
+        return event.node
 
     def _group_of(self, event: EnabledEvent) -> Hashable:
-        origin = self._origin.get(event.parent)
+        parent = self.happened.get(event.parent)
         if event.kind == "timer":
-            self._origin[event.number] = event.node
-            timer = self._timers[event.number] = event.node, event.content
-            is_periodic = event.parent < 0 or self._timers.get(event.parent) == timer
+            is_periodic = parent is None or parent[1:5] == event[1:5]
             return "other" if is_periodic else "timeout"
-        if event.kind in ("crash", "restart") or origin is None:
-            self._origin[event.number] = event.node
+        if event.kind in ("crash", "restart") or parent is None:
             return {"crash": "other", "restart": "timeout"}.get(event.kind, "start")
-        self._origin[event.number] = origin
+        origin = self._origin_of(parent)
         if event.kind == "fsync" or event.node == origin:
             return "reply"
         return (event.parent, type(event.content)) if event.peer == origin else "other"
@@ -79,8 +74,8 @@ class OverlappingRounds:
     def next_event(
         self, events: list[EnabledEvent], may: frozenset[Action]
     ) -> tuple[Action, int] | None:
-        self.observe(events)
         place = self._choose(events)
+        self.happened[events[place].number] = events[place]
         is_doubled = (
             self._doubles
             and "double" in may
@@ -93,18 +88,18 @@ class OverlappingRounds:
         """Return the place of the next event."""
         groups: dict[Hashable, list[int]] = {}
         for place, event in enumerate(events):
-            group = self._group[event.number]
+            group = self._group.get(event.number)
+            if group is None:
+                group = self._group[event.number] = self._group_of(event)
             if group == "reply" or event.number in self._current:
                 self._current.discard(event.number)
                 return place
             groups.setdefault(group, []).append(place)
-        weighted: list[Hashable] = []
-        for group in groups:
-            weighted += [group] * self._weight(group)
-        if not weighted:
+        ends = list(accumulate(map(self._weight, groups)))
+        if not ends[-1]:
             likely = [place for place, event in enumerate(events) if event.kind != "crash"]
             return self._random.choice(likely or range(len(events)))
-        group = self._random.choice(weighted)
+        group = list(groups)[bisect_right(ends, self._random.randrange(ends[-1]))]
         places = self._random.shuffled(groups[group])
         if isinstance(group, tuple) and group not in self._begun:
             self._begun.add(group)
@@ -115,7 +110,7 @@ class OverlappingRounds:
     def _weight(self, group: Hashable) -> int:
         if isinstance(group, tuple):
             return LATE_WEIGHT if group in self._begun else PHASE_WEIGHT
-        return {"start": START_WEIGHT, "timeout": TIMEOUT_WEIGHT}.get(str(group), 0)
+        return START_WEIGHT if group == "start" else TIMEOUT_WEIGHT if group == "timeout" else 0
 
     def _count(self, size: int) -> int:
         """Return how many of a phase's messages arrive now."""

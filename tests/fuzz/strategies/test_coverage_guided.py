@@ -38,7 +38,7 @@ def test_a_new_state_is_kept_with_the_prefix_that_leads_to_it() -> None:
 def test_a_prefix_leads_to_its_state_again() -> None:
     strategy = CoverageGuided(DUEL, CHECKS)
     kept: dict[int, list[int]] = {}
-    for seed in range(24):
+    for seed in range(80):
         before, number = set(strategy.corpus.states), len(strategy.corpus.prefixes)
         strategy.attempt(seed)
         new = strategy.corpus.prefixes[number:]
