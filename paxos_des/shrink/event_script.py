@@ -92,7 +92,7 @@ class ScriptedScheduler:
     def __init__(self, script: Iterable[EventName], trace: Trace) -> None:
         self._left = iter(script)
         self._trace = trace
-        self._delivered: list[EnabledEvent] = []
+        self._delivered: list[tuple[EnabledEvent, Action]] = []
         self.marks: list[int] = []
 
     def next_event(
@@ -103,7 +103,7 @@ class ScriptedScheduler:
             if place is not None:
                 self.marks.append(self._trace.events)
                 if wanted.kind == "deliver":
-                    self._delivered.append(events[place])
+                    self._delivered.append((events[place], wanted.action))
                 return wanted.action, place
         return None
 
@@ -121,7 +121,7 @@ class ScriptedScheduler:
         kind, what = wanted.kind, wanted.what
         equal = [place for place in places if what_of(kind, events[place].content) == what]
         if len(equal) > 1:
-            return self._copy_among(wanted, equal)
+            return self._copy_among(wanted, equal, events)
         if equal:
             return equal[0]
         fields = _fields(what)
@@ -130,15 +130,27 @@ class ScriptedScheduler:
             key=lambda place: len(fields & _fields(what_of(kind, events[place].content))),
         )
 
-    def _copy_among(self, wanted: EventName, equal: list[int]) -> int:
-        """Return the place of the copy that the script names, or else of the oldest one."""
-        before = sum(
-            event.node == wanted.node
-            and event.peer == wanted.peer
+    def _copy_among(self, wanted: EventName, equal: list[int], events: list[EnabledEvent]) -> int:
+        """Return the place of the copy that the script names, or else of the nearest one."""
+        delivered = [
+            (event, action)
+            for event, action in self._delivered
+            if (event.node, event.peer) == (wanted.node, wanted.peer)
             and what_of("deliver", event.content) == wanted.what
-            for event in self._delivered
-        )
-        return equal[min(max(wanted.copy - 1 - before, 0), len(equal) - 1)]
+        ]
+        # A duplicate is like its original, but for a higher number.
+        originals = {
+            (event.parent, id(event.content)): event.number
+            for event, action in delivered
+            if action == "double"
+        }
+
+        def original_of(event: EnabledEvent) -> int:
+            return min(event.number, originals.get((event.parent, id(event.content)), event.number))
+
+        known = (*(event for event, _ in delivered), *(events[place] for place in equal))
+        sent = sorted(set(map(original_of, known)))
+        return min(equal, key=lambda at: abs(sent.index(original_of(events[at])) + 1 - wanted.copy))
 
 
 class ScriptedEnvironment(ScheduledEnvironment):
