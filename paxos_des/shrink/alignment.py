@@ -6,6 +6,7 @@ an override applies to the message of the same type and link that is nearest in 
 arrive when it did before. So the run returns to its course, and the cause of the failure is kept.
 """
 
+import dataclasses
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from functools import cache
@@ -18,15 +19,15 @@ from paxos_des.failure import fault_of
 from paxos_des.failure.possible_runs import WatchedChoices, range_of
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.shrink.cuts import cut_run
+from paxos_des.shrink.cuts import COSTLY, PATIENCE, with_end
 from paxos_des.shrink.oracle import FailingSchedule, Oracle
 from paxos_des.shrink.scenario_passes import Schedule
+from paxos_des.shrink.timed_script import TIMED_KINDS
 from paxos_des.sim.choices import Answer, Choice, ChoiceKey, Random, category_of
 
 SLACK_EVENTS = 30
 """A choice may move by the time that so many events take, and still be the same one."""
 _NEIGHBOURS = 3
-_TIMED = frozenset(("drop", "duplicate", "delay", "duplicate-delay", "fsync", "timer"))
 
 _Stream = tuple[tuple[NodeId, ...], str]
 """The messages of one type on a link, one timer of a node, or its writes."""
@@ -91,7 +92,7 @@ class AlignedChoices(WatchedChoices):
         *,
         among: Sequence[Answer] | None = None,
     ) -> Answer:
-        if key.kind not in _TIMED:
+        if key.kind not in TIMED_KINDS:
             return super().resolve(key, drawn, default, among=among)
         if (name := (key.place, key.what, key.copy)) != self._name:
             self._name = name
@@ -157,37 +158,34 @@ class Aligner:
         )  # fmt: skip
 
     def shrink(self, failing: FailingSchedule) -> FailingSchedule:
-        oracle, scenario = self._oracle, failing.scenario
-        run = AlignedChoices(scenario, failing.schedule)
-        if oracle.sample(scenario, run, 2 * failing.events) is None:
+        oracle = self._oracle
+        run = AlignedChoices(failing.scenario, failing.schedule)
+        latest = oracle.sample(failing.scenario, run, 2 * failing.events)
+        if latest is None:
             return failing
-        failing = oracle.still_fails(scenario, run.schedule) or failing
-        shares, misses = dict.fromkeys(self._kinds, 0.5), 0
-        while misses < 4 * len(failing.schedule):
-            misses += 1
+        latest = dataclasses.replace(latest, schedule=run.schedule)
+        shares, tries, mark = dict.fromkeys(self._kinds, 0.5), 0, len(latest.schedule)
+        while tries < min(PATIENCE, 2 * len(latest.schedule)):
+            tries += 1
             kind = self._random.choice(self._kinds)
-            cut = kind(failing, run, shares[kind])
+            cut = kind(latest, run, shares[kind])
             if not (cut.removed or cut.length_us):
                 continue
-            other, smaller = _after(cut, failing, run), None
-            is_failing = (
-                oracle.sample(scenario, other, failing.events + failing.events // 8) is not None
-            )
-            if is_failing and len(other.schedule) <= len(failing.schedule):
-                smaller = oracle.still_fails(scenario, other.schedule)
-            if smaller is None:
+            other = _after(cut, latest, run)
+            found = oracle.sample(latest.scenario, other, latest.events + latest.events // 8)
+            if found is None or len(schedule := other.schedule) > len(latest.schedule):
                 shares[kind] *= 0.7
-                if 4 * shares[kind] * len(failing.schedule) < 1:  # single ones have had their turn
+                if 4 * shares[kind] * len(latest.schedule) < 1:  # single ones have had their turn
                     shares[kind] = 0.25
                 continue
-            if len(smaller.schedule) < len(failing.schedule):
-                misses = 0
             shares[kind] = min(2 * shares[kind], 0.75)
-            failing, run = smaller, other
-            if cut.length_us:
-                failing = cut_run(oracle, failing)
-                scenario = failing.scenario
-        return failing
+            scenario = with_end(found.scenario, found.at_us) if cut.length_us else found.scenario
+            latest, run = FailingSchedule(scenario, schedule, found.at_us, found.events), other
+            if 10 * len(schedule) <= 9 * mark:
+                tries, mark = 0, len(schedule)
+                if latest.events > COSTLY or 2 * mark < len(failing.schedule):
+                    failing = oracle.still_fails(scenario, schedule) or failing
+        return oracle.still_fails(latest.scenario, latest.schedule) or failing
 
     def _some_of(self, overrides: Sequence[Choice], share: float) -> Schedule:
         size = max(1, int(share * len(overrides)))
@@ -200,7 +198,9 @@ class Aligner:
 
     def _faults(self, failing: FailingSchedule, _: AlignedChoices, share: float) -> _Cut:
         return _Cut(
-            self._some_of([one for one in failing.schedule if one.key.kind not in _TIMED], share)
+            self._some_of(
+                [one for one in failing.schedule if one.key.kind not in TIMED_KINDS], share
+            )
         )
 
     def _mildest(self, failing: FailingSchedule, run: AlignedChoices, share: float) -> _Cut:
@@ -231,7 +231,7 @@ def _after(cut: _Cut, failing: FailingSchedule, run: AlignedChoices) -> AlignedC
             }
             wanted.append(_Occasion(at_us - cut.length_us * (at_us >= end_us), stream, what, left))
     named = tuple(
-        one for one in failing.schedule if one.key.kind not in _TIMED and one not in removed
+        one for one in failing.schedule if one.key.kind not in TIMED_KINDS and one not in removed
     )
     if cut.length_us:
         named = without_period(named, cut.start_us, cut.length_us)

@@ -14,6 +14,11 @@ from paxos_des.shrink.oracle import FailingSchedule, Oracle
 from paxos_des.shrink.scenario_passes import as_schedule_faults
 from paxos_des.sim.choices import Choice
 
+PATIENCE = 30
+"""A pass of random cuts ends when so many of them have together removed less than a tenth."""
+COSTLY = 1_000
+"""With more events, such a pass saves each gain, as the time may be up before it ends."""
+
 
 def without_nemesis(scenario: Scenario) -> Scenario:
     """Return a scenario without its nemesis, but with the disks and clocks that it needed."""
@@ -41,13 +46,21 @@ def replace_nemesis(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule
 
 
 def cut_run(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
-    """End the run a fifth after the violation, at a time with two digits."""
-    end_us = failing.at_us + failing.at_us // 5
+    """End the run soon after the violation."""
+    return (
+        oracle.still_fails(with_end(failing.scenario, failing.at_us), failing.schedule) or failing
+    )
+
+
+def with_end(scenario: Scenario, at_us: int) -> Scenario:
+    """Return a scenario that ends a fifth after a time, at one with two digits, or sooner."""
+    end_us = at_us + at_us // 5
     step_us = 10 ** max(len(str(end_us)) - 2, 0)
     horizon_us = (end_us // step_us + 1) * step_us
-    if horizon_us >= failing.scenario.horizon_us:
-        return failing
-    return _with_keys(oracle, failing, horizon_us=horizon_us)
+    with suppress(InputError):
+        if horizon_us < scenario.horizon_us:
+            return scenario.replace(horizon_us=horizon_us)
+    return scenario
 
 
 def cut_workload(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:

@@ -26,6 +26,7 @@ from paxos_des.failure.size_limits import ENTRIES_MAX
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.choice_passes import complexity
 from paxos_des.shrink.scenario_passes import Schedule, changed_numbers, size_of
+from paxos_des.shrink.timed_script import ScriptedRun
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation import Simulation
@@ -178,16 +179,21 @@ class Oracle:
         result = self._try(scenario, WatchedChoices(seed), events_max)
         if result is None or result[1] > events_max:
             return None
-        schedule = self.sample(scenario, WatchedChoices(seed, remember="schedule"), events_max)
-        return None if schedule is None else self.still_fails(scenario, schedule)
+        found = self.sample(scenario, WatchedChoices(seed, remember="schedule"), events_max)
+        return found and self.still_fails(scenario, found.schedule)
 
     def sample(
         self, scenario: Scenario, choices: WatchedChoices, events_max: int
-    ) -> Schedule | None:
+    ) -> FailingSchedule | None:
         """Return the schedule that some choices record; None if the check is not violated within
-        about `events_max` events.
+        about `events_max` events. It counts as a result only after `still_fails`.
         """
-        return tuple(choices.remembered) if self._try(scenario, choices, events_max) else None
+        result = self._try(scenario, choices, events_max)
+        return result and FailingSchedule(scenario, tuple(choices.remembered), *result)
+
+    def follow(self, scenario: Scenario, run: ScriptedRun) -> bool:
+        """Return whether a run that follows a script has the bug."""
+        return self._try(scenario, run.choices, self._events_max, run) is not None
 
     def _run(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
         if not self._is_allowed(scenario, schedule):
@@ -214,7 +220,11 @@ class Oracle:
         return True
 
     def _try(
-        self, scenario: Scenario, choices: WatchedChoices, events_max: int
+        self,
+        scenario: Scenario,
+        choices: WatchedChoices,
+        events_max: int,
+        scripted: ScriptedRun | None = None,
     ) -> tuple[int, int] | None:
         """Return the time of the violation and the number of events, if a run has the bug."""
         if self.runs >= self._runs_max or time.process_time() >= self.ends_at_s:
@@ -224,7 +234,7 @@ class Oracle:
         self.runs += 1
         self._pass.runs += 1
         try:
-            violation, events = self._simulate(scenario, choices, events_max)
+            violation, events = self._simulate(scenario, choices, events_max, scripted)
         except BudgetExhaustedError:
             raise
         except Exception:  # noqa: BLE001 - an exception in the protocol is another failure
@@ -236,9 +246,16 @@ class Oracle:
         return (violation.time_us, events) if cause_of(violation.message) == self._cause else None
 
     def _simulate(
-        self, scenario: Scenario, choices: WatchedChoices, events_max: int
+        self,
+        scenario: Scenario,
+        choices: WatchedChoices,
+        events_max: int,
+        scripted: ScriptedRun | None = None,
     ) -> tuple[Violation | None, int]:
-        simulation = Simulation(scenario, choices, Trace("nothing"), (self.failure.check,))
+        checks = (self.failure.check,)
+        simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=scripted)
+        if scripted is not None:
+            scripted.connect(simulation.cluster)
         env, slice_us, slices, events = simulation.env, 1_000, 0, 0
         choices.now_us = lambda: env.now
         try:

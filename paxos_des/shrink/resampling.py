@@ -82,10 +82,9 @@ class Resampler:
         if self._oracle.sample(harsh, WatchedChoices(seed, faults), events) is None:
             return None
         self._lucky.append(mix)
-        schedule = self._oracle.sample(
-            harsh, WatchedChoices(seed, faults, remember="schedule"), events
-        )
-        return self._oracle.still_fails(calm, as_schedule_faults(schedule or (), "step"))
+        choices = WatchedChoices(seed, faults, remember="schedule")
+        found = self._oracle.sample(harsh, choices, events)
+        return found and self._oracle.still_fails(calm, as_schedule_faults(found.schedule, "step"))
 
     def _scenarios_with(self, mix: _Mix) -> tuple[Scenario, Scenario]:
         """Return the scenario in which runs are drawn, and the one in which they are replayed."""

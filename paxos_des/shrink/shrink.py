@@ -62,6 +62,7 @@ from paxos_des.shrink.scenario_passes import (
     schedule_within,
     with_simpler_faults,
 )
+from paxos_des.shrink.script_cuts import ScriptCutter
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.guard.endless_handlers import recognising_loops
@@ -208,7 +209,7 @@ class _Shrinker:
         self.oracle = oracle
         self.cores: dict[FailingSchedule, Core] = {}  # also those of earlier results
         self.second: FailingSchedule | None = None  # the shortest failing run but one
-        self._aligner = Aligner(oracle)
+        self._aligner, self._cutter = Aligner(oracle), ScriptCutter(oracle)
         self._may_change_timing = oracle.failure.scenario.definition.is_asynchronous
 
     def shrink(self) -> None:
@@ -217,7 +218,9 @@ class _Shrinker:
         first = run("end of the run", self._shorten_run, found)
         if self._may_change_timing or oracle.is_final:
             first = run("other seeds", self._find_shorter, first, 4 * ALLOWANCE)
-        if first.events > LONG:
+        if first.events > LONG or (
+            len(first.schedule) > 2 * READABLE and not self._may_change_timing
+        ):
             self._reduce(first)
         else:
             self._run_passes(first, ORDERS[0])
@@ -234,19 +237,19 @@ class _Shrinker:
                 run("numbers", self._change_numbers, oracle.best)
 
     def _cut(self, failing: FailingSchedule) -> FailingSchedule:
-        for name, cut in (
-            ("nemesis", replace_nemesis), ("end of the run", cut_run), ("kinds", remove_kinds),
-            ("workload", cut_workload),
-        ):  # fmt: skip
-            failing = self.oracle.run_pass(name, partial(cut, self.oracle), failing, ALLOWANCE)
+        oracle = self.oracle
+        for name, cut, events_max in (
+            ("nemesis", partial(replace_nemesis, oracle), ALLOWANCE),
+            ("end of the run", partial(cut_run, oracle), ALLOWANCE),
+            ("events", self._cutter.shrink, inf),
+            ("kinds", partial(remove_kinds, oracle), ALLOWANCE),
+            ("workload", partial(cut_workload, oracle), ALLOWANCE),
+        ):
+            failing = oracle.run_pass(name, cut, failing, events_max)
         return failing
 
     def _reduce(self, failing: FailingSchedule) -> None:
-        """Cut a large failure down for as long as each call of the pass removes a third of it."""
-        failing, before = self._cut(failing), inf
-        while 0 < 3 * len(failing.schedule) <= 2 * before:
-            before = len(failing.schedule)
-            failing = self.oracle.run_pass("aligned cuts", self._aligner.shrink, failing, ALLOWANCE)
+        self.oracle.run_pass("aligned cuts", self._aligner.shrink, self._cut(failing))
 
     def _search_randomly(self, found: FailingSchedule) -> None:
         """Alternate the random passes until few overrides are left, or they stop helping."""
@@ -254,22 +257,18 @@ class _Shrinker:
         while (size := len(oracle.best.schedule)) > FEW:
             if stalled >= (STALLED_ROUNDS if size > READABLE else STALLED_ROUNDS_IF_READABLE):
                 return
-            if size <= 2 * READABLE and stalled <= 1:
-                oracle.run_pass("other times", resampler.perturb, oracle.best, ALLOWANCE)
+            if size <= 2 * READABLE:
+                oracle.run_pass("other times", resampler.perturb, oracle.best, ALLOWANCE // 2)
             best = oracle.best
             # A run that is cut short says nothing about a final check.
-            if len(best.schedule) > FEW and not oracle.is_final:
-                other = oracle.run_pass(
-                    "short runs",
-                    resampler.resample,
-                    best,
-                    4 * ALLOWANCE if size > READABLE else ALLOWANCE,
-                )
+            if stalled and len(best.schedule) > FEW and not oracle.is_final:
+                events_max = min(stalled, 4) * ALLOWANCE
+                other = oracle.run_pass("short runs", resampler.resample, best, events_max)
                 if other is not best:
                     self._reduce(other)
-            if len(oracle.best.schedule) > FEW and (stalled <= 1 or oracle.is_final):
+            if len(oracle.best.schedule) > FEW:
                 self._reduce(oracle.best)
-            stalled = 0 if len(oracle.best.schedule) < size else stalled + 1
+            stalled = 0 if 10 * len(oracle.best.schedule) <= 9 * size else stalled + 1
 
     def _start_again(self, first: FailingSchedule) -> None:
         """Leave a local minimum: start from other failures, in other orders, and from cores."""

@@ -1,0 +1,116 @@
+"""A timed script repeats a run, and gives a possible run whatever is removed from it."""
+
+from random import Random
+
+import pytest
+from pages import ROOT
+
+from paxos_des import Scenario, simulate
+from paxos_des.failure import Failure
+from paxos_des.failure.possible_runs import could_be_drawn, is_possible
+from paxos_des.shrink.causal_core import CausalCoreSearch
+from paxos_des.shrink.cuts import replace_nemesis, without_nemesis
+from paxos_des.shrink.executed_events import executed_events
+from paxos_des.shrink.oracle import Oracle
+from paxos_des.shrink.scenario_passes import as_schedule_faults
+from paxos_des.shrink.script_cuts import ScriptCutter
+from paxos_des.shrink.timed_script import TIMED_KINDS, ScriptedRun, can_be_scripted
+from paxos_des.sim.trace import Trace
+from paxos_des.simulation import Simulation
+from paxos_des.simulation.scheduled_run import without_timed_faults
+
+CASPAXOS = f"{ROOT}/experiments/time_to_failure/caspaxos.py"
+PROTOCOLS = [f"{CASPAXOS}:CasPaxos", f"{ROOT}/experiments/raft/raft.py:Raft"]
+END_US = 400_000
+
+
+def random_run(protocol, seed, drop):
+    """Return a scenario without a nemesis, and the schedule of a run that had one."""
+    scenario = Scenario.named("own").replace(
+        protocol=protocol, drop=drop, duplicate=0.1, first_contact="own", horizon_us=END_US + 1,
+        **{"nemesis.until": "400ms", "nemesis.lasts": ["1ms", "50ms"]},
+    )  # fmt: skip
+    schedule = as_schedule_faults(simulate(scenario, seed=seed).schedule, "step")
+    return without_nemesis(scenario), schedule
+
+
+def follow(scenario, *arguments, **options):
+    run = ScriptedRun(scenario, *arguments, **options)
+    simulation = Simulation(scenario, run.choices, Trace("nothing"), env=run)
+    run.connect(simulation.cluster)
+    simulation.run()
+    return run
+
+
+def named(schedule):
+    scripted = (*TIMED_KINDS, "fault", "operation")
+    return tuple(one for one in schedule if one.key.kind not in scripted)
+
+
+def events_of(run):
+    return [(step.at_us, step.stream, step.request) for step in run.steps if step.stream]
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize(("seed", "drop"), [(0, 0.1), (1, 0), (2, 0.1)])
+def test_a_script_repeats_the_run_from_which_it_was_recorded(protocol, seed, drop):
+    scenario, schedule = random_run(protocol, seed, drop)
+    recorded = follow(scenario, schedule, end_us=END_US)
+
+    again = follow(scenario, named(schedule), recorded.steps)
+
+    assert len(events_of(recorded)) > 20
+    assert events_of(again) == events_of(recorded)
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize(("seed", "drop"), [(0, 0.1), (1, 0), (2, 0.1)])
+def test_any_part_of_a_script_is_the_run_of_a_possible_schedule(protocol, seed, drop):
+    scenario, schedule = random_run(protocol, seed, drop)
+    random = Random(seed)
+    steps = follow(scenario, schedule, end_us=END_US).steps
+    part = [step for step in steps if random.random() < 0.9]
+
+    scripted = follow(scenario, named(schedule), part, needs_schedule=True)
+    ordinary = follow(scenario, scripted.overrides(), end_us=scripted.now)
+
+    assert len(events_of(scripted)) > 10
+    assert events_of(ordinary) == events_of(scripted)
+    assert not ordinary.choices.is_mistimed
+    assert could_be_drawn(scenario, scripted.overrides())
+
+
+def test_messages_that_depend_on_each_other_cannot_be_scripted():
+    plain = without_nemesis(Scenario.named("own").replace(protocol=PROTOCOLS[0]))
+
+    assert can_be_scripted(plain)
+    for keys in ({"transport": "ordered"}, {"pump": "adversarial"}, {"send_cost": "1ms"}):
+        assert not can_be_scripted(plain.replace(**keys))
+
+
+def busy_failure(seed):
+    scenario = Scenario.named("own").replace(
+        protocol=f"{CASPAXOS}:ReadSkipsAccept", first_contact="own", think_max="0us", nemesis="none"
+    )
+    run = simulate(scenario, seed=seed)
+    return Failure.of(scenario, run.schedule, "linearizability")
+
+
+@pytest.mark.slow
+def test_cuts_of_its_script_make_a_busy_run_short():
+    oracle = Oracle(busy_failure(23))
+    large = replace_nemesis(oracle, oracle.best)
+
+    small = oracle.run_pass("it", ScriptCutter(oracle).shrink, large)
+
+    assert len(large.schedule) > 500
+    assert len(small.schedule) < len(large.schedule) / 5
+    assert is_possible(Failure.of(small.scenario, small.schedule, "linearizability"))
+
+
+def test_a_causal_core_tells_messages_apart_that_have_no_simple_field():
+    """Those of CASPaxos have only tuples, so they are named by their number on the link."""
+    failure = busy_failure(46)
+    search = CausalCoreSearch(without_timed_faults(failure.scenario), failure, 1)
+
+    assert search.replay_script(executed_events(failure)) is not None
