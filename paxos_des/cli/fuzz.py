@@ -16,6 +16,7 @@ from paxos_des.cli.console import (
     print_text,
     progress,
     rate,
+    tolerated_rows,
 )
 from paxos_des.cli.files import changed_rows, rows_of_changes, save_with_test, scenario_of
 from paxos_des.failure.tokens import token_of
@@ -117,6 +118,7 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     if report.unanswered and expects_answers and scenario.liveness_deadline_us is None:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
+    yield from tolerated_rows(report.tolerated)
     if report.varied:
         yield "varied", ", ".join(report.varied)
     if report.never_ran:
@@ -216,6 +218,7 @@ def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
         "violated": report.violated,
         "unknown": report.unknown,
         "not_checked": report.skipped,
+        "tolerated": report.tolerated,
         "varied": report.varied,
         "never_ran": report.never_ran,
         "errors": report.errors,

@@ -320,6 +320,8 @@ class _Fuzzer:
         self.behaviours.append(chunk.behaviours[: BYTES_PER_BEHAVIOUR * (stop - chunk.start)])
         report.steps = max(report.steps, chunk.steps)
         report.unanswered += chunk.unanswered.count("1", 0, stop - chunk.start)
+        for counts in (counts for seed, counts in chunk.tolerated.items() if seed < stop):
+            report.tolerated.update(counts)
         earlier = report.never_ran if report.schedules else chunk.never_ran
         report.never_ran = (
             () if is_over else tuple(one for one in earlier if one in chunk.never_ran)

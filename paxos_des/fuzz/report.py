@@ -70,6 +70,8 @@ class FuzzReport:
     named_checks: tuple[str, ...] = ()  # empty if the checks are the default ones
     skipped: Counter[str] = field(default_factory=Counter)
     """By check: number of schedules in which its verdict was "not checked"."""
+    tolerated: Counter[str] = field(default_factory=Counter)
+    """How often a `Program` has tolerated each exception, by its class and line."""
     errors: list[tuple[int, str]] = field(default_factory=list)
     """Seeds under which an assertion failed, each with its message. They count as unknown too."""
     behaviours: int = 0  # distinct ones

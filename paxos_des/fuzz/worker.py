@@ -80,6 +80,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     of the same worker."""
     skipped: dict[str, str] = {}
     """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
+    tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
 
     def __post_init__(self) -> None:
@@ -156,6 +157,7 @@ class Worker:
         findings: list[Finding] = []
         steps, unanswered = 0, set[int]()
         skipped: dict[str, set[int]] = {}
+        tolerated: dict[int, dict[str, int]] = {}
         for seed in seeds:
             if self._learner is not None and self.place_in_round(seed) == 0:
                 self._learner.start_round()
@@ -171,6 +173,8 @@ class Worker:
             steps = max(steps, attempt.steps)
             if isinstance(attempt, Attempt) and attempt.unanswered:
                 unanswered.add(seed)
+            if isinstance(attempt, Attempt) and attempt.tolerated:
+                tolerated[seed] = dict(attempt.tolerated)
             for check in self._config.checks:
                 if attempt.verdicts.get(check, "not checked") == "not checked":
                     skipped.setdefault(check, set()).add(seed)
@@ -186,6 +190,7 @@ class Worker:
             steps=steps,
             behaviours=bytes(behaviours),
             findings=findings,
+            tolerated=tolerated,
             unanswered="".join("01"[seed in unanswered] for seed in seeds).rstrip("0"),
             skipped={
                 check: "".join("01"[seed in found] for seed in seeds)

@@ -1,6 +1,8 @@
 """A run that has not tested its library is never "ok"."""
 
 import asyncio
+import subprocess
+import sys
 import time
 from dataclasses import replace
 from importlib import import_module, invalidate_caches
@@ -151,6 +153,22 @@ def test_tolerated_exceptions_are_counted_by_their_line(failing):
     assert (run.verdict, run.tolerated) == ("ok", {what: 2})
     options = "--set", "clients=1", "--set", "requests=4", "--set", "client_retries=off"
     assert f"2 {what}" in in_process("run", "--protocol", scenario.protocol, *options)[1]
+
+
+@pytest.mark.slow
+def test_fuzz_adds_up_the_tolerated_exceptions_also_of_its_journal(tmp_path):
+    file, what = tmp_path / "late.py", "TimeoutError (late.py, line 7, in on_request)"
+    source = ADAPTER.replace(
+        "assert request.number < 2", "if request.number % 2: raise TimeoutError"
+    )
+    file.write_text(source.replace("def on_request", "async def on_request"))
+    options = "--protocol", f"{file}:Sleeper", "--strategy", "random-delays", "--jobs", "1"
+    options += "--set", "requests=4", "--set", "clients=1", "--set", "client_retries=off"
+    options += "--set", "nemesis=none", "--set", "drop=0", "--set", "duplicate=0"
+    command = [sys.executable, "-m", "paxos_des", "fuzz", *options, "--out", tmp_path / "out"]
+    for seeds in (16, 9, 10):
+        said = subprocess.check_output([*command, "--seeds", f"0:{seeds}"], text=True)
+        assert f" {2 * seeds} {what}" in said
 
 
 @pytest.mark.parametrize(

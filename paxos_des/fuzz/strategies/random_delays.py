@@ -23,6 +23,7 @@ class Attempt:
     schedule: Callable[[], tuple[Choice, ...]]
     unanswered: int = 0  # requests
     verdicts: Mapping[str, Verdict] = field(default_factory=dict)
+    tolerated: Mapping[str, int] = field(default_factory=dict)  # see `Run`
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,4 +58,5 @@ class RandomDelays:
             run.unverified_schedule,
             run.stats.unanswered,
             run.verdicts,
+            run.tolerated,
         )
