@@ -60,6 +60,15 @@ def test_loops_end_in_any_thread(has_thread_clock, monkeypatch):
     assert verdicts == ["violated", "ok", "violated"]
 
 
+def test_a_run_that_begins_during_another_one_leaves_the_real_clock():
+    outer, inner, real = scenario(nodes.Answers), scenario(nodes.Answers), time.monotonic
+
+    simulate(outer, extend=lambda it: it.env.call_at(1, lambda _: simulate(inner), None))
+    simulate(inner)
+
+    assert time.monotonic is real
+
+
 @pytest.mark.parametrize("name", ["Storm", "ToItself", "SendsForever", "Ticks"])
 def test_a_storm_is_a_violation_that_replays(name):
     run = simulate(scenario(getattr(nodes, name), grace_period="1s", handler_cpu_limit="3s"))

@@ -61,7 +61,9 @@ def replacements_for(protocol: str) -> tuple[Replacement, ...]:
     guards: dict[int, Any] = {}
     for module, functions, instead in _FORBIDDEN:
         for name in functions:
-            function = getattr(module, name, None)
+            function: Any = getattr(module, name, None)
+            while getattr(function, "is_replacement", False) is True:  # of a run in another thread
+                function = function.__wrapped__
             if callable(function) and not isinstance(function, type):
                 where = f"{module.__name__}.{name}"
                 guard = guards[id(function)] = _guarded(function, where, instead, callers)
@@ -85,4 +87,5 @@ def _guarded(function: Any, where: str, instead: str, callers: set[int]) -> Call
             raise RuntimeError(message)
         return function(*arguments, **options)
 
+    vars(guard)["is_replacement"] = True
     return guard

@@ -158,6 +158,8 @@ def _functions() -> dict[str, dict[str, Any]]:
 class _Switch:
     """Stands for a function. It adds no frame: `forbidden_calls` has to see who calls."""
 
+    is_replacement = True  # so `forbidden_calls` never puts it back in place of the function
+
     def __init__(self, module: str, name: str, real: Any, simulated: Any) -> None:
         self.__module__, self.__name__, self.__qualname__ = module, name, name
         self.__wrapped__, self._simulated = real, simulated

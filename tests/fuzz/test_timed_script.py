@@ -67,7 +67,7 @@ def test_a_script_repeats_the_run_from_which_it_was_recorded(protocol, seed, dro
 @pytest.mark.parametrize(("seed", "drop"), [(0, 0.1), (1, 0), (2, 0.1)])
 def test_any_part_of_a_script_is_the_run_of_a_possible_schedule(protocol, seed, drop):
     scenario, schedule = random_run(protocol, seed, drop)
-    random = Random(seed)
+    random = Random(seed)  # noqa: S311 - seeded
     steps = follow(scenario, schedule, end_us=END_US).steps
     part = [step for step in steps if random.random() < 0.9]
 
