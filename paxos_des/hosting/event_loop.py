@@ -33,8 +33,14 @@ class _Timer(asyncio.TimerHandle):
 
 
 def _is_waiter(callback: Any) -> bool:
-    """Whether a callback of a task is that of `await`, `gather`, `wait` or the like."""
-    module = getattr(getattr(callback, "func", callback), "__module__", None)
+    """Whether a callback of a task is that of `await`, `gather`, `wait` or the like.
+
+    That of `as_completed` stays after the loop over it was left, so it does not count.
+    """
+    function = getattr(callback, "func", callback)
+    module, name = (getattr(function, key, "") for key in ("__module__", "__qualname__"))
+    if name.startswith(("as_completed.", "_AsCompletedIterator.")):
+        return False
     is_wakeup = isinstance(getattr(callback, "__self__", None), asyncio.Task)
     return is_wakeup or module in ("asyncio.tasks", "asyncio.taskgroups")
 

@@ -4,8 +4,10 @@ import asyncio
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from dataclasses import replace
 from importlib import import_module, invalidate_caches
+from itertools import islice
 
 import pytest
 from hypothesis import given, settings
@@ -184,6 +186,24 @@ def test_a_task_that_fails_while_others_are_awaited_is_only_listed(failing, wait
 
     run = simulate(failing(start, kinds=()))
     assert (run.verdict, sum(run.tolerated.values())) == ("ok", 4)
+
+
+@pytest.mark.parametrize(("results", "verdict"), [(1, "violated"), (2, "ok")])
+def test_a_task_must_not_fail_after_a_loop_over_as_completed_was_left(failing, results, verdict):
+    async def divide(library):
+        await asyncio.sleep(0.001)
+        library.divide(0)
+
+    async def wait_for_quorum(library):
+        completed = asyncio.as_completed([asyncio.sleep(0), divide(library)])
+        for result in islice(completed, results):
+            with suppress(ZeroDivisionError):
+                await result
+
+    def start(_, library):
+        asyncio.ensure_future(wait_for_quorum(library))  # noqa: RUF006
+
+    assert simulate(failing(start, kinds=()).replace(grace_period="1s")).verdict == verdict
 
 
 def test_a_bug_of_the_adapter_is_not_tolerated(failing):
