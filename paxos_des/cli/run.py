@@ -158,7 +158,8 @@ def _faults(done: Run) -> Iterator[Row]:
 
 def _end(done: Run) -> str:
     at = f"after {format_duration(done.stats.simulated_us)} of simulated time"
-    if done.verdict == "violated":
+    violated = {check for check, verdict in done.verdicts.items() if verdict == "violated"}
+    if violated - {"linearizability"}:  # which is judged after the end
         return f"{at}, at the first violation"
     if done.gap is not None:
         return f"{at}: {done.gap}"

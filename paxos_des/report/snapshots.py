@@ -15,6 +15,8 @@ from paxos_des.values import fields_of
 from paxos_des.values.classes import SCALARS
 
 DEPTH_MAX = 8
+_OF_HANDLES = ("asyncio", "io", "logging", "selectors", "socket")
+"""Modules whose objects have a long `repr` that changes often, and hold no state of a protocol."""
 
 
 @dataclass(slots=True)
@@ -72,6 +74,8 @@ def _copy_object(value: Any, earlier: Any, path: tuple[int, ...]) -> Any:
     name = type(value).__name__
     if isinstance(value, Node):
         return value.name
+    if type(value).__module__.partition(".")[0].lstrip("_") in _OF_HANDLES:
+        return f"<{name}>"
     text = repr(value)
     if " at 0x" not in text:
         return text

@@ -78,7 +78,9 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
             difference = why_not_reproducible(request, process)
         if difference is not None:
             more += f"\nThe run is not reproducible: {difference}\n"
-        return f"{failure_page(failure, str(file))}\n{diagram}{more}"
+        is_same = failure.message == self.violation.message
+        intro = "" if is_same else "Shrinking has made the run smaller:\n\n"
+        return f"{intro}{failure_page(failure, str(file))}\n{diagram}{more}"
 
 
 def assert_safe(run: Run) -> None:

@@ -1,9 +1,11 @@
 """The overview, the steps and the chart of operations, which know nothing of a protocol."""
 
+import asyncio
 import json
 
 import pytest
 from odd_nodes import Hello
+from pages import ROOT
 from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
@@ -51,6 +53,24 @@ def test_a_change_in_place_deep_in_a_long_value_is_named():
     assert list(describe_change("log", old, snapshot_of(log, old))) == [
         "log[7]: {term: 1} → {term: 2}"
     ]
+
+
+def test_an_object_of_asyncio_is_shown_by_its_class_alone():
+    assert snapshot_of({"inbox": asyncio.Queue(), "lock": asyncio.Lock()}) == {
+        "inbox": "<Queue>", "lock": "<Lock>",
+    }  # fmt: skip
+
+
+def test_a_violation_of_linearizability_is_not_said_to_have_ended_the_run():
+    bug = f"{ROOT}/experiments/time_to_failure/caspaxos.py:ReadSkipsAccept"
+    keys = ("first_contact=own", "think_max=0us", "nemesis=none")
+
+    code, printed, _ = in_process(
+        "run", "--protocol", bug, "--seed=22", *(f"--set={one}" for one in keys)
+    )
+
+    assert code == 1
+    assert "when every request was answered" in printed
 
 
 def test_the_picture_and_the_terminal_count_the_requests_that_were_sent(tmp_path):
