@@ -15,6 +15,7 @@ from shell import in_process
 from paxos_des import Scenario, simulate
 from paxos_des.cli import run_progress
 from paxos_des.failure import Failure
+from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.shrink.scenario_passes import numeric_keys
 from paxos_des.shrink.shrink import shrink
 from paxos_des.testing import runs
@@ -108,6 +109,12 @@ def test_output_has_node_and_time_and_appears_once(capsys, caplog):
 
     assert capsys.readouterr() == ("", "[5 ms node-0] got 0\n")
     assert caplog.messages == ["[5 ms node-0] logs 0"]
+
+
+def test_a_search_drops_the_output(capsys, caplog):
+    assert fuzz(scenario(nodes.Talks, nodes=1), range(2)).schedules == 2
+
+    assert (capsys.readouterr(), caplog.messages) == (("", ""), [])
 
 
 def test_prints_never_break_json(tmp_path):

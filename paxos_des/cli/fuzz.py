@@ -27,7 +27,7 @@ from paxos_des.report.failure_text import options_to_open
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import describe
-from paxos_des.simulation.untested import why_skipped
+from paxos_des.simulation.untested import why_skipped, why_unknown
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
 OVERRIDES_SHOWN = 12
@@ -109,6 +109,9 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     early = f" of {asked:,}, stopped at the last failure" if done < asked else ""
     verdicts = f"{ok:,} ok, {report.violated:,} violated, {report.unknown:,} unknown"
     yield "schedules", f"{done:,}{early}: {verdicts}"
+    for check, seeds in report.undecided.items():
+        runs = f"{pluralize(len(seeds), 'schedule')}, first with seed {seeds[0]}"
+        yield "unknown", f"{check} in {runs}: {why_unknown(check)}"
     yield "behaviours", f"{report.behaviours:,} distinct, {report.once:,} seen once"
     scenario = report.scenario
     protocol = scenario.definition
@@ -183,9 +186,10 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
 
 def _confidence(report: FuzzReport) -> Iterator[str]:
     """Yield what the report proves, each with what it assumes."""
+    decided = " that gets a verdict" if report.unknown else ""
     yield (
-        f"The next schedule fails with a probability of at most {report.failure_bound:.3g} "
-        f"({CONFIDENCE:.0%} confidence; rule of three)."
+        f"The next schedule{decided} fails with a probability of at most "
+        f"{report.failure_bound:.3g} ({CONFIDENCE:.0%} confidence; rule of three)."
     )
     advice = ": try more seeds" if report.unseen_chance > UNSEEN_MAX else ""
     yield (
@@ -217,6 +221,7 @@ def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
         "ok": report.schedules - report.violated - report.unknown,
         "violated": report.violated,
         "unknown": report.unknown,
+        "undecided": {check: len(seeds) for check, seeds in report.undecided.items()},
         "not_checked": report.skipped,
         "tolerated": report.tolerated,
         "varied": report.varied,

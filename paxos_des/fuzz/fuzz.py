@@ -42,6 +42,7 @@ from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.guard.guard import quiet_nodes
 from paxos_des.simulation.untested import warn_of_unused_classes
 from paxos_des.support.first_release import compat
 from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
@@ -123,6 +124,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         first_seed=seeds.start,
     )
     with ExitStack() as stack:
+        stack.enter_context(quiet_nodes())
         worker = stack.enter_context(closing(Worker(config)))
         journal, before = None, 0
         if folder is not None:
@@ -304,6 +306,8 @@ class _Fuzzer:
                 break
             if finding.check is None:
                 report.unknown += 1
+                for check in finding.undecided:
+                    report.undecided.setdefault(check, []).append(finding.seed)
                 report.errors += [] if finding.error is None else [(finding.seed, finding.error)]
                 continue
             report.violated += 1

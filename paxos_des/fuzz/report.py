@@ -66,6 +66,8 @@ class FuzzReport:
     schedules: int = 0
     violated: int = 0
     unknown: int = 0
+    undecided: dict[str, list[int]] = field(default_factory=dict)
+    """By check: the seeds under which its verdict was "unknown"."""
     unanswered: int = 0  # schedules in which some request had no answer at the end
     named_checks: tuple[str, ...] = ()  # empty if the checks are the default ones
     skipped: Counter[str] = field(default_factory=Counter)
@@ -116,10 +118,11 @@ class FuzzReport:
     def failure_bound(self) -> float:
         """Upper bound on the probability that a schedule fails, at 95 % confidence.
 
-        If none has failed, it is 1 - 0.05^(1 / schedules), which is about 3 / schedules (the rule
-        of three). Otherwise it is 1: then nothing is estimated.
+        If none has failed and n have passed, it is 1 - 0.05^(1 / n), which is about 3 / n (the
+        rule of three). Otherwise it is 1: then nothing is estimated.
         """
-        return 1.0 if self.violated else -expm1(log(1 - CONFIDENCE) / self.schedules)
+        passed = 0 if self.violated else self.schedules - self.unknown
+        return -expm1(log(1 - CONFIDENCE) / passed) if passed else 1.0
 
     @property
     def unseen_chance(self) -> float:
@@ -136,6 +139,6 @@ class FuzzReport:
             return ()
         bounds = pct_bound(len(self.scenario.node_names), self.steps)
         return tuple(
-            PctGuarantee(depth, each, exp(self.schedules * log1p(-each)))
+            PctGuarantee(depth, each, exp((self.schedules - self.unknown) * log1p(-each)))
             for depth, each in enumerate(bounds, 1)
         )

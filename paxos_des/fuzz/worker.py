@@ -22,6 +22,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
 from paxos_des.shrink.shrink import Shrunk, shrink, signature
 from paxos_des.simulation.guard.endless_handlers import recognising_loops
+from paxos_des.simulation.guard.guard import quiet_nodes
 from paxos_des.simulation.scheduled_run import ScheduledRun
 
 SCHEDULES_SAVED = 64
@@ -35,8 +36,8 @@ BYTES_PER_BEHAVIOUR = 8
 MESSAGE_MAX = 200
 """Characters that are kept of a failed assertion's message."""
 
-EVENTS_MAX, RUNS_MIN = 10_000_000, 200
-"""Budget for shrinking: as many runs as have 10 million events, if all are as long as the first.
+EVENTS_MAX = 2_000_000
+"""Budget for shrinking: the events of all its runs.
 
 Mostly, this limit is reached first, so that the result does not depend on the speed of the machine.
 """
@@ -63,6 +64,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     """The scenario and the schedule, as in failure files; None if they were not saved."""
     error: str | None = None  # the message of a failed assertion, after which nothing was judged
     is_runaway: bool = False  # then the search ends, and so does the chunk
+    undecided: tuple[str, ...] = ()  # the checks whose verdict is unknown
 
 
 class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="chunk"):
@@ -140,7 +142,7 @@ class Worker:
 
     def try_seeds(self, seeds: range) -> Chunk:
         """Run the schedules of some seeds. The results do not depend on earlier calls."""
-        with self._unused.watching():
+        with self._unused.watching(), quiet_nodes():
             if seeds.start != self._next_seed and (done := self.place_in_round(seeds.start)):
                 self._try(range(seeds.start - done, seeds.start))  # to learn from them again
             chunk = self._try(seeds)
@@ -210,7 +212,8 @@ class Worker:
 
     def _finding(self, seed: int, attempt: Attempt | ScheduledRun) -> Finding:
         if attempt.violation is None:
-            return Finding(seed)
+            unknown = (check for check, one in attempt.verdicts.items() if one == "unknown")
+            return Finding(seed, undecided=tuple(unknown))
         check = attempt.violation.check
         if is_runaway(attempt.violation.message):
             schedule = [override.to_dict() for override in runaway_schedule(attempt)]
@@ -268,9 +271,7 @@ def shrink_within_budget(failure: Failure) -> tuple[ShrinkReport, Shrunk]:
     if is_runaway(failure.message):
         shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S)
     else:
-        events = failure.replay("nothing").stats.events
-        runs_max = max(RUNS_MIN, EVENTS_MAX // max(events, 1))
-        shrunk = shrink(failure, runs_max=runs_max, seconds_max=SHRINK_S)
+        shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S)
     report = ShrinkReport(
         failure.found["seed"],
         failure.check,

@@ -55,7 +55,7 @@ class PassStatistics:
 
 
 class BudgetExhaustedError(Exception):
-    """The maximum number of runs, or of seconds, has been reached."""
+    """The maximum number of runs, events or seconds has been reached."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,12 +99,16 @@ class Oracle:
     """Runs passes and schedules, counts their cost, and remembers the smallest failure in `best`.
 
     `failure` tells which violations are the same bug. If its schedule does not violate its check,
-    it is an InputError. The number of runs and the seconds of CPU time can be limited: then, a
-    method may raise a BudgetExhaustedError.
+    it is an InputError. The runs, their events and the seconds of CPU time can be limited: then,
+    a method may raise a BudgetExhaustedError.
     """
 
     def __init__(
-        self, failure: Failure, runs_max: int | None = None, seconds_max: float | None = None
+        self,
+        failure: Failure,
+        runs_max: int | None = None,
+        seconds_max: float | None = None,
+        events_max: int | None = None,
     ) -> None:
         began_s, scenario = time.process_time(), failure.scenario
         self.failure = failure
@@ -112,6 +116,7 @@ class Oracle:
         self.statistics: dict[str, PassStatistics] = {}
         self.is_final = is_final_check(scenario, failure.check)
         self._runs_max = inf if runs_max is None else runs_max
+        self._all_events_max = inf if events_max is None else events_max
         self.ends_at_s = self._stalls_at = inf
         self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
@@ -227,7 +232,8 @@ class Oracle:
         scripted: ScriptedRun | None = None,
     ) -> tuple[int, int] | None:
         """Return the time of the violation and the number of events, if a run has the bug."""
-        if self.runs >= self._runs_max or time.process_time() >= self.ends_at_s:
+        is_spent = self.runs >= self._runs_max or self.events >= self._all_events_max
+        if is_spent or time.process_time() >= self.ends_at_s:
             raise BudgetExhaustedError
         if self.events >= self._stalls_at:
             raise _PassStalledError

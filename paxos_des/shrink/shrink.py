@@ -9,13 +9,13 @@ Failures are compared by these criteria, in this order (`oracle.measure`):
 5. the number of settings that are not the default;
 6. the schedule as text, so that two different results are never equal.
 
-Every pass makes a failure smaller in this order, so shrinking ends.
+The best result only becomes smaller in this order, so shrinking ends.
 
 Every pass is a `ShrinkPass`, which the oracle runs and counts. Large cuts come first: the end of
-the run, whole kinds of fault, requests. While a failure is large, each pass has an allowance of
-events. Then `alignment` removes most overrides of the same run. If many remain, `resampling`
-searches for the violation in shorter runs. These may violate the check for another reason, so the
-result keeps its `original`.
+the run, events (`script_cuts`), whole kinds of fault, requests. Then `alignment` removes most
+overrides of the same run. These passes are repeated. If they stall, `resampling` searches for the
+violation in shorter runs. These may violate the check for another reason, so the result keeps its
+`original`.
 
 Passes are repeated until none helps. Then no override can be removed or replaced by a simpler one,
 and none of the smaller scenarios that are tried violates the check. To leave a local minimum, the
@@ -66,6 +66,7 @@ from paxos_des.shrink.script_cuts import ScriptCutter
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.guard.endless_handlers import recognising_loops
+from paxos_des.simulation.guard.guard import quiet_nodes
 from paxos_des.simulation.scheduled_run import run_scheduled
 
 HORIZON_FACTOR = 2
@@ -115,16 +116,21 @@ class Shrunk:
     statistics: dict[str, PassStatistics] = field(default_factory=dict)  # by pass
 
 
+@quiet_nodes()
 def shrink(
-    failure: Failure, *, runs_max: int | None = None, seconds_max: float | None = None
+    failure: Failure,
+    *,
+    runs_max: int | None = None,
+    events_max: int | None = None,
+    seconds_max: float | None = None,
 ) -> Shrunk:
     """Make a failure as small as possible; only the violated check is run.
 
-    If the maximum number of runs or of seconds of CPU time is reached, or the user presses Ctrl-C,
-    the best result so far is returned. If the schedule does not violate the check, it is an
-    InputError.
+    If the maximum number of runs, of simulated events or of seconds of CPU time is reached, or the
+    user presses Ctrl-C, the best result so far is returned. If the schedule does not violate the
+    check, it is an InputError.
     """
-    shrinker = _Shrinker(Oracle(failure, runs_max, seconds_max))
+    shrinker = _Shrinker(Oracle(failure, runs_max, seconds_max, events_max))
     is_minimal = was_interrupted = False
     guesses = is_runaway(failure.message)
     guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
@@ -249,6 +255,7 @@ class _Shrinker:
         return failing
 
     def _reduce(self, failing: FailingSchedule) -> None:
+        """Run the passes for a large failure once."""
         self.oracle.run_pass("aligned cuts", self._aligner.shrink, self._cut(failing))
 
     def _search_randomly(self, found: FailingSchedule) -> None:

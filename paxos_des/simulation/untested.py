@@ -51,3 +51,15 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
         "stable-history": "no node called learned",
         "linearizability": "there is no state_machine or model",
     }.get(check, "the scenario has nothing that it could judge")
+
+
+def why_unknown(check: str) -> str:
+    """Return why a check has the verdict "unknown"."""
+    return {
+        "something-chosen": "no request was answered (is request_timeout or horizon too short?)",
+        "linearizability": (
+            "too many orders of the operations are possible (use fewer requests at a time, or a "
+            "longer request_timeout)"
+        ),
+        "liveness": "the run, or the last request, ended before the deadline",
+    }.get(check, "it could not decide")

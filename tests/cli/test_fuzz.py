@@ -51,6 +51,14 @@ def test_it_says_in_how_many_schedules_requests_have_no_answer(tmp_path: Path) -
     assert "liveness is violated" in printed
 
 
+def test_it_says_why_schedules_have_no_verdict() -> None:
+    code, printed, _ = in_process(*RIGHT, "--seeds", "3:6", "--set", "drop=1")
+
+    assert code == 3
+    assert "something-chosen in 3 schedules, first with seed 3: no request was answered" in printed
+    assert "probability of at most 1 " in printed
+
+
 @pytest.mark.slow
 def test_it_prints_one_json_document(tmp_path: Path) -> None:
     arguments = (*BROKEN, "--check", "promises", "--json")

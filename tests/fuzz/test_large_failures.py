@@ -44,6 +44,13 @@ def test_a_failure_of_raft_gets_few_overrides_and_a_causal_core():
     assert sum(one.removed for one in passes) == shrunk.before - len(small.schedule)
 
 
+def test_shrinking_ends_when_its_runs_have_had_so_many_events():
+    shrunk = shrink(raft_failure("StaleTruncation", 1), events_max=2_000)
+
+    assert not shrunk.is_minimal
+    assert 1_000 < sum(one.events for one in shrunk.statistics.values()) < 4_000
+
+
 def test_a_run_ends_when_it_is_too_long_or_the_time_is_up(monkeypatch):
     failure = raft_failure("StaleTruncation", 1)
     oracle = Oracle(failure)

@@ -5,6 +5,9 @@ trace like any exception of a node, and stops the run.
 """
 
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from threading import get_ident
 
 from paxos_des.cluster.cluster import Cluster, prepare
@@ -29,13 +32,24 @@ from paxos_des.simulation.guard.watchdog import WATCHDOG, raise_in
 STALLED_S = 0.25
 """The CPU time of one event after which the stack of a hosted library is sampled."""
 _active: dict[int, "Guard"] = {}  # by thread
+_IS_QUIET = ContextVar("is_quiet", default=False)
+
+
+@contextmanager
+def quiet_nodes() -> Iterator[None]:
+    """Drop what nodes print and log in all runs that begin here: a search has thousands."""
+    token = _IS_QUIET.set(True)
+    try:
+        yield
+    finally:
+        _IS_QUIET.reset(token)
 
 
 class Guard:
     """A context that can be entered many times. If it `is_quiet`, output of nodes is dropped."""
 
     def __init__(self, cluster: Cluster, *, is_quiet: bool) -> None:
-        self._cluster, self._is_quiet = cluster, is_quiet
+        self._cluster, self._is_quiet = cluster, is_quiet or _IS_QUIET.get()
         self._storms = StormDetector(cluster)
         self._timer: HandlerTimer | None = None
         self._recognition = present_recognition()
