@@ -7,8 +7,14 @@ leases, or one that is made for reliable links, may then fail although it has no
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 
+from msgspec.structs import replace
+
+from paxos_des.cluster.cluster import assumptions_of
+from paxos_des.cluster.nemesis import FaultBudget
 from paxos_des.failure.failure import Failure
+from paxos_des.failure.size_limits import fault_of
 from paxos_des.names import NodeId
+from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.delays import ALL, Delay, quantile_function
@@ -48,6 +54,15 @@ def _could_be_drawn(scenario: Scenario, override: Choice) -> bool:
 def range_of(delay: Delay) -> range:
     sample = quantile_function(delay).sample
     return range(sample(0), sample(ALL - 1) + 2)  # with the end, which no sample quite reaches
+
+
+def keeps_bound(scenario: Scenario, nemesis: NemesisConfig, schedule: Iterable[Choice]) -> bool:
+    """Return whether the faults of a schedule leave as many nodes up as a bounded nemesis does."""
+    budget = FaultBudget(assumptions_of(scenario, nemesis)._replace(healed_us=scenario.horizon_us))
+    for fault in filter(None, map(fault_of, schedule)):
+        # A fault may begin in the microsecond in which another one ends.
+        budget.take(replace(fault, duration_us=fault.duration_us and fault.duration_us - 1))
+    return budget.is_kept
 
 
 def allows_any_timing(scenario: Scenario) -> bool:

@@ -124,6 +124,16 @@ def simpler_faults(fault: Fault, roles: Topology) -> tuple[Fault, ...]:
     return tuple(other for other in found if fault_complexity(other) < own)
 
 
+def possible_simpler_faults(fault: Fault, scenario: Scenario) -> tuple[Fault, ...]:
+    """Return those that a protocol has to survive, too. A pause or a held link loses nothing, and
+    only Paxos is known to survive losses in any scenario.
+    """
+    found = simpler_faults(fault, scenario.roles)
+    if scenario.definition.is_asynchronous or fault.kind not in ("pause", "hold"):
+        return found
+    return tuple(other for other in found if other.kind == fault.kind)
+
+
 def fault_complexity(fault: Fault) -> tuple[int, ...]:
     """Return how simple a fault is, in numbers that can be compared: the lower, the simpler."""
     kind = _FAULT_KINDS.index(fault.kind) if fault.kind in _FAULT_KINDS else len(_FAULT_KINDS)
@@ -248,7 +258,7 @@ def simpler(override: Choice, scenario: Scenario) -> tuple[Choice, ...]:
     key, answer, fault = override.key, override.answer, fault_of(override)
     answers: list[Any] = []
     if fault is not None:
-        answers = [other.to_text() for other in simpler_faults(fault, scenario.roles)]
+        answers = [other.to_text() for other in possible_simpler_faults(fault, scenario)]
     elif key.kind == "delivery":
         answers = [NOTHING]
     elif type(answer) is int and key.kind != "random":

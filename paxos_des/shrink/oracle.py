@@ -21,8 +21,14 @@ from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import InputError, short_repr
 from paxos_des.failure import Failure, is_same_bug
 from paxos_des.failure.failure import cause_of
-from paxos_des.failure.possible_runs import WatchedChoices, allows_any_timing, could_be_drawn
+from paxos_des.failure.possible_runs import (
+    WatchedChoices,
+    allows_any_timing,
+    could_be_drawn,
+    keeps_bound,
+)
 from paxos_des.failure.size_limits import ENTRIES_MAX
+from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.choice_passes import complexity
 from paxos_des.shrink.scenario_passes import Schedule, changed_numbers, size_of
@@ -135,6 +141,7 @@ class Oracle:
         # Whether only runs count that could occur in the scenario: see `possible_runs`.
         self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
         used = _used(failure.schedule, choices)
+        self._bound = _bound_of(failure, used)
         self.best = self._latest = FailingSchedule(scenario, used, violation.time_us, events)
         if seconds_max is not None:  # a last run with a digest needs time, too
             self.ends_at_s = began_s + seconds_max - 2 * (time.process_time() - began_s)
@@ -218,6 +225,8 @@ class Oracle:
                     valid.add(override)
         except InputError:
             return False
+        if self._bound is not None and not keeps_bound(scenario, self._bound, schedule):
+            return False
         new = [one for one in schedule if one not in self._checked] if self.is_strict else []
         if not could_be_drawn(scenario, new):
             return False
@@ -284,6 +293,14 @@ class Oracle:
             return next(iter(simulation.suite.violations), None), events
         finally:
             simulation.break_cycles()
+
+
+def _bound_of(failure: Failure, used: Schedule) -> NemesisConfig | None:
+    """Return the nemesis whose bound a failure keeps, if its protocol may rely on that."""
+    scenario, nemesis = failure.scenario, (failure.original or failure).scenario.nemesis
+    if nemesis is None or nemesis.bounded != "yes" or scenario.definition.is_asynchronous:
+        return None
+    return nemesis if keeps_bound(scenario, nemesis, used) else None
 
 
 def _used(schedule: Schedule, choices: WatchedChoices) -> Schedule:

@@ -38,8 +38,8 @@ from paxos_des.scenario.keys import FIELDS
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.choice_passes import (
     fault_complexity,
+    possible_simpler_faults,
     round_above,
-    simpler_faults,
 )
 from paxos_des.sim.choices import Choice, canonical_json
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
@@ -258,7 +258,7 @@ def as_schedule_faults(schedule: Schedule, of: str) -> Schedule:
 def with_simpler_faults(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
     faults = scenario.faults
     for place, fault in enumerate(faults):
-        for simpler in simpler_faults(fault, scenario.roles):
+        for simpler in possible_simpler_faults(fault, scenario):
             changes = {"faults": (*faults[:place], simpler, *faults[place + 1 :])}
             yield from each_change(scenario, schedule, changes)
 
