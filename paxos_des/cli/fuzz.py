@@ -23,7 +23,7 @@ from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
 from paxos_des.fuzz.fuzz import results_folder
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
-from paxos_des.report.failure_text import options_to_open
+from paxos_des.report.failure_text import fixed_faults, options_to_open
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import describe
@@ -167,7 +167,9 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
     """Yield how often a failure occurred, and the schedule that reproduces it."""
     failure = bug.failure
     yield "found", f"{pluralize(bug.count, 'time')}, first with seed {bug.report.seed}"
-    core = "" if failure.core is None else f"; causal core: {pluralize(len(failure.core), 'event')}"
+    core = "; no causal core: it may depend on time" if bug.report.is_minimal else ""
+    if failure.core is not None:
+        core = f"; causal core: {pluralize(len(failure.core), 'event')}"
     more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"
     overrides = pluralize(len(failure.schedule), "override")
     given, found = report.scenario.to_dict(), (failure.original or failure).scenario.to_dict()
@@ -177,6 +179,10 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
         varied |= {f"nemesis.{key}": (old[key], new[key]) for key in old if old[key] != new[key]}
     yield from rows_of_changes("variant", varied)
     yield from changed_rows(failure)
+    faults = fixed_faults(failure.scenario)
+    if faults:
+        yield "faults", f"{len(faults):,} of the scenario"
+        yield from (("", f"- {fault}") for fault in faults[:OVERRIDES_SHOWN])
     yield "schedule", f"{overrides}, {bug.report.before:,} before shrinking{core}{more}"
     for override in failure.schedule[:OVERRIDES_SHOWN]:
         yield "", f"- {describe(override)}"

@@ -45,9 +45,13 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     if failure.found:
         found = (f"{key} {short_repr(value)}" for key, value in failure.found.items())
         lines += labelled("found", ", ".join(found))
+    faults = fixed_faults(failure.scenario)
+    if faults:
+        lines += ["", f"faults     {len(faults):,} of the scenario", *_first_of(faults)]
+    other = "no other faults" if faults else "no faults"
     lines += [
         "",
-        f"schedule   {overrides}; all else by default: median delays, no loss, no faults",
+        f"schedule   {overrides}; all else by default: median delays, no loss, {other}",
         *_first_of([describe(override) for override in failure.schedule]),
     ]
     if failure.core is not None:
@@ -66,6 +70,15 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
         f"page       paxos-des show {shown} --html {quote(Path(file_name).stem + '.html')}",
     ]
     return "".join(f"{printable(line)}\n" for line in lines)
+
+
+def fixed_faults(scenario: Scenario) -> list[str]:
+    """Return the faults of a scenario in words. A failure may need them besides its schedule."""
+    return [_fault(one.to_dict()) for one in scenario.faults]
+
+
+def _fault(table: dict[str, Any]) -> str:
+    return f"at {add_unit_space(table['at'])}, {describe_fault(table)}"
 
 
 def _first_of(items: Sequence[str]) -> Iterator[str]:
@@ -88,8 +101,7 @@ def variation(scenario: Scenario) -> str:
 def _setting(key: str, value: Any) -> str:  # noqa: ANN401 - as a file writes it
     if key != "faults":
         return f"{key} = {short_repr(value)}"
-    faults = [f"at {add_unit_space(fault['at'])}, {describe_fault(fault)}" for fault in value]
-    return f"these faults: {'; '.join(faults)}" if faults else "no faults"
+    return f"these faults: {'; '.join(map(_fault, value))}" if value else "no faults"
 
 
 def _explanation(failure: Failure) -> tuple[list[str], list[str]]:

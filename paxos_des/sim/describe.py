@@ -96,7 +96,7 @@ _PARTITIONS = {
     "halves": "divide the nodes into two groups",
     "isolate": "cut one node off from all others",
     "bridge": "divide the nodes into two groups that share one node",
-    "ring": "let each leader reach a different majority",
+    "ring": "let each node reach a different majority",
     "primary-alone": "cut the primary off from all others",
     "quorum-loss": "let the primary reach only a minority",
     "constrained-election": "let only one node, not the primary, reach a majority",

@@ -45,6 +45,43 @@ def test_steps_show_changes_lost_state_and_the_sides_of_a_partition():
     assert "Hello to itself" in diagram_of(run.trace, None, Wording())
 
 
+def test_each_fault_of_a_schedule_is_told_where_it_happens():
+    faults = (
+        '{"at":"10ms","crash":"node-0","duration":"5ms"}',
+        '{"at":"20ms","crash":"node-1","duration":"30ms","when":"after-send"}',
+        '{"at":"30ms","pause":"node-2","duration":"5ms"}',
+    )
+    scenario = Scenario(protocol=Forgetful, nodes=3, disks="on", delay="1ms", horizon="1s")
+    story = tell(simulate(scenario, schedule=[injection(*one) for one in enumerate(faults)]))
+
+    told = [
+        (story.rows[step.row].at_us // 1000, " ".join("".join(step.text).split()[:4]))
+        for step in story.steps
+        if step.kind == "fault"
+    ]
+    assert told == [
+        (10, "crash node-0 for 5"), (15, "node-0 restarts"), (15, "at 20 ms, crash"),
+        (30, "pause node-2 for 5"), (35, "node-2 resumes"), (50, "node-1 crashes"),
+        (50, "node-1 restarts"),
+    ]  # fmt: skip
+
+
+def test_a_message_that_waits_for_a_write_has_a_step():
+    class Stores(Forgetful):
+        def on_message(self, sender, message):
+            if sender == self.name:
+                self.storage["vote"] = message.number
+                self.send(self.peers, Hello(8))
+
+    run = simulate(Scenario(protocol=Stores, nodes=2, requests=0, fsync="1ms", stop_when="horizon"))
+
+    steps = ["".join(step.text) for step in tell(run).steps]
+    assert (
+        "node-0, when its write is durable: stores vote = 7\nsends Hello(number 8) to node-1"
+        in steps
+    )
+
+
 def test_a_change_in_place_deep_in_a_long_value_is_named():
     log = [{"term": 1} for _ in range(100)]
     old = snapshot_of(log)

@@ -13,7 +13,7 @@ from paxos_des.report.wording import Entry
 from paxos_des.sim.describe import format_duration
 
 LINES_MAX = 12
-_CAUSES = ("deliver", "timer", "restart", "recover", "resume", "heal")
+_CAUSES = ("deliver", "timer", "restart", "recover", "resume", "heal", "durable")
 
 
 def steps_of_changes(
@@ -22,8 +22,8 @@ def steps_of_changes(
     differences: Iterable[AttributeChange],
     row_of: Callable[[int], int],
 ) -> Iterator[Step]:
-    """Yield a step for each event in which a node changes, raises an error, or deals with a client.
-    `row_of` returns the row of a trace entry.
+    """Yield a step for each event in which a node changes, raises an error, deals with a client, or
+    sends what has waited for its disk. `row_of` returns the row of a trace entry.
     """
     last = rows[-1].entries[-1]["index"] if rows else -1
     changed = {row_of(one.event): one for one in differences if one.event <= last}
@@ -35,7 +35,9 @@ def steps_of_changes(
         difference, output = changed.get(number), outputs.get(number, [])
         ends = (row.peer or "", *(node for one in output for node in one.get("to", ())))
         is_for_client = output and "client" in map(group_of, ends)
-        if difference is None and not is_for_client and all("to" in one for one in output):
+        has_waited = output and row.entries[0]["event"] == "durable"
+        is_telling = is_for_client or has_waited or not all("to" in one for one in output)
+        if difference is None and not is_telling:
             continue
         lines = [_cause(row, entries)]
         if difference is not None:
@@ -67,6 +69,9 @@ def _outputs(entries: Iterable[Entry], row_of: Callable[[int], int]) -> dict[int
 
 
 def _cause(row: TimelineEvent, entries: Sequence[Entry]) -> str:
+    if row.entries[0]["event"] == "durable":
+        stored = ("".join(one) for one in row.details[:LINES_MAX])
+        return f"{row.node}, when its write is durable: {'; '.join(stored)}"
     if row.peer is None:
         return f"{row.node}: {''.join(row.details[0])}"
     is_copy = entries[row.entries[0]["message_id"]]["event"] == "duplicate"

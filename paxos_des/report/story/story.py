@@ -3,10 +3,10 @@
 Everything that needs judgement is decided here. The browser only looks things up.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, islice
 from typing import Any, get_args
 
 import msgspec
@@ -14,6 +14,7 @@ import msgspec
 from paxos_des.checks.check import Violation
 from paxos_des.checks.values import describe_value
 from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.failure import fault_of
 from paxos_des.names import NodeId
 from paxos_des.report.links import join_names
 from paxos_des.report.run_overview import Overview
@@ -24,6 +25,7 @@ from paxos_des.report.timeline import timeline
 from paxos_des.report.value_text import Text, ValueText, as_json, format_value
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.runtime.commands import Slot
+from paxos_des.scenario.faults import Fault
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import describe, format_duration
 from paxos_des.simulation.run import Run
@@ -64,6 +66,7 @@ class Story:
         if until_us is not None and violation is None:
             self.rows = [row for row in self.rows if row.at_us <= until_us]
         self._starts = [row.entries[0]["index"] for row in self.rows]
+        self._times_us = [row.at_us for row in self.rows]
         reader = self.reader = make_reader(run.scenario, self._entries)
         for number, row in enumerate(self.rows):
             reader.read(number, row)
@@ -141,34 +144,46 @@ class Story:
     def _add_overrides(self, recorder: Recorder) -> None:
         for number, override in enumerate(self.run.overrides):
             event = recorder.used.get(override.key)
-            if event is not None:
+            if event is None:
+                continue
+            text, fault = describe(override), fault_of(override)
+            if fault is None:
                 row = self._row_of_override(override, event)
-                what = msgspec.json.decode(override.key.what)
-                slot = what.get("slot") if isinstance(what, dict) and self.slots else None
-                text = describe(override)
-                if override.key.kind in ("fault", "nemesis"):  # it is told once
-                    if self.rows:  # the step has its time already
-                        text = _without_time(text, self.rows[row].at_us)
-                    if self.rows and self.rows[row].entries[0].get("action") == "partition":
-                        text += "".join(f": {links}" for (links,) in self.rows[row].details[1:])
-                    self.steps = [
-                        one for one in self.steps if (one.row, one.kind) != (row, "fault")
-                    ]
-                kind: StepKind = "override" if override.key.kind in _NO_FAULTS else "fault"
-                self.steps.append(Step(row, kind, (text,), slot, number))
+            else:
+                row, text = self._place_fault(fault, event, text)
+            what = msgspec.json.decode(override.key.what)
+            slot = what.get("slot") if isinstance(what, dict) and self.slots else None
+            kind: StepKind = "override" if override.key.kind in _NO_FAULTS else "fault"
+            self.steps.append(Step(row, kind, (text,), slot, number))
+
+    def _place_fault(self, fault: Fault, event: int, text: str) -> tuple[int, str]:
+        """Return the row and the text of a fault that was chosen after a trace event. It replaces
+        the step of its effect, unless that says which node it hits, or when.
+        """
+        number = max(bisect_right(self._starts, event), bisect_left(self._times_us, fault.at_us))
+        for row in islice(self.rows, number, None):
+            action = row.entries[0].get("action")
+            if row.at_us > fault.at_us:
+                break
+            if row.mark == "!" and action not in OF_NEMESIS and fault.when == "now":
+                if action == "partition":
+                    text += "".join(f": {links}" for (links,) in row.details[1:])
+                if action is not None or fault.nodes == (row.node,):
+                    told = number, "fault"
+                    self.steps = [one for one in self.steps if (one.row, one.kind) != told]
+                return number, _without_time(text, row.at_us)
+            number += 1
+        return max(0, number - 1), text  # it waits for a write, or has no effect
 
     def _row_of_override(self, override: Choice, event: int) -> int:
-        """Return where an override shows: where the message arrives or is lost, where the timer
-        fires, or where the fault happens.
+        """Return where an override shows: where the message arrives or is lost, or where the timer
+        fires.
         """
         kind, place = override.key.kind, override.key.place
         start = self._row_of(event)
         for number in range(start, len(self.rows)):
-            row = self.rows[number]
-            first = row.entries[0]
-            if kind in ("fault", "nemesis"):
-                is_it = row.mark == "!" and first.get("action") not in OF_NEMESIS
-            elif len(place) > 1:
+            first = self.rows[number].entries[0]
+            if len(place) > 1:
                 ends = (first.get("peer"), first["node"])
                 is_it = first.get("message_id") == event and ends == place
             else:
