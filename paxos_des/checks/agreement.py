@@ -129,7 +129,7 @@ class NeverUnlearned(Check):
 
     def _on_learn(self, entry: LearnEvent) -> None:
         first = self._learned.by[entry.node].get(entry.slot, entry.value)
-        if not same_value(first, entry.value):
+        if first is not entry.value and not same_value(first, entry.value):
             old, new = describe_value(first), describe_value(entry.value)
             message = f"slot {entry.slot}: {entry.node} had learned {old}, and then {new}"
             number = self._evidence.number_of("learn", entry.slot, entry.node)

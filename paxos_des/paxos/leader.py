@@ -275,7 +275,8 @@ class Leader(Node):
         # Comparing types is faster than `match` and `isinstance`.
         if type(message) is Accepted:
             slot = message.slot
-            self.saw_slot(slot)
+            if slot >= self.next_slot:
+                self.saw_slot(slot)
             learned = self.learner.on_vote(sender, slot, message.ballot, message.value)
             if learned is not None:
                 self._on_learned(learned)

@@ -275,8 +275,10 @@ class Paxos(ProtocolDefinition):
 
         return REDUCTIONS
 
-    def observe_states(self, cluster: Cluster, on_state: Callable[[int, int], object]) -> None:
-        StateCoverage(on_state).observe(cluster)
+    def observe_states(
+        self, cluster: Cluster, on_state: Callable[[int, int], object], is_known: Callable[[], bool]
+    ) -> None:
+        StateCoverage(on_state, is_known).observe(cluster)
 
     def observe_steps(self, cluster: Cluster, note: Callable[[NodeId, Any], object]) -> None:
         observe_ballots(cluster.trace, note)

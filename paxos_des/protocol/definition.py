@@ -293,9 +293,15 @@ class ProtocolDefinition:
     def reductions(self) -> Reductions:
         return Reductions()
 
-    def observe_states(self, cluster: "Cluster", on_state: Callable[[int, int], object]) -> None:
+    def observe_states(
+        self,
+        cluster: "Cluster",
+        on_state: Callable[[int, int], object],
+        is_known: Callable[[], bool],
+    ) -> None:
         """Report the hash of each abstract state that a run reaches, and how promising it is.
-        Coverage-guided fuzzing continues from new states.
+        Coverage-guided fuzzing continues from new states. While `is_known`, the run repeats an
+        earlier one, and its states may be left out.
         """
 
     def observe_steps(self, cluster: "Cluster", note: Callable[[NodeId, Any], object]) -> None:

@@ -44,10 +44,13 @@ class Processes:
         for name, loop in machine.runtime.timer_loops:
             self._add(name, self._run_loop(name, loop(machine.node)))
 
-    def _serve(self) -> Steps:
+    def _serve(self) -> Steps:  # noqa: C901, PLR0912 - a call for each message would cost time
         """Handle one message or timer after another: the main process."""
         machine = self._machine
         env, trace, runtime = machine.env, machine.network.trace, machine.runtime
+        # While these are empty, `Runtime.on_message` only passes a message on to a role.
+        copied, invariants = runtime.roster.copied_types, runtime.roster.invariants
+        watched, is_role = runtime.watched, not runtime.is_strict
         inbox = Event(env)
         while True:
             waiting = inbox.callbacks
@@ -62,7 +65,11 @@ class Processes:
             else:
                 inbox = Event(env)
             try:
-                if type(item) is SendEvent or type(item) is DuplicateEvent:
+                if type(item) is SendEvent and is_role and not (copied or invariants):
+                    runtime.node.on_message(item.node, item.message)
+                    if watched:
+                        runtime.after_event()
+                elif type(item) is SendEvent or type(item) is DuplicateEvent:
                     runtime.on_message(item.node, item.message)
                 elif type(item) is partial:
                     item()

@@ -21,6 +21,7 @@ from paxos_des.cluster.fault_injector import injection
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.rules import OperationMix
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import (
     Answer,
@@ -213,9 +214,15 @@ def scheduled_choices(
     overrides. They are recorded. The scheduler decides everything else.
     """
     choices = ChoiceSource(None, operations, remember="schedule")
-    choices.keyed_places = frozenset((name,) for name in scenario.client_names)
+    choices.keyed_places = _places_of_operations(scenario)
     choices.operations = None if seed is None else SeededRandom(seed)
     return choices
+
+
+@once_per_scenario
+def _places_of_operations(scenario: Scenario) -> frozenset[tuple[NodeId, ...]]:
+    are_drawn = scenario.operations != OperationMix() or scenario.definition.operations
+    return frozenset((name,) for name in scenario.client_names if are_drawn)
 
 
 @once_per_scenario

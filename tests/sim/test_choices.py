@@ -151,3 +151,10 @@ def test_dice_throw_the_bits_of_one_stream_one_after_another() -> None:
     assert {random.randrange(5) for _ in range(100)} == set(range(5))
     assert {tuple(random.shuffled("abc")) for _ in range(100)} == set(permutations("abc"))
     assert 10 < sum(random.chance(5) for _ in range(100)) < 35
+
+
+def test_many_choices_at_once_are_those_that_single_ones_would_be():
+    one, other = Random(7, "test"), Random(7, "test")
+
+    assert one.choices(range(1_000), 24) == [other.choice(range(1_000)) for _ in range(24)]
+    assert one.getrandbits64() == other.getrandbits64()

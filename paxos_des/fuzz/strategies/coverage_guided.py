@@ -93,6 +93,7 @@ class Corpus:
     def __init__(self) -> None:
         self.states: set[int] = set()
         self.prefixes: list[Prefix] = []
+        self.latest: Choices = []  # of the prefix that was chosen last
 
     def add_run(self, states: dict[int, tuple[int, int]], recorded: Choices) -> None:
         """Keep a prefix for each new state of a run. `states` has the number of events before each
@@ -106,9 +107,9 @@ class Corpus:
 
     def choose(self, random: Random) -> Choices:
         """Return the cheapest of some prefixes that are drawn, and count its replay."""
-        drawn = [random.choice(self.prefixes) for _ in range(CANDIDATES)]
-        best = min(drawn, key=Prefix.price)
+        best = min(random.choices(self.prefixes, CANDIDATES), key=Prefix.price)
         best.replays += 1
+        self.latest = best.choices
         return best.choices
 
 
@@ -174,7 +175,12 @@ class CoverageGuided:
         def on_state(state: int, contention: int) -> None:
             states.setdefault(state, (len(scheduler.recorded), contention))
 
-        observe = partial(self._scenario.definition.observe_states, on_state=on_state)
+        known = len(prefix) if prefix == self.corpus.latest[: len(prefix)] else 0
+        observe = partial(
+            self._scenario.definition.observe_states,
+            on_state=on_state,
+            is_known=lambda: len(scheduler.recorded) <= known,
+        )
         run = run_scheduled(self._scenario, scheduler, self._checks, seed=own_seed, extend=observe)
         self.corpus.add_run(states, scheduler.recorded)
         return run

@@ -35,11 +35,13 @@ class StateCoverage:
     `on_state` is called with a 64-bit hash of the state, which is the same in every process, and
     with its contention: the cube of the number of values that acceptors have voted for, which
     counts double while only one leader has learned a value. Ballots do not count, as their number
-    keeps growing after all have agreed on a value.
+    keeps growing after all have agreed on a value. No state is reported while `is_known`.
     """
 
-    def __init__(self, on_state: Callable[[int, int], object]) -> None:
-        self._on_state = on_state
+    def __init__(
+        self, on_state: Callable[[int, int], object], is_known: Callable[[], bool] = bool
+    ) -> None:
+        self._on_state, self._is_known = on_state, is_known
         self._acceptors: dict[int | None, dict[NodeId, Row]] = {_ALL: {}}
         self._leaders: dict[int | None, dict[NodeId, Row]] = {_ALL: {}}
 
@@ -74,6 +76,8 @@ class StateCoverage:
         return rows.setdefault(slot, {}).setdefault(node, [NULL_BALLOT, NULL_BALLOT, None])
 
     def _report(self, slot: int | None) -> None:
+        if self._is_known():
+            return
         acceptors = sorted(map(tuple, _rows_of(self._acceptors, slot)), key=_BALLOTS)
         leaders = tuple(map(tuple, _rows_of(self._leaders, slot)))
         self._on_state(*self._abstract(tuple(acceptors), leaders))

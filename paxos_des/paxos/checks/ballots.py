@@ -173,7 +173,7 @@ class BallotRules(Check):
         if slot < self._watermark.slot:
             return
         known = self._values[ballot].setdefault(slot, value)
-        if not same_value(known, value):
+        if known is not value and not same_value(known, value):
             values = f"{describe_value(known)} and {describe_value(value)}"
             message = f"slot {slot}: ballot {tuple(ballot)} has two values, {values}"
             first = self._evidence.number_of("value", slot, as_ballot(ballot))

@@ -24,6 +24,7 @@ class _Phase1(msgspec.Struct, gc=False):
     """
     quorum: tuple[NodeId, ...] | None = None
     """The acceptors whose promises the leader uses; None: it has not started phase 2."""
+    has_votes: bool = False  # whether any of the promises reports one
 
 
 class Proposals(Check):
@@ -54,10 +55,11 @@ class Proposals(Check):
         promise = entry.message
         key = (promise.ballot, promise.slot)
         if key not in self._phases:
-            self._phases[key] = _Phase1({entry.node: (entry,)})
-            return
+            self._phases[key] = _Phase1({})
         phase = self._phases[key]
         if phase is not None:
+            if promise.votes:
+                phase.has_votes = True
             phase.promises[entry.node] = (*phase.promises.get(entry.node, ()), entry)
 
     def _on_complete(self, entry: Phase1CompleteEvent) -> None:
@@ -103,6 +105,8 @@ class Proposals(Check):
             self.violate(entry.time_us, message, entry.index)
 
     def _check_value(self, entry: SendEvent, phase: _Phase1, quorum: tuple[NodeId, ...]) -> None:
+        if not phase.has_votes:
+            return  # the usual case for a new slot
         slot, value = entry.message.slot, entry.message.value
         reported = [
             [(vote, promise.index) for promise in phase.promises.get(name, ())

@@ -193,7 +193,7 @@ class Votes(ChosenValues):
         chosen = self.chosen.get(slot)
         if chosen is None:
             return False
-        if same_value(chosen.value, value):
+        if chosen.value is value or same_value(chosen.value, value):
             return True
         return any(same_value(later, value) for later in self._chosen_later.get(slot, ()))
 
