@@ -167,7 +167,8 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
     """Yield how often a failure occurred, and the schedule that reproduces it."""
     failure = bug.failure
     yield "found", f"{pluralize(bug.count, 'time')}, first with seed {bug.report.seed}"
-    core = "; no causal core: it may depend on time" if bug.report.is_minimal else ""
+    why = "links are ordered" if failure.scenario.transport == "ordered" else "it may need a clock"
+    core = f"; no causal core: {why}" if bug.report.is_minimal else ""
     if failure.core is not None:
         core = f"; causal core: {pluralize(len(failure.core), 'event')}"
     more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"

@@ -241,9 +241,9 @@ class Oracle:
         scripted: ScriptedRun | None = None,
     ) -> tuple[int, int] | None:
         """Return the time of the violation and the number of events, if a run has the bug."""
-        is_spent = self.runs >= self._runs_max or self.events >= self._all_events_max
-        if is_spent or time.process_time() >= self.ends_at_s:
+        if self.runs >= self._runs_max or self.events >= self._all_events_max:
             raise BudgetExhaustedError
+        self._require_time()
         if self.events >= self._stalls_at:
             raise _PassStalledError
         self.runs += 1
@@ -260,6 +260,10 @@ class Oracle:
             return None
         return (violation.time_us, events) if cause_of(violation.message) == self._cause else None
 
+    def _require_time(self) -> None:
+        if time.process_time() >= self.ends_at_s:
+            raise BudgetExhaustedError
+
     def _simulate(
         self,
         scenario: Scenario,
@@ -270,7 +274,7 @@ class Oracle:
         checks = (self.failure.check,)
         simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=scripted)
         if scripted is not None:
-            scripted.connect(simulation.cluster)
+            scripted.connect(simulation.cluster, self._require_time)
         env, slice_us, slices, events = simulation.env, 1_000, 0, 0
         choices.now_us = lambda: env.now
         try:
@@ -279,8 +283,7 @@ class Oracle:
                 while (
                     not env.has_stopped and env.now < scenario.horizon_us and events <= events_max
                 ):
-                    if time.process_time() >= self.ends_at_s:
-                        raise BudgetExhaustedError
+                    self._require_time()
                     simulation.advance(min(env.now + slice_us, scenario.horizon_us))
                     before, events = events, env.executed_calls - slices  # each ends with a call
                     slices += 1

@@ -37,6 +37,8 @@ from paxos_des.sim.events import DuplicateEvent
 TIMED_KINDS = frozenset(("drop", "duplicate", "delay", "duplicate-delay", "fsync", "timer"))
 """The kinds of choice that say when a message, timer or write happens."""
 
+_POLL_EVERY = 64
+
 _Stream = tuple[NodeId, NodeId, object]
 """The node, the sender and the type of a message. Else the node, "", and the timer or None."""
 
@@ -89,6 +91,12 @@ class ScriptChoices(WatchedChoices):
     latest_key: ChoiceKey | None = None
     timer_limits: _Limits | None = None
 
+    def __init__(self, scenario: Scenario, named: Schedule, *, needs_keys: bool) -> None:
+        super().__init__(None, named, remember="schedule" if needs_keys else "nothing")
+        self.operations_asked: defaultdict[NodeId, list[Answer]] = defaultdict(list)
+        if self.keyed_places is not None:
+            self.keyed_places |= {(name,) for name in scenario.client_names}
+
     def timer_us(self, node: NodeId, name: object, low_us: int, high_us: int) -> int:
         self.timer_limits = _Limits(low_us, low_us, high_us)
         return super().timer_us(node, name, low_us, high_us)
@@ -113,12 +121,6 @@ class ScriptChoices(WatchedChoices):
         if key.kind == "operation":
             self.operations_asked[key.place[0]].append(answer)
         return answer
-
-    def __init__(self, scenario: Scenario, named: Schedule, *, needs_keys: bool) -> None:
-        super().__init__(None, named, remember="schedule" if needs_keys else "nothing")
-        self.operations_asked: defaultdict[NodeId, list[Answer]] = defaultdict(list)
-        if self.keyed_places is not None:
-            self.keyed_places |= {(name,) for name in scenario.client_names}
 
 
 def can_be_scripted(scenario: Scenario) -> bool:
@@ -186,7 +188,9 @@ class ScriptedRun(DeterministicEnvironment):
         self._step_us = 0
         self.schedule_call = self._hold
 
-    def connect(self, cluster: Cluster) -> None:
+    def connect(self, cluster: Cluster, poll: Callable[[], object] = bool) -> None:
+        """Set the cluster that it runs. `poll` is called now and then, and may raise an error."""
+        self._poll = poll
         self._injector: Any = cluster.fault_injector
 
     @property
@@ -361,6 +365,8 @@ class ScriptedRun(DeterministicEnvironment):
         self.steps.append(step)
         self._cause, self._wanted, self._step_us = step.number, wanted, self._now
         self._ranks.clear()
+        if not len(self.steps) % _POLL_EVERY:
+            self._poll()
 
 
 def _fault_steps(schedule: Schedule) -> Iterator[TimedStep]:

@@ -1,5 +1,6 @@
 """A timed script repeats a run, and gives a possible run whatever is removed from it."""
 
+from itertools import count
 from random import Random
 
 import pytest
@@ -11,7 +12,7 @@ from paxos_des.failure.possible_runs import could_be_drawn, is_possible
 from paxos_des.shrink.causal_core import CausalCoreSearch
 from paxos_des.shrink.cuts import replace_nemesis, without_nemesis
 from paxos_des.shrink.executed_events import executed_events
-from paxos_des.shrink.oracle import Oracle
+from paxos_des.shrink.oracle import BudgetExhaustedError, Oracle
 from paxos_des.shrink.scenario_passes import as_schedule_faults
 from paxos_des.shrink.script_cuts import ScriptCutter
 from paxos_des.shrink.timed_script import TIMED_KINDS, ScriptedRun, can_be_scripted
@@ -106,6 +107,19 @@ def test_cuts_of_its_script_make_a_busy_run_short():
     assert len(large.schedule) > 500
     assert len(small.schedule) < len(large.schedule) / 5
     assert is_possible(Failure.of(small.scenario, small.schedule, "linearizability"))
+
+
+def test_a_scripted_run_ends_when_the_time_is_up(monkeypatch):
+    failure = busy_failure(23)
+    oracle = Oracle(failure)
+    run = ScriptedRun(failure.scenario, failure.schedule, end_us=failure.time_us)
+    oracle.ends_at_s = 3
+    monkeypatch.setattr("time.process_time", count().__next__)
+
+    with pytest.raises(BudgetExhaustedError):
+        oracle.follow(failure.scenario, run)
+
+    assert 0 < len(run.steps) < 200
 
 
 def test_a_causal_core_tells_messages_apart_that_have_no_simple_field():
