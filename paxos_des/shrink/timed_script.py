@@ -290,7 +290,9 @@ class ScriptedRun(DeterministicEnvironment):
         low_us, default_us, high_us, _ = event.limits
         start_us, order = event.call[0] - default_us, event.call[1] + len(event.times_us) / 2
         at_us = min(max(event.since_us + step.after_us, start_us + low_us), start_us + high_us)
-        at_us = max(at_us, self._now + (order <= self._order))
+        is_new = event.since_us == self._now and event.origin[0] == self._cause
+        has_missed_its_turn = order <= self._order and not is_new  # in this microsecond
+        at_us = max(at_us, self._now + has_missed_its_turn)
         count = len(event.times_us)
         if at_us > start_us + high_us or not self._advance(at_us, order):
             return

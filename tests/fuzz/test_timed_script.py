@@ -7,6 +7,7 @@ import pytest
 from pages import ROOT
 
 from paxos_des import Scenario, simulate
+from paxos_des.cluster.fault_injector import injection
 from paxos_des.failure import Failure
 from paxos_des.failure.possible_runs import could_be_drawn, is_possible
 from paxos_des.shrink.causal_core import CausalCoreSearch
@@ -79,6 +80,17 @@ def test_any_part_of_a_script_is_the_run_of_a_possible_schedule(protocol, seed, 
     assert events_of(ordinary) == events_of(scripted)
     assert not ordinary.choices.is_mistimed
     assert could_be_drawn(scenario, scripted.overrides())
+
+
+def test_a_script_waits_for_the_messages_of_a_restart_that_is_no_step():
+    scenario, _ = random_run(PROTOCOLS[0], 0, 0.1)
+    scenario = scenario.replace(clients=1)
+    crash = injection(1, '{"at":"1ms","crash":"client-0","when":"after-send"}')
+    cut = injection(2, '{"at":"0us","cut":["client-0","node-0"],"duration":"2ms"}')
+    recorded = follow(scenario, (crash, cut), end_us=END_US)
+
+    assert any(step.lag_us for step in recorded.steps)
+    assert events_of(follow(scenario, (), recorded.steps)) == events_of(recorded)
 
 
 def test_messages_that_depend_on_each_other_cannot_be_scripted():
