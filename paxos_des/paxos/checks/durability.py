@@ -69,7 +69,7 @@ class Durability(Check):
         self._watermark = watermark
         self._states = acceptors.by_node
         self._votes = votes
-        self._answered: dict[Slot, list[Command]] = {}
+        self._answered: dict[Slot, tuple[Command, ...]] = {}
         # For each leader: its durable snapshot, and the slots in which it may not learn any more.
         self._snapshots: defaultdict[NodeId, _Prefix] = defaultdict(_Prefix)
         self._floors: defaultdict[NodeId, _Prefix] = defaultdict(_Prefix)
@@ -182,7 +182,7 @@ class Durability(Check):
         slot, command = entry.slot, entry.command
         if slot is None or slot < self._watermark.slot:
             return
-        self._answered.setdefault(slot, []).append(command)
+        self._answered[slot] = (*self._answered.get(slot, ()), command)
         if not self._votes.has_chosen_command(slot, command):
             message = (
                 f"slot {slot}: {entry.node} was told that {describe_value(command)} is chosen, "
