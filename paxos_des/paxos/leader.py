@@ -275,8 +275,7 @@ class Leader(Node):
         # Comparing types is faster than `match` and `isinstance`.
         if type(message) is Accepted:
             slot = message.slot
-            if slot >= self.next_slot:
-                self.saw_slot(slot)
+            self.saw_slot(slot)
             learned = self.learner.on_vote(sender, slot, message.ballot, message.value)
             if learned is not None:
                 self._on_learned(learned)

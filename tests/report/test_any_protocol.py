@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from contextlib import closing
 
 import pytest
 from odd_nodes import Hello
@@ -93,9 +94,8 @@ def test_a_change_in_place_deep_in_a_long_value_is_named():
 
 
 def test_an_object_of_asyncio_is_shown_by_its_class_alone():
-    assert snapshot_of({"inbox": asyncio.Queue(), "lock": asyncio.Lock()}) == {
-        "inbox": "<Queue>", "lock": "<Lock>",
-    }  # fmt: skip
+    with closing(asyncio.new_event_loop()) as loop:
+        assert snapshot_of({"reply": loop.create_future()}) == {"reply": "<Future>"}
 
 
 def test_a_violation_of_linearizability_is_not_said_to_have_ended_the_run():
