@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
     from paxos_des.simulation.run import Run, simulate
 
-__version__ = "0.2.0.dev0"
+__version__ = "0.3.0.dev0"
 __all__ = ["Node", "Program", "Request", "Run", "Scenario", "__version__", "simulate"]
 
 _HOMES = {

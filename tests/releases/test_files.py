@@ -1,6 +1,6 @@
-"""The files that commit 0139ed0 wrote still open, and its runs keep their digests.
+"""The files that the commits 0139ed0 and 9d8db074 wrote still open, and runs keep their digests.
 
-Never write the files in that folder again: they stand for those that users have.
+Never write the files in those folders again: they stand for those that users have.
 """
 
 import json
@@ -16,34 +16,43 @@ from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
 from paxos_des.mutants import mutant_named
 from paxos_des.sweep.intervals import summarize
+from paxos_des.sweep.provenance import provenance
 
-RELEASE = Path(__file__).with_name("0139ed0")
+RELEASES = Path(__file__).parent
+FAILURES = [
+    ("0139ed0", "paxos"),
+    ("0139ed0", "own"),
+    ("9d8db074", "paxos"),
+    ("9d8db074", "liveness"),
+    ("9d8db074", "program"),
+]
 
 
 @pytest.fixture
-def project(tmp_path, monkeypatch):
+def project(release, tmp_path, monkeypatch):
     """Work in a copy of the files, as their owner would."""
-    monkeypatch.chdir(shutil.copytree(RELEASE, tmp_path / "project"))
+    monkeypatch.chdir(shutil.copytree(RELEASES / release, tmp_path / "project"))
     return Path.cwd()
 
 
 def scenario_of(row):
     if "mutant" in row:
         return mutant_named(row["mutant"]).scenario
-    if "file" in row:
-        return Scenario.load(row["file"])
-    return Scenario.named(row["preset"]).replace(**row["changes"])
+    scenario = Scenario.load(row["file"]) if "file" in row else Scenario.named(row["preset"])
+    return scenario.replace(**row["changes"]) if "changes" in row else scenario
 
 
-def test_a_scenario_and_a_seed_keep_their_digest(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    rows = map(json.loads, (RELEASE / "digests.jsonl").read_bytes().splitlines())
+@pytest.mark.parametrize("release", ["0139ed0", "9d8db074"])
+def test_a_scenario_and_a_seed_keep_their_digest(project, release, monkeypatch):
+    if release == "0139ed0":  # it names files in `experiments`
+        monkeypatch.chdir(ROOT)
+    rows = map(json.loads, (project / "digests.jsonl").read_bytes().splitlines())
     runs = ((row, simulate(scenario_of(row), seed=row["seed"])) for row in rows)
 
     assert [row for row, run in runs if not run.digest.startswith(row["digest"])] == []
 
 
-@pytest.mark.parametrize("folder", ["paxos", "own"])
+@pytest.mark.parametrize(("release", "folder"), FAILURES)
 def test_a_failure_and_its_token_replay_with_their_digest(project, folder):
     (file,) = project.glob(f"{folder}/*.json")
     digest = json.loads(file.read_bytes())["digest"]
@@ -55,16 +64,57 @@ def test_a_failure_and_its_token_replay_with_their_digest(project, folder):
         assert (code, json.loads(printed)["digest"]) == (1, digest)
 
 
-@pytest.mark.parametrize("folder", ["paxos", "own"])
-def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
-    (file,) = project.glob(f"{folder}/test_*.py")
+@pytest.mark.parametrize(("release", "folder"), FAILURES[2:])
+def test_the_original_of_a_shrunk_failure_replays_with_its_digest(project, folder):
+    (file,) = project.glob(f"{folder}/*.json")
+    failure = Failure.load(file)
+
+    assert failure.original.replay().digest == failure.original.digest != failure.digest
+
+
+@pytest.mark.parametrize("release", ["9d8db074"])
+def test_a_failure_that_was_not_shrunk_replays_with_its_digest(project):
+    failure = Failure.load(project / "program/not-shrunk/agreement-seed-0.json")
+
+    assert failure.replay().digest == failure.digest
+
+
+def generated_test(folder):
+    (file,) = folder.glob("test_*.py")
     (test,) = (one for name, one in runpy.run_path(str(file)).items() if name.startswith("test_"))
+    return test
 
+
+@pytest.mark.parametrize(("release", "folder"), FAILURES)
+def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
     with pytest.raises(AssertionError, match="is again violated"):
-        test()
+        generated_test(project / folder)()
 
 
-@pytest.mark.parametrize("trace", ["duel.jsonl", "register.jsonl"])
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("release", "folder", "file", "fix"),
+    [
+        ("9d8db074", "liveness", "store.py", "class IgnoresRepeats(Store): pass"),
+        ("9d8db074", "program", "adapter.py", "class Unsynced(Tickets): pass"),
+    ],
+)
+def test_a_generated_test_passes_after_the_fix(project, folder, file, fix):
+    with (project / file).open("a", encoding="utf-8") as source:
+        source.write(fix)
+
+    generated_test(project / folder)()
+
+
+@pytest.mark.parametrize(
+    ("release", "trace"),
+    [
+        ("0139ed0", "duel.jsonl"),
+        ("0139ed0", "register.jsonl"),
+        ("9d8db074", "store.jsonl"),
+        ("9d8db074", "tickets.jsonl"),
+    ],
+)
 def test_a_trace_is_checked_and_shown(project, trace):
     needs_model = trace == "register.jsonl"  # `check` imports it only if told
     assert in_process("check", str(project / trace))[0] == (3 if needs_model else 0)
@@ -72,6 +122,7 @@ def test_a_trace_is_checked_and_shown(project, trace):
     assert "client-0" in in_process("show", str(project / trace))[1]
 
 
+@pytest.mark.parametrize("release", ["0139ed0", "9d8db074"])
 def test_fuzzing_takes_the_folder_of_its_journal(project):
     command = "fuzz duel --protocol accept-below-promise --check agreement --seeds 0:200"
 
@@ -83,16 +134,30 @@ def test_fuzzing_takes_the_folder_of_its_journal(project):
 
 
 def test_the_table_of_a_sweep_is_summarized():
-    table = pd.read_parquet(RELEASE / "sweep/table.parquet")
+    table = pd.read_parquet(RELEASES / "0139ed0/sweep/table.parquet")
 
     assert list(summarize(table, "availability", by=["failed_acceptors"]).estimate) == [1, 0]
 
 
-def test_a_sweep_takes_its_folder_and_keeps_the_points(project):
-    points = {file: file.read_bytes() for file in project.glob("sweep/points/*")}
-    command = "sweep --vary failed_acceptors=0,3 --set requests=10 --quick --out sweep"
+def test_the_table_of_a_sweep_has_its_provenance():
+    table = pd.read_parquet(RELEASES / "9d8db074/sweep/table.parquet")
+    summary = summarize(table, "availability", by=["params.resend"])
 
-    assert in_process(*command.split())[0] == 0
+    assert list(summary.estimate) == pytest.approx([(13 / 17 + 11 / 16) / 2] * 2)
+    assert (provenance(table)["format_version"], provenance(table)["warm_up"]) == (2, "100ms")
+
+
+@pytest.mark.parametrize(
+    ("release", "arguments"),
+    [
+        ("0139ed0", "--vary failed_acceptors=0,3 --set requests=10 --quick"),
+        ("9d8db074", "plan.toml"),
+    ],
+)
+def test_a_sweep_takes_its_folder_and_keeps_the_points(project, arguments):
+    points = {file: file.read_bytes() for file in project.glob("sweep/points/*")}
+
+    assert in_process("sweep", *arguments.split(), "--out", "sweep")[0] == 0
     assert {file: file.read_bytes() for file in points} == points
 
 

@@ -1,4 +1,4 @@
-"""All names and arguments that commit 0139ed0 offers are still there."""
+"""All names and arguments that the commits 0139ed0 and 9d8db074 offer are still there."""
 
 import inspect
 import json
@@ -6,6 +6,7 @@ import re
 from functools import cache
 from pathlib import Path
 from pkgutil import resolve_name
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import settings
@@ -18,10 +19,17 @@ from paxos_des.cli.commands import PROGRAM
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.sim.choices import KINDS
 from paxos_des.sweep import read_plan
-from paxos_des.testing import ClusterMachine, LiveCluster
+from paxos_des.testing import ClusterMachine, LiveCluster, SafetyViolation
 
-RELEASE = Path(__file__).with_name("0139ed0")
-LINES = (RELEASE / "public.txt").read_text(encoding="utf-8").splitlines()
+RELEASES = [Path(__file__).with_name(commit) for commit in ("0139ed0", "9d8db074")]
+
+
+def lines_of(file):
+    texts = ((release / file).read_text(encoding="utf-8") for release in RELEASES)
+    return list(dict.fromkeys(line for text in texts for line in text.splitlines()))
+
+
+LINES = lines_of("public.txt")
 
 
 def released(kind):
@@ -48,8 +56,9 @@ def members_of_instances():
     run = simulate(duel, extend=lambda cluster: found.update(Cluster=dir(cluster)))
     acceptor = resolve_name("paxos_des.paxos.acceptor:Acceptor")(duel.leader_names)
     run_state_machine_as_test(Machine, settings=settings(max_examples=1, stateful_step_count=1))
+    error = SafetyViolation(run, SimpleNamespace(check="agreement", message=""))
     return found | {
-        type(one).__name__: dir(one) for one in (run, duel, acceptor, LiveCluster(duel))
+        type(one).__name__: dir(one) for one in (run, duel, acceptor, error, LiveCluster(duel))
     }
 
 
@@ -57,6 +66,8 @@ def exists(name):
     module, _, path = name.partition(":")
     first, _, member = path.partition(".")
     owner = getattr(__import__(module, fromlist=[first]), first)
+    if path in ("Node.params", "Program.packages"):  # only subclasses have a value
+        return member in inspect.get_annotations(owner)
     fields = getattr(owner, "__dataclass_fields__", ())
     return not member or member in (*dir(owner), *fields, *members_of_instances().get(first, ()))
 
@@ -68,7 +79,7 @@ def test_python_names_are_at_their_import_paths():
 
 
 def test_functions_take_their_arguments_and_need_no_new_ones():
-    for old in map(json.loads, (RELEASE / "arguments.jsonl").read_bytes().splitlines()):
+    for old in map(json.loads, lines_of("arguments.jsonl")):
         signature = inspect.signature(resolve_name(old["name"]))
         positional = old["positional"]
 
@@ -115,13 +126,15 @@ def test_the_nemesis_and_schedules_have_their_keys():
 
 
 def test_a_plan_has_its_keys():
-    plan = read_plan(RELEASE / "plan.toml")
+    plans = [read_plan(release / "plan.toml") for release in RELEASES]
 
-    assert (plan["replications"], plan["scenario"].requests) == (2, 10)
+    assert [(one["replications"], one["scenario"].requests) for one in plans] == [(2, 10), (2, 20)]
 
 
 def test_make_pytest_and_hypothesis_have_their_names(pytestconfig):
-    targets = re.findall(r"^(\w+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
+    targets = re.findall(
+        r"^([\w-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE
+    )
 
     assert set(released("make")) <= set(targets)
     assert all(map(settings.get_profile, released("hypothesis-profile")))
