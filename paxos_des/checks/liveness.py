@@ -31,6 +31,9 @@ from paxos_des.sim.events import (
 _STATES_KEPT = 128
 _ROUNDS_MIN = 3
 """How often a sequence of states must occur in a row to count as a cycle."""
+_DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
+_ENDS = {"heal": "failed", "restart": "crashed", "resume": "paused"}
+_REFUSED = "refused to recover"
 
 
 class LearnedPrefix:
@@ -68,6 +71,21 @@ class WaitGraph:
         self.down: dict[NodeId, str] = {}  # why a node does not run, such as "crashed"
         self.beliefs: dict[NodeId, NodeId] = {}  # the node that a leader takes for the primary
         self.asked: dict[NodeId, NodeId] = {}  # the leader that a client has asked last
+        self._reasons: dict[NodeId, list[str]] = {}  # all that stop a node; the latest is last
+
+    def change_state(self, node: NodeId, event: str) -> None:
+        """Note an event that stops a node, or that ends one of the reasons why it does not run."""
+        ended = "paused" if event == "crash" else _ENDS.get(event)
+        reasons = [one for one in self._reasons.get(node, ()) if one != ended]
+        if event in _DOWN:
+            reasons.append(_DOWN[event])
+        self._reasons[node] = reasons
+        if self.down.get(node) == _REFUSED and event != "restart":
+            return
+        if reasons:
+            self.down[node] = reasons[-1]
+        else:
+            self.down.pop(node, None)
 
     def updates(self) -> Mapping[type, Callable[[Any], bool]]:
         """Return observers of further entries. Each returns whether the state has changed."""
@@ -118,8 +136,6 @@ class LivelockDetector:
         )
 
 
-_DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
-_UP = frozenset(("heal", "restart", "resume"))
 _FAULTS = (*STOPS, *CONTINUES, NemesisEvent)
 
 
@@ -257,10 +273,8 @@ class Liveness(Check):
 
     def _on_fault(self, entry: TraceEvent) -> None:
         node, action = entry.node, getattr(entry, "action", None)
-        if entry.event in _DOWN:
-            self._waiting.down[node] = _DOWN[entry.event]
-        elif entry.event in _UP:
-            self._waiting.down.pop(node, None)
+        if entry.event in _DOWN or entry.event in _ENDS:
+            self._waiting.change_state(node, entry.event)
             if entry.event == "restart" and node in self._learned:
                 self._learned[node].restart()
         elif action in ("bounded", "unbounded"):
@@ -331,7 +345,7 @@ class Liveness(Check):
 
     def _on_recover(self, entry: RecoverEvent) -> None:
         if entry.refused is not None:
-            self._waiting.down[entry.node] = "refused to recover"
+            self._waiting.down[entry.node] = _REFUSED
 
     def _on_other(self, update: Callable[[Any], bool], entry: TraceEvent) -> None:
         if update(entry):

@@ -72,6 +72,8 @@ _ENDS = {
 """Which faults another one ends."""
 _STATES = ("crash", "pause", "fail")
 """Faults of nodes that may be there without a hold: from the start, or by a user's process."""
+_BRIEF = object()
+"""The amount of a crash `after-send` without a duration. It never ends, but keeps no node down."""
 
 
 class FaultInjector:
@@ -227,10 +229,11 @@ class FaultInjector:
             case "pause":
                 machine.pause() if amounts else machine.resume()
             case "crash":
-                if not amounts:
-                    if machine.disk is not None:
-                        machine.disk.clear_pending_faults()
-                    machine.restart()
+                storage = machine.stable_storage
+                if storage is not None and all(one is _BRIEF for one in amounts):
+                    storage.disk.clear_pending_faults()
+                    if not amounts or storage.crashes_when != "after-send":
+                        machine.restart()
             case "clock-rate":
                 assert machine.clock is not None, machine.name
                 usual_ppm = self._rates_ppm.setdefault(machine.name, machine.clock.rate_ppm)
@@ -350,6 +353,8 @@ class FaultInjector:
 
 
 def _amount(fault: Fault) -> Any:  # noqa: ANN401 - a number, or types of messages
+    if fault.when == "after-send" and fault.duration_us is None:
+        return _BRIEF
     if fault.kind == "filter":
         return fault.types
     return fault.rate_ppm if fault.kind == "clock-rate" else fault.amount_us

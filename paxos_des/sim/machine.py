@@ -327,8 +327,9 @@ class Machine:
         storage = self.stable_storage
         if storage is None:
             return  # it cannot have crashed
-        if self.is_up and storage.crashes_when == "after-send":
-            self.crash()  # it has not written in the meantime
+        # It has not written in the meantime, or it has in this instant, and would crash after this.
+        if storage.crashes_when == "after-send" or storage.awaits_restart:
+            self.crash()
         if self.is_up:
             storage.crashes_when = "now"
             return

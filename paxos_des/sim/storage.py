@@ -33,6 +33,7 @@ class StableStorage:
         # What became durable while the node was paused, and is not reported yet.
         self._finished: list[WriteBatch] = []
         self.crashes_when: When = "now"  # at which moment of the next write; `now`: at none
+        self.awaits_restart = False  # it is about to crash, and will not restart by itself
         self._compact_above = COMPACT_FROM_BYTES
 
     def append(self, write: Write) -> None:
@@ -47,7 +48,7 @@ class StableStorage:
 
     def crash(self) -> None:
         """Lose what waits, and what the disk does not keep."""
-        self.crashes_when = "now"
+        self.crashes_when, self.awaits_restart = "now", False
         self.outbox.clear()
         self.disk.crash()
 
@@ -119,6 +120,8 @@ class StableStorage:
             env = self._machine.env
             if self.crashes_when == "after-send":
                 env.call_at(env.now + RESTART_US, lambda _: self._machine.restart(), None)
+            else:
+                self.awaits_restart = True
             self.outbox.close()
             self.crashes_when = "now"
             env.call_at(env.now, self._crash_now, None)
