@@ -106,9 +106,12 @@ def _write(report: FuzzReport, folder: Path | None) -> None:
 def _counts(report: FuzzReport) -> Iterator[Row]:
     done, asked = report.schedules, len(report.seeds)
     ok = done - report.violated - report.unknown
-    early = f" of {asked:,}, stopped at the last failure" if done < asked else ""
+    early = f" of {asked:,}" if done < asked else ""
+    early += ", stopped at the last failure" if early and report.gap is None else ""
     verdicts = f"{ok:,} ok, {report.violated:,} violated, {report.unknown:,} unknown"
     yield "schedules", f"{done:,}{early}: {verdicts}"
+    if report.gap is not None:
+        yield "ended", f"in the last of them: {report.gap}"
     for check, seeds in report.undecided.items():
         runs = f"{pluralize(len(seeds), 'schedule')}, first with seed {seeds[0]}"
         yield "unknown", f"{check} in {runs}: {why_unknown(check)}"
@@ -234,6 +237,7 @@ def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
         "varied": report.varied,
         "never_ran": report.never_ran,
         "errors": report.errors,
+        "gap": report.gap,
         "behaviours": report.behaviours,
         "behaviours_once": report.once,
         "failures": [_bug_document(bug, folder) for bug in report.bugs],

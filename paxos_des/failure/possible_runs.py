@@ -5,12 +5,14 @@ leases, or one that is made for reliable links, may then fail although it has no
 """
 
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import lru_cache
 
 from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import assumptions_of
 from paxos_des.cluster.nemesis import FaultBudget
+from paxos_des.errors import NotSimulatedError
 from paxos_des.failure.failure import Failure
 from paxos_des.failure.size_limits import fault_of
 from paxos_des.names import NodeId
@@ -80,6 +82,7 @@ def is_possible(failure: Failure) -> bool:
         return True
     choices = WatchedChoices(None, failure.schedule)
     simulation = Simulation(scenario, choices, Trace("nothing"), (failure.check,))
-    simulation.run()
+    with suppress(NotSimulatedError):  # a gap after the violation
+        simulation.run()
     simulation.break_cycles()
     return not choices.is_mistimed and could_be_drawn(scenario, failure.schedule)

@@ -22,7 +22,7 @@ import numpy as np
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, current_checks, make_check_suite
-from paxos_des.errors import InputError, mismatch
+from paxos_des.errors import InputError, NotSimulatedError, mismatch
 from paxos_des.failure import Failure, check_size
 from paxos_des.fuzz.journal import Journal
 from paxos_des.fuzz.report import Bug, FuzzProgress, FuzzReport
@@ -109,6 +109,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     InputError
         If an argument is wrong, the folder cannot be used or belongs to another run, the strategy
         cannot explore the scenario, or a worker process dies.
+    NotSimulatedError
+        If a hosted library uses something that is not simulated, before any bug is found.
     """
     stop_import()
     starts_alone = jobs is None and executor is None
@@ -218,7 +220,7 @@ class _Fuzzer:
                     break
                 self._notify()
         self._notify()
-        if not self.has_run_away:
+        if not self.has_run_away and report.gap is None:
             # The last seed, as by then this process has kept most from earlier runs.
             report.difference = self.worker.why_not_reproducible(report.seeds[report.schedules - 1])
         behaviours = np.frombuffer(b"".join(self.behaviours), np.uint64)
@@ -305,10 +307,8 @@ class _Fuzzer:
             if finding.seed >= stop:
                 break
             if finding.check is None:
-                report.unknown += 1
-                for check in finding.undecided:
-                    report.undecided.setdefault(check, []).append(finding.seed)
-                report.errors += [] if finding.error is None else [(finding.seed, finding.error)]
+                self._process_unknown(finding)
+                is_over = finding.gap is not None
                 continue
             report.violated += 1
             is_next = self.throttles[finding.check].is_next() or finding.is_runaway
@@ -334,6 +334,17 @@ class _Fuzzer:
             report.skipped += Counter({check: digits.count("1", 0, stop - chunk.start)})
         report.schedules = stop - report.seeds.start
         return is_over
+
+    def _process_unknown(self, finding: Finding) -> None:
+        """Count a schedule without a verdict. A gap is an error, unless a bug came before it."""
+        report = self.report
+        if finding.gap is not None and not self.bugs:
+            raise NotSimulatedError(finding.gap)
+        report.unknown += 1
+        report.gap = finding.gap
+        for check in finding.undecided:
+            report.undecided.setdefault(check, []).append(finding.seed)
+        report.errors += [] if finding.error is None else [(finding.seed, finding.error)]
 
     def _process_failure(self, finding: Finding, check: str) -> None:
         """Add a failure to the bugs. Shrink it, unless an earlier run has done so."""

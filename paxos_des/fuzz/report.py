@@ -89,6 +89,8 @@ class FuzzReport:
     seconds: float = 0.0
     never_ran: tuple[str, ...] = ()
     """Functions of the user's protocol that no schedule called; empty after `max_failures`."""
+    gap: str | None = None
+    """The `Run.gap` of the last schedule, if that has ended the search after a bug was found."""
 
     @property
     def varied(self) -> list[str]:

@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import msgspec
 
 from paxos_des.cluster.overrides import read_schedule
-from paxos_des.errors import is_runaway
+from paxos_des.errors import NotSimulatedError, is_runaway
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.reproducibility import explain, why_not_reproducible
@@ -65,6 +65,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     error: str | None = None  # the message of a failed assertion, after which nothing was judged
     is_runaway: bool = False  # then the search ends, and so does the chunk
     undecided: tuple[str, ...] = ()  # the checks whose verdict is unknown
+    gap: str | None = None  # see `Run`; it ends the search and the chunk, too
 
 
 class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="chunk"):
@@ -171,15 +172,19 @@ class Worker:
                 findings.append(Finding(seed, error=message))
                 behaviours += bytes(BYTES_PER_BEHAVIOUR)
                 continue
+            except NotSimulatedError as error:
+                findings.append(Finding(seed, gap=str(error)))
+                behaviours += bytes(BYTES_PER_BEHAVIOUR)
+                seeds = range(seeds.start, seed + 1)
+                break
             behaviours += attempt.behaviour.to_bytes(BYTES_PER_BEHAVIOUR, "little")
             steps = max(steps, attempt.steps)
             if isinstance(attempt, Attempt) and attempt.unanswered:
                 unanswered.add(seed)
             if isinstance(attempt, Attempt) and attempt.tolerated:
                 tolerated[seed] = dict(attempt.tolerated)
-            for check in self._config.checks:
-                if attempt.verdicts.get(check, "not checked") == "not checked":
-                    skipped.setdefault(check, set()).add(seed)
+            for check in self._skipped(attempt):
+                skipped.setdefault(check, set()).add(seed)
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
                 if findings[-1].is_runaway:
@@ -199,6 +204,10 @@ class Worker:
                 for check, found in skipped.items()
             },
         )
+
+    def _skipped(self, attempt: Attempt | ScheduledRun) -> list[str]:
+        checks, verdicts = self._config.checks, attempt.verdicts
+        return [one for one in checks if verdicts.get(one, "not checked") == "not checked"]
 
     def _new_files(self) -> Hashes:
         """Return the hashes of the user's files that were imported since the last call."""

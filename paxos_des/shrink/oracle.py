@@ -9,6 +9,7 @@ Runs advance in slices. So one ends early if it cannot win any more, or if the t
 
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from math import inf
 from typing import Any
@@ -18,7 +19,7 @@ import msgspec
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.overrides import check_choice
-from paxos_des.errors import InputError, short_repr
+from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.failure import Failure, is_same_bug
 from paxos_des.failure.failure import cause_of
 from paxos_des.failure.possible_runs import (
@@ -278,7 +279,7 @@ class Oracle:
         env, slice_us, slices, events = simulation.env, 1_000, 0, 0
         choices.now_us = lambda: env.now
         try:
-            with simulation.repeatable_finalizers():
+            with simulation.repeatable_finalizers(), suppress(NotSimulatedError):  # ends the run
                 simulation.start()
                 while (
                     not env.has_stopped and env.now < scenario.horizon_us and events <= events_max
