@@ -90,7 +90,7 @@ class Probe:
         self.timers.pop(timer, None)
 
     def wake(self, timer: Timer) -> None:
-        run_loop_once(self.runtime.node, timer)
+        run_loop_once(self.runtime.node, self.runtime.timer_names.name_of(timer))
 
     def record(self, kind: type, fields: tuple[Any, ...]) -> None:
         if kind is LearnEvent:

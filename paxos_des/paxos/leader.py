@@ -478,3 +478,7 @@ class Leader(Node):
         if self.catch_up.asked is None:
             self.catch_up.begin(None)
         self.proposer.fill(old)
+
+    def on_request(self, request: Any) -> None:  # noqa: ANN401 - `paxos_des.Request`
+        """Handle a request for a subclass that overrides this; else `on_message` gets it."""
+        self._on_request(Command(*request))

@@ -51,9 +51,7 @@ class Inbox:
             received = self._next()
             if received is None:
                 if found.timeout is not None:
-                    self._node.host.set_timer(
-                        TIMEOUT, *_microseconds(found.timeout), is_steady=False
-                    )
+                    Node.set_timer(self._node, TIMEOUT, _seconds(found.timeout))
                 return
 
     def _next(self) -> tuple[NodeId, Any] | None:
@@ -69,7 +67,7 @@ class Inbox:
         return None
 
 
-def _microseconds(seconds: object) -> tuple[int, int]:
+def _seconds(seconds: object) -> float:
     if not isinstance(seconds, int | float) or not isfinite(seconds):
         refuse_argument("receive", "a timeout in seconds", seconds)
-    return (round(seconds * 1_000_000),) * 2
+    return seconds

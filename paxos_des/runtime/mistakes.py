@@ -34,7 +34,11 @@ def refuse_shared_state(kind: type[Node]) -> None:
     """Explain attributes of a class that all of its nodes would share."""
     for one in kind.__mro__[: kind.__mro__.index(Node)]:
         for name, value in vars(one).items():
-            is_setting = name.startswith("__") or name in ("invariants", "operations")
+            is_setting = name.startswith("__") or name in (
+                "invariants",
+                "operations",
+                "timer_loops",
+            )
             is_setting |= name == "params" and isinstance(value, dict)
             if isinstance(value, (list, dict, set, bytearray, deque)) and not is_setting:
                 message = (

@@ -24,6 +24,7 @@ class Roster:
     ) -> None:
         self.names = names
         self.horizon_us = horizon_us
+        self.has_long_timer = False  # a node has set one that a shorter horizon would refuse
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.
@@ -92,6 +93,11 @@ class Roster:
                 platform.record(
                     ErrorEvent, (invariant_name(function), function.__name__, text, calls)
                 )
+
+
+@lru_cache(maxsize=1024)
+def peers_of(name: NodeId, names: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
+    return tuple(one for one in names if one != name)
 
 
 @lru_cache(maxsize=256)

@@ -7,29 +7,32 @@ raised as an exception, like any other exception in a node.
 
 # ruff: noqa: ANN401 - messages, timers and values of any protocol
 
-from collections.abc import Callable, Iterable, Sequence
+import sys
+from collections.abc import Callable, Iterable
 from contextvars import copy_context
 from typing import Any
 
 from paxos_des.names import NodeId
-from paxos_des.node import Node, Request, TimerLoop, Write
+from paxos_des.node import Node, Request, Write
 from paxos_des.node.params import GIVEN_PARAMS
 from paxos_des.runtime import messages
 from paxos_des.runtime.events import LearnEvent, PrimaryEvent
 from paxos_des.runtime.inbox import TIMEOUT, Inbox
 from paxos_des.runtime.mistakes import (
+    SHORT_US,
     refuse_argument,
     refuse_no_request,
     refuse_result,
     refuse_shared_state,
     refuse_wrong_time,
 )
+from paxos_des.runtime.own_methods import own_methods
 from paxos_des.runtime.platform import Platform
-from paxos_des.runtime.roster import Roster
+from paxos_des.runtime.roster import Roster, peers_of
 from paxos_des.runtime.stored_values import WatchedValues
 from paxos_des.runtime.timers import Timer, TimerNames
 from paxos_des.values import copy_of, fields_of, recorded
-from paxos_des.values.classes import SIMPLE
+from paxos_des.values.classes import SIMPLE, is_of_package
 from paxos_des.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
 
 INDEX_END = 1_000_000
@@ -41,19 +44,22 @@ NodeFactory = Callable[[], Node | type[Node]]
 class Runtime:
     """Runs one life of a node, and is its `host`.
 
-    `create` returns the node, or only its class. Of a class, the runtime makes the node, gives it
-    `nodes` and `peers`, and passes requests to `on_request` or `run`. It is then *strict*: it also
-    refuses what is legal but most likely wrong, see `mistakes`.
+    `create` returns the node, or only its class. Of a class, the runtime makes the node, and calls
+    `__init__` when it starts. For all nodes, it refuses what is legal but most likely wrong: see
+    `mistakes`.
     """
 
     __slots__ = (
-        "_at_once", "has_started", "inbox", "is_strict", "leader", "name", "node", "on_end",
-        "platform", "roster", "timer_names", "watched",
+        "_at_once", "_has_run", "_opens_requests", "has_made_node", "has_started", "inbox",
+        "leader", "loop_timers", "name", "node", "on_end", "platform", "roster", "timer_names",
+        "watched",
     )  # fmt: skip
 
     def __init__(self, create: NodeFactory, platform: Platform, roster: Roster) -> None:
         self.name, self.platform, self.roster = platform.name, platform, roster
-        self.has_started = self.is_strict = False
+        self.has_started = self.has_made_node = self._has_run = False
+        self._opens_requests = False  # the node gets a `Request`, not the message of the client
+        self.loop_timers: tuple[Timer, ...] = ()  # they resume a timer loop, without `on_timer`
         self.inbox: Inbox | None = None  # if the node has `run` in place of handlers
         self.leader: NodeId | None = None
         self.on_end: Callable[[], object] | None = None  # called when this life is discarded
@@ -71,19 +77,18 @@ class Runtime:
             GIVEN_PARAMS.set(roster.params)
         node = create()
         if not isinstance(node, Node):
-            self.is_strict = True
+            self.has_made_node = self._has_run = self._opens_requests = True
             node = node.__new__(node)
-            node.nodes = roster.names
-            node.peers = tuple(one for one in roster.names if one != self.name)
+        elif not is_of_package(type(node)):
+            self._has_run, self._opens_requests, _ = own_methods(type(node))  # type: ignore[arg-type]
         node.name, node.host = self.name, self
+        if self.has_made_node or not hasattr(node, "nodes"):
+            node.nodes = roster.names
+        if self.has_made_node or not hasattr(node, "peers"):
+            node.peers = peers_of(self.name, roster.names)
         if node.invariants:
             roster.add_invariants(node.invariants)
         return node
-
-    @property
-    def timer_loops(self) -> Sequence[TimerLoop]:
-        """Those that the node has set in `__init__`, if that has run."""
-        return () if self.is_strict else self.node.timer_loops
 
     # What the platform calls.
 
@@ -95,24 +100,38 @@ class Runtime:
             self.watched.watch_item(item, storage)
 
     def start(self, *, is_restart: bool = False) -> None:
-        node, run = self.node, None
-        if self.is_strict:
-            if not is_restart:
-                refuse_shared_state(type(node))
+        node = self.node
+        if not (is_restart or is_of_package(type(node))):
+            refuse_shared_state(type(node))
+        if self.has_made_node:
             node.__init__()  # type: ignore[misc] # with a name, a host and what was stored
-            run = getattr(node, "run", None)
+        run = getattr(node, "run", None) if self._has_run else None
         self.has_started = True
         if run is None:
             self.call(node.on_restart if is_restart else node.on_start)
         else:
             self.inbox = Inbox(node, run())
             self.call(self.inbox.resume, None)
+        if node.timer_loops:
+            self._find_loop_timers()
+
+    def _find_loop_timers(self) -> None:
+        """Find the timers of all loops, except those that `on_timer` passes to `wake_loop`. In a
+        subclass of a role, it does so for the role's loops.
+        """
+        node = self.node
+        is_users = not is_of_package(type(node))
+        if is_users and own_methods(type(node)).wakes_loops:  # type: ignore[arg-type] # it is hashable
+            return
+        for _, steps in node.timer_loops:
+            if not (is_users and str(getattr(steps, "__module__", "")).startswith("paxos_des.")):
+                self.loop_timers += (self.timer_names.timer_of(next(steps(node))),)
 
     def on_message(self, sender: NodeId, message: Any) -> None:
         roster = self.roster
         if roster.copied_types and type(message) in roster.copied_types:
             message = copy_of(message)
-        if self.is_strict and type(message) is messages.Request:
+        if self._opens_requests and type(message) is messages.Request:
             command = message.command
             message = Request(command.client, command.sequence, command.operation)
             if self.inbox is None:
@@ -120,7 +139,7 @@ class Runtime:
                 return
         if self.inbox is not None:
             self.inbox.put(sender, message)
-        elif (result := self.node.on_message(sender, message)) is not None and self.is_strict:  # type: ignore[func-returns-value]
+        elif (result := self.node.on_message(sender, message)) is not None:  # type: ignore[func-returns-value]
             refuse_result(self.node.on_message, result)
         if self.watched or roster.invariants:
             self.after_event()
@@ -129,15 +148,18 @@ class Runtime:
         if self.inbox is not None and timer == TIMEOUT:
             self.call(self.inbox.resume, (None, None))
             return
+        if timer in self.loop_timers:  # the platform has no process that waits for it
+            self.call(self.platform.wake, timer)
+            return
         name = self.timer_names.name_of(timer) if self.timer_names else timer
-        if (result := self.node.on_timer(name)) is not None and self.is_strict:  # type: ignore[func-returns-value]
+        if (result := self.node.on_timer(name)) is not None:  # type: ignore[func-returns-value]
             refuse_result(self.node.on_timer, result)
         if self.watched or self.roster.invariants:
             self.after_event()
 
     def call(self, handler: Callable[..., object], *arguments: Any) -> None:
         """Call any other handler of the node."""
-        if (result := handler(*arguments)) is not None and self.is_strict:
+        if (result := handler(*arguments)) is not None:
             refuse_result(handler, result)
         if self.watched or self.roster.invariants:
             self.after_event()
@@ -153,7 +175,7 @@ class Runtime:
         """Break reference cycles, so that this life is freed without a garbage collection."""
         if self.on_end is not None:
             self.on_end()
-        if not (self.is_strict or self.roster.invariants):  # else a test may have kept the node
+        if not (self.has_made_node or self.roster.invariants):  # else a test may have kept it
             vars(self.node).clear()
         self.roster.runtimes.pop(self.name, None)
 
@@ -165,9 +187,10 @@ class Runtime:
             self.roster.on_action()
         if type(message) not in CONSTANT_STRUCTS:
             message = self._copy_to_send(message)
-        if type(to) is str and not self.is_strict:
+        # A protocol that creates its nodes also has messages to clients, and an order of its own.
+        if type(to) is str and not self.has_made_node:
             to = (to,)
-        elif self.is_strict or type(to) is not tuple:
+        elif self.has_made_node or type(to) is not tuple:
             to = self.roster.targets(to)
             if not to:
                 return
@@ -229,10 +252,17 @@ class Runtime:
     def set_timer(self, timer: Any, low_us: int, high_us: int, *, is_steady: bool) -> None:
         if self.roster.on_action is not None:
             self.roster.on_action()
-        if self.is_strict or type(timer) is not Timer:
+        # A `Timer` in microseconds has a time of the scenario, which may be 0 or very long.
+        if not (0 < low_us <= high_us and low_us <= SHORT_US) and (
+            type(timer) is not Timer
+            or not 0 <= low_us <= high_us
+            or sys._getframe(1).f_code is Node.set_timer.__code__
+        ):
             refuse_wrong_time(timer, low_us, high_us, self.roster.horizon_us)
+            self.roster.has_long_timer |= low_us > SHORT_US
             if high_us == 0:
                 self._count_timer_at_once()
+        if type(timer) is not Timer:
             timer = self.timer_names.timer_of(timer)
         self.platform.set_timer(timer, low_us, high_us, is_steady=is_steady)
 
@@ -305,8 +335,8 @@ class Runtime:
     def random_seed(self) -> int | str:
         return self.platform.random_seed()
 
-    def wake(self, timer: Timer) -> None:
-        self.platform.wake(timer)
+    def wake(self, timer: object) -> None:
+        self.platform.wake(self.timer_names.timer_of(timer))
 
     def start_process(self, steps: object, name: str | None) -> str:
         return self.platform.start_process(steps, name)

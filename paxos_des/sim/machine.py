@@ -103,7 +103,7 @@ class Machine:
         if self.is_idle or self._has_started:
             return
         self._has_started = True
-        self.handle(partial(self.runtime.start, is_restart=self._lives > 0))
+        self.handle(partial(self.processes.start_node, is_restart=self._lives > 0))
 
     # The path of a message: `Node.send`, `Runtime.send` and `Network.send` at the sender; then
     # `Machine.receive`, `Processes._serve`, `Runtime.on_message` and `Node.on_message` at

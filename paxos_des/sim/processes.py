@@ -1,7 +1,7 @@
 """The SimPy processes of a node, for one life.
 
 - The *main* process handles one message or timer after another.
-- A *timer loop* is part of a role, such as a leader's heartbeat sender: see `TimerLoop`.
+- A *timer loop* is part of a node, such as a leader's heartbeat sender: see `TimerLoop`.
 - Any other process was started with `Node.start_process`.
 
 A crash interrupts them all. Protocol code yields timers; this module turns them into SimPy events.
@@ -41,16 +41,19 @@ class Processes:
         self._sleeping: dict[Timer, NodeProcess] = {}  # likewise, of `start`
         self._started = 0
         self.main = NodeProcess(machine.env, self._serve(), machine.name)
-        for name, loop in machine.runtime.timer_loops:
-            self._add(name, self._run_loop(name, loop(machine.node)))
+        if not machine.runtime.has_made_node:  # else its `__init__` has not run
+            self._start_loops()
+
+    def start_node(self, *, is_restart: bool) -> None:
+        """Start the node, and the timer loops that it has set by then."""
+        self._machine.runtime.start(is_restart=is_restart)
+        if self._machine.node.timer_loops and not self._is_over:
+            self._start_loops()
 
     def _serve(self) -> Steps:  # noqa: C901, PLR0912 - a call for each message would cost time
         """Handle one message or timer after another: the main process."""
         machine = self._machine
         env, trace, runtime = machine.env, machine.network.trace, machine.runtime
-        # While these are empty, `Runtime.on_message` only passes a message on to a role.
-        copied, invariants = runtime.roster.copied_types, runtime.roster.invariants
-        watched, is_role = runtime.watched, not runtime.is_strict
         inbox = Event(env)
         while True:
             waiting = inbox.callbacks
@@ -65,11 +68,7 @@ class Processes:
             else:
                 inbox = Event(env)
             try:
-                if type(item) is SendEvent and is_role and not (copied or invariants):
-                    runtime.node.on_message(item.node, item.message)
-                    if watched:
-                        runtime.after_event()
-                elif type(item) is SendEvent or type(item) is DuplicateEvent:
+                if type(item) is SendEvent or type(item) is DuplicateEvent:
                     runtime.on_message(item.node, item.message)
                 elif type(item) is partial:
                     item()
@@ -79,6 +78,9 @@ class Processes:
                     trace.add(TimerEvent, env._now, machine.name, item)
                     if self._sleeping and item in self._sleeping:
                         self._sleeping[item].resume()
+                    elif item in runtime.loop_timers:
+                        self.wake(item)
+                        runtime.after_event()
                     else:
                         runtime.on_timer(item)
             except BaseException as error:  # noqa: BLE001 - a bug of the protocol, also `exit()`
@@ -95,17 +97,23 @@ class Processes:
 
     # Timer loops.
 
+    def _start_loops(self) -> None:
+        node = self._machine.node
+        for name, loop in node.timer_loops:
+            if name not in self.others:
+                self._add(name, self._run_loop(name, loop(node)))
+
     def wake(self, timer: Timer) -> None:
         """Resume the timer loop that waits for a timer, unless it has ended."""
         name = self._loops.pop(timer, None)
         if name is not None and self.others[name].is_alive:
             self.others[name].resume()
 
-    def _run_loop(self, name: str, loop: Generator[Timer, None, None]) -> Steps:
-        env = self._machine.env
+    def _run_loop(self, name: str, loop: Generator[object, None, None]) -> Steps:
+        env, names = self._machine.env, self._machine.runtime.timer_names
         with suppress(Interrupt):
             for timer in loop:
-                self._loops[timer] = name
+                self._loops[names.timer_of(timer)] = name
                 yield Event(env)
 
     # Processes that the node starts.

@@ -83,9 +83,9 @@ class LiveCluster:
         horizon of the scenario, if that is later.
         """
         scenario, end_us = self.scenario, self.now_us + 1
-        # A strict runtime refuses long timers that would fire after the horizon.
-        limits_timers = any(one.runtime.is_strict for one in self.cluster.machines.values())
-        if limits_timers or scenario.nemesis or scenario.liveness_deadline_us:
+        is_own = any(one.runtime.has_made_node for one in self.cluster.machines.values())
+        has_long_timer = self.cluster.roster.has_long_timer  # a short run would refuse it
+        if is_own or has_long_timer or scenario.nemesis or scenario.liveness_deadline_us:
             end_us = max(end_us, scenario.horizon_us)
         return simulate(
             scenario.replace(horizon_us=end_us), seed=self._seed, schedule=self._injections

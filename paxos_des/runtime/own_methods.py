@@ -1,0 +1,55 @@
+"""Which methods the runtime calls of a node that its protocol has created, such as a role of Paxos.
+
+A subclass of a role may have a helper that happens to be named `run` or `on_request`. The runtime
+leaves a method alone if the class calls it itself.
+"""
+
+from collections.abc import Iterator
+from functools import lru_cache
+from inspect import signature, unwrap
+from types import CodeType
+from typing import NamedTuple
+
+from paxos_des.values.classes import is_of_package
+
+
+class OwnMethods(NamedTuple):
+    """What the user's part of a class asks for."""
+
+    has_run: bool
+    has_on_request: bool
+    wakes_loops: bool
+    """It calls `wake_loop`, so its `on_timer` expects the timers of its loops."""
+
+
+@lru_cache(maxsize=256)
+def own_methods(kind: type) -> OwnMethods:
+    classes = [one for one in kind.__mro__[:-1] if not is_of_package(one)]
+    methods = [
+        (name, set(_names_in(value))) for one in classes for name, value in vars(one).items()
+    ]
+
+    def is_handler(name: str, arguments: int) -> bool:
+        if not any(other == name for other, _ in methods):
+            return False
+        try:
+            signature(getattr(kind, name)).bind(kind, *[None] * arguments)
+        except (TypeError, ValueError):
+            return False
+        return not any(name in used for other, used in methods if other != name)
+
+    receives = any(name == "run" and "receive" in used for name, used in methods)
+    return OwnMethods(
+        has_run=receives or is_handler("run", 0),
+        has_on_request=is_handler("on_request", 1),
+        wakes_loops=any("wake_loop" in used for _, used in methods),
+    )
+
+
+def _names_in(value: object) -> Iterator[str]:
+    """Return the attributes and global names that a function uses."""
+    code = getattr(unwrap(value), "__code__", None) if callable(value) else value
+    if isinstance(code, CodeType):
+        yield from code.co_names
+        for constant in code.co_consts:
+            yield from _names_in(constant)
