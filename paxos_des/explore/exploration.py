@@ -6,18 +6,16 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, redirect_stdout
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from paxos_des.checks.check import Verdict
-from paxos_des.errors import InputError
 from paxos_des.explore.breadth_first import BreadthFirst
 from paxos_des.explore.judge import Judge, ViolatedError
 from paxos_des.explore.local_states import LocalStates
 from paxos_des.explore.moves import Moves
 from paxos_des.explore.playback import describe_node_step, failure_of_steps
-from paxos_des.explore.probe import place_in_class
 from paxos_des.explore.scope import Budget, Scope
 from paxos_des.failure import Failure
 from paxos_des.names import NodeId
@@ -27,7 +25,6 @@ from paxos_des.sim.trace import Trace
 from paxos_des.simulation.scheduled_run import scheduled_choices
 from paxos_des.simulation.simulation import Simulation
 from paxos_des.simulation.untested import warn_of_unused_classes
-from paxos_des.workers.shipment import fingerprint_of
 
 TICKS_PER_LOOK = 500
 
@@ -44,6 +41,8 @@ class Exploration:
         Whether all schedules of the scope were covered.
     states
         How many states of the cluster were visited.
+    scope
+        What was searched. Its `not_covered` names each limit that applies.
     histories
         Each outcome that a schedule has at some time: what each node has learned, by slot.
     steps
@@ -102,8 +101,6 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     warn_of_unused_classes(scope.scenario)
     limits = _Limits(max_seconds, max_memory_mib, lambda: on_progress(len(search.visited)))
     simulation = Simulation(scope.scenario, scheduled_choices(scope.scenario), Trace("nothing"))
-    local = LocalStates(scope, simulation.cluster, limits.tick)
-    judge = Judge(scope, local)
     needed: set[tuple[int, int, int]] | None = None if full else set()
 
     def result(
@@ -114,24 +111,28 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         **found: Any,  # noqa: ANN401
     ) -> Exploration:
         histories = tuple(_by_node(local, facts) for facts in judge.histories)
+        unseen = dict.fromkeys((*scope.unseen, *local.shared.unseen, *judge.unseen()))
+        covered = replace(scope, unseen=tuple(unseen))
         return Exploration(
-            verdict, reason, complete, len(search.visited), scope, histories, **found
+            verdict, reason, complete, len(search.visited), covered, histories, **found
         )
 
     try:
         with (
-            _without_shared_state(scope.scenario),
             _few_collections(),
             Path(os.devnull).open("w", encoding="utf-8") as nowhere,
             redirect_stdout(nowhere),
             simulation.guarded(),
         ):
+            local = LocalStates(scope, simulation.cluster, limits.tick)
+            judge = Judge(scope, local)
             while True:
                 moves = Moves(scope, local, needed, limits.tick)
                 search = BreadthFirst(scope, local, judge, moves)
                 search.run(limits.tick)
                 if not moves.correct_guesses():
                     break
+            local.shared.require_unchanged()
         for violation in simulation.suite.violations:  # the guard has ended a handler
             return result("unknown", violation.message)
     except _LimitError as error:
@@ -155,22 +156,6 @@ def _by_node(local: LocalStates, facts: frozenset[int]) -> dict[NodeId, dict[int
     for node, slot, value in sorted((local.facts[one] for one in facts), key=lambda one: one[:2]):
         found.setdefault(node, {})[slot] = value
     return found
-
-
-@contextmanager
-def _without_shared_state(scenario: Scenario) -> Iterator[None]:
-    """Refuse a protocol that changes its module or its classes: all schedules would share that."""
-    before = fingerprint_of([scenario.protocol]).digest
-    try:
-        yield
-    finally:
-        if fingerprint_of([scenario.protocol]).digest != before:
-            kind = scenario.definition.classes[0]
-            message = (
-                f"cannot explore {kind.__name__}: it changes a variable of a module or a class "
-                f"({place_in_class(kind, 'global')}); keep all state in the nodes"
-            )
-            raise InputError(message)
 
 
 @contextmanager

@@ -1,12 +1,15 @@
 """The checks of a search. What they remember is a part of each state."""
 
+from collections.abc import Hashable, Iterator
 from copy import deepcopy
 from functools import cache
 from typing import Any
 
 from paxos_des.errors import InputError, short_repr
 from paxos_des.explore.local_states import LocalStates, Numbering
+from paxos_des.explore.probe import Probe
 from paxos_des.explore.scope import Scope
+from paxos_des.runtime.node_copies import Walk
 from paxos_des.values import same_value, state_key
 
 
@@ -29,8 +32,8 @@ class Judge:
         self.histories: Numbering[frozenset[int]] = Numbering()  # each is a set of facts
         self.histories.number(frozenset(), frozenset())
         self._seen: Numbering[dict[Any, tuple[Any, ...]]] = Numbering()
+        self._probes: dict[int, tuple[Probe, Hashable]] = {}  # by state, with its first key
         self._number_seen()
-        self._probe = cache(lambda state: local.probe(local.lives[state]))
         self.learn, self.watch = cache(self._learn), cache(self._watch)
 
     def _learn(self, history: int, facts: tuple[int, ...]) -> int:
@@ -43,11 +46,32 @@ class Judge:
                 raise ViolatedError(check, f"slot {slot}: {other} learned {values}")
         return self.histories.number(known, known)
 
+    def _probe(self, state: int) -> Probe:
+        if state not in self._probes:
+            probe = self._local.probe(self._local.lives[state])
+            self._probes[state] = probe, probe.key(self._local.shared.objects)
+        return self._probes[state][0]
+
+    def unseen(self) -> Iterator[str]:
+        """Name what the invariants have done that the search does not follow."""
+        remembered = Walk()
+        remembered.key([list(one.values()) for one in self._seen], "")
+        for probe, key in self._probes.values():
+            parts = Walk(self._local.shared.objects, probe.runtime)
+            if probe.key(self._local.shared.objects) != key:
+                yield "what invariants change in nodes"
+            parts.key(probe.runtime.node, "")
+            if any(one in remembered.seen for one in parts.seen):
+                yield "later changes of what invariants keep of a node without a copy"
+
     def _watch(self, seen: int, states: tuple[int, ...]) -> int:
         probes = list(map(self._probe, states))
         self._roster.runtimes = {probe.name: probe.runtime for probe in probes}
         self._roster.invariants = deepcopy(self._seen[seen])
         self._roster.check_invariants(probes[0])
+        self._local.shared.require_unchanged()
+        for probe in probes:
+            probe.require_supported("an invariant")
         if probes[0].error is not None:
             raise ViolatedError(*probes[0].error)
         return self._number_seen()
@@ -56,7 +80,7 @@ class Judge:
         keys = []
         for function, seen in self._roster.invariants.items():
             try:
-                keys.append(state_key(seen))
+                keys.append((state_key(seen), Walk().key(seen, "it")))  # the first refuses nodes
             except TypeError as error:
                 place = f"{function.__code__.co_filename}, line {function.__code__.co_firstlineno}"
                 message = f"cannot explore the dict of {function.__name__}: {error} ({place})"

@@ -9,13 +9,16 @@ from functools import cache
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.errors import InputError
 from paxos_des.explore.probe import Probe
 from paxos_des.explore.scope import Scope
+from paxos_des.explore.shared_state import SharedState
 from paxos_des.names import NodeId
 from paxos_des.node import Node, Write
 from paxos_des.runtime.client import Client
+from paxos_des.runtime.node_copies import Walk
 from paxos_des.runtime.roster import Roster
-from paxos_des.values import state_key, value_key
+from paxos_des.values import value_key
 
 T = TypeVar("T")
 
@@ -76,10 +79,14 @@ class LocalStates:
         self._cluster, self._scope, self._tick = cluster, scope, tick
         self._operations = scope.operations(scope.seed)
         self._roster = self.new_roster()
+        self._contents: dict[int, Hashable] = {}  # the key of each input's content
+        self.shared = SharedState(scope.scenario)
 
     def new_roster(self) -> Roster:
         roster = self._cluster.roster
-        return Roster(roster.names, roster.horizon_us, roster.params)
+        new = Roster(roster.names, roster.horizon_us, roster.params)
+        new.links = roster.links
+        return new
 
     def probe(self, life: Life) -> Probe:
         """Return a new node in a state."""
@@ -97,6 +104,7 @@ class LocalStates:
             else:
                 probe.timers.pop(content, None)
                 probe.handle(runtime.on_timer, content)
+        self.shared.require_unchanged()
         return probe
 
     def _create(self, name: NodeId) -> Node | type[Node]:
@@ -109,10 +117,15 @@ class LocalStates:
     def last_effect(self, life: Life) -> Effect:
         """Return the effect of the last input of a life, or of its start."""
         probe, node = self.probe(life), life.node
+        for number in life.inputs[-1:]:
+            content = self.inputs[number].content
+            if key_of_data(content) != self._contents[number]:
+                message = f"cannot explore {node}: it changes a frozen {type(content).__name__}"
+                raise InputError(message)
         if probe.error is not None:
             return Effect((), error=probe.error)
         stored = _key_of_disk(probe.disk) if self._scope.budget.crashes else None
-        state = self.lives.number((node, probe.key(), stored), life)
+        state = self.lives.number((node, probe.key(self.shared.objects), stored), life)
         if state not in self.timers:
             self.timers[state] = [
                 self._input(node, "", one) for one in sorted(probe.timers, key=repr)
@@ -125,7 +138,10 @@ class LocalStates:
         return Effect((state,), sent, facts, len(probe.cuts), probe.has_answer)
 
     def _input(self, node: NodeId, sender: NodeId, content: object) -> int:
-        return self.inputs.number((node, sender, state_key(content)), Input(node, sender, content))
+        key = key_of_data(content)
+        number = self.inputs.number((node, sender, key), Input(node, sender, content))
+        self._contents[number] = key
+        return number
 
     def _longer(self, state: int, number: int) -> Life:
         node, disk, inputs = self.lives[state]
@@ -177,4 +193,13 @@ class LocalStates:
 def _key_of_disk(disk: list[Write]) -> Hashable:
     storage = Node().storage
     storage.restore(disk)
-    return state_key(tuple(map(tuple, storage.content())))
+    return key_of_data(tuple(map(tuple, storage.content())))
+
+
+def key_of_data(data: object) -> Hashable:
+    """Return the key of a message or of what is stored, with attributes that are no fields."""
+    try:
+        return Walk().key(data, type(data).__name__)
+    except TypeError as error:
+        message = f"cannot explore {error}"
+        raise InputError(message) from None

@@ -2,14 +2,13 @@
 
 from collections.abc import Iterator, Sequence
 
-from paxos_des.explore.local_states import Input
+from paxos_des.explore.local_states import Input, key_of_data
 from paxos_des.explore.moves import NodeStep
 from paxos_des.explore.scope import Scope
 from paxos_des.failure import Failure
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action
 from paxos_des.simulation.scheduled_run import run_scheduled
-from paxos_des.values import state_key
 
 EVENTS_PER_STEP = 8
 """At most a handler, a crash, a restart, and their fsyncs."""
@@ -80,13 +79,13 @@ class _Playback:
         yield from self._fsyncs()
 
     def _handle(self, step: NodeStep, given: Input) -> Iterator[tuple[Action, list[int]]]:
-        wanted = given.sender, state_key(given.content)
+        wanted = given.sender, key_of_data(given.content)
 
         def matches() -> list[int]:
             places = self._find("deliver" if given.sender else "timer", given.node)
             events = self._events
             return [
-                at for at in places if (events[at].peer, state_key(events[at].content)) == wanted
+                at for at in places if (events[at].peer, key_of_data(events[at].content)) == wanted
             ]
 
         places = sorted(matches(), key=lambda at: self._events[at].number in self._copies)

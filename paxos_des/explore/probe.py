@@ -4,7 +4,7 @@
 
 import inspect
 import re
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Container, Hashable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NoReturn
@@ -44,6 +44,7 @@ class Probe:
         self.cuts: list[tuple[int, int]] = []
         self.error: tuple[str, str] | None = None  # a check and its message
         self.has_answer = False
+        self.unsupported: _UnsupportedError | None = None  # even if the node has caught it
         self.runtime = Runtime(create, self, roster)
         roster.invariants.clear()  # they need all nodes: see `Judge`
 
@@ -56,16 +57,25 @@ class Probe:
             raise
         except BaseException as error:  # noqa: BLE001 - a bug of the protocol
             _, text, calls = describe_exception(error)
-            if isinstance(error, _UnsupportedError) or DIFFERS in text:
+            if DIFFERS in text:
                 _refuse(self.name, str(error).partition(":")[0], calls)
             self.error = "no-exceptions", f"{self.name}: {text}"
+        self.require_supported(self.name)
         while self.outbox is not None and self.outbox.is_pending:
             self.cuts.append((len(self.sent), len(self.learned)))
             self.outbox.end_write()
 
-    def key(self) -> Hashable:
+    def require_supported(self, what: str) -> None:
+        if self.unsupported is not None:
+            _refuse(what, str(self.unsupported), describe_exception(self.unsupported)[2])
+
+    def _unsupported(self, why: str) -> NoReturn:
+        self.unsupported = _UnsupportedError(why)
+        raise self.unsupported
+
+    def key(self, shared: Container[int]) -> Hashable:
         try:
-            return node_key(self.runtime), frozenset(self.timers)
+            return node_key(self.runtime, shared), frozenset(self.timers)
         except TypeError as error:
             place = place_in_class(type(self.runtime.node), re.findall(r"\w+", str(error))[1])
             message = f"cannot explore {error} ({place})"
@@ -111,22 +121,18 @@ class Probe:
         return 0
 
     def now_us(self) -> int:
-        _unsupported("it reads the time")
+        self._unsupported("it reads the time")
 
     def random_seed(self) -> int:
-        _unsupported("it draws random numbers")
+        self._unsupported("it draws random numbers")
 
     def start_process(self, *_: Any, **__: Any) -> NoReturn:
-        _unsupported("it has a process, whose state cannot be compared")
+        self._unsupported("it has a process, whose state cannot be compared")
 
     interrupt_process = start_process
 
 
 HANDLER_CALLERS.append(Probe.handle.__code__)
-
-
-def _unsupported(why: str) -> NoReturn:
-    raise _UnsupportedError(why)
 
 
 def _refuse(what: str, why: str, calls: tuple[str, ...]) -> NoReturn:

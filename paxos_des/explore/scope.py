@@ -1,14 +1,19 @@
 """The part of a scenario that a search covers, and the part that it does not."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cached_property
+from inspect import signature
 from typing import Any, NamedTuple
 
+from paxos_des.cluster.cluster import prepare
 from paxos_des.cluster.workload import workload_of
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
+from paxos_des.node import Node
 from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.user_code import homes_of
 from paxos_des.simulation.scheduled_run import (
     allowed_actions,
     scheduled_choices,
@@ -38,6 +43,7 @@ class Scope:
     scenario: Scenario
     budget: Budget
     crashing: tuple[NodeId, ...]  # the nodes that may crash
+    unseen: tuple[str, ...] = ()  # limits that the other fields do not show
 
     @classmethod
     def of(cls, scenario: Scenario, budget: Budget, requests: int | None, crashing: str) -> "Scope":
@@ -55,6 +61,7 @@ class Scope:
             keys["disks"] = "on"
         if budget.duplicates and not allowed_actions(scenario).duplicating:
             keys["duplicate"] = 0.01
+        has_faults = scenario.faults or scenario.nemesis or scenario.random_failures
         scenario = without_timed_faults(scenario).replace(
             requests=requests, stop_when="horizon", **keys
         )
@@ -63,7 +70,7 @@ class Scope:
         if not names:
             expected = "a pattern that matches a running node"
             raise InputError(mismatch("crashing", expected, repr(crashing)))
-        return cls(scenario, budget, names)
+        return cls(scenario, budget, names, ("the faults of the scenario",) if has_faults else ())
 
     @cached_property
     def seed(self) -> int:
@@ -112,5 +119,25 @@ class Scope:
             *([asking] if operations else []),
             f"crashes of {', '.join(('clients', *spared))}",
             "damaged disks, and invariants while a node is down",
+            *self._limits_of_protocol(),
+            *self.unseen,
             "all other checks, such as linearizability and liveness",
         )
+
+    def _limits_of_protocol(self) -> Iterator[str]:
+        scenario, kinds = self.scenario, self.scenario.definition.classes
+        invariants = [one for kind in kinds for one in kind.invariants]
+        if invariants and self.budget.crashes:
+            yield "invariants after a handler that runs before an earlier write is durable"
+        if any(len(signature(one).parameters) > 1 for one in invariants):
+            yield "invariants after an event that changes nothing"
+        links = sum(len(one.places) for one in prepare(scenario).plan.classes)
+        if self.budget.duplicates and len(allowed_actions(scenario).duplicating) < links:
+            yield "duplicates on links that have none in the scenario"
+        if any(kind.on_resume is not Node.on_resume for kind in kinds):
+            yield "pauses and failures that end, which call on_resume"
+        if any(kind.on_nothing is not None for kind in kinds):
+            yield "the adversarial pump, which calls on_nothing"
+        if homes_of(scenario.protocol):
+            yield "other orders of the members of a set, and the identity of equal constants"
+            yield "state outside your code, as in files and installed packages"
