@@ -76,6 +76,15 @@ def is_runaway(message: str) -> bool:
     return message.partition(": ")[2].startswith(f"{RunawayError.__name__}: ")
 
 
+AT_END = ", at the end of the run"
+"""Follows the text of an invariant that held after the last event, but not when the run ended."""
+
+
+def is_at_end(message: str) -> bool:
+    """Return whether this is the message of a violation by such an invariant."""
+    return f"{AT_END} (" in message or message.endswith(AT_END)
+
+
 def describe_exception(error: BaseException) -> tuple[str, str, tuple[str, ...]]:
     """Return the name of the handler that raised an exception, the exception as text, and the calls
     in the protocol's own code, the innermost last: `raft.py, line 42, in on_message`.

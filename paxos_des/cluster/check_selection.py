@@ -9,6 +9,7 @@ import msgspec
 from paxos_des.checks.check import Check, CheckContext, NoErrors
 from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
 from paxos_des.cluster.cluster import once_per_scenario
+from paxos_des.errors import is_at_end
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import VERSION_WITH_CLASSES, Trace
@@ -101,12 +102,12 @@ def _model_for_trace(
     return apply
 
 
-def is_final_check(scenario: Scenario, check: str) -> bool:
+def is_final_check(scenario: Scenario, check: str, message: str = "") -> bool:
     """Whether the verdict of a check depends on when the run ends. A violation of any other check
-    remains one in every longer run.
+    remains one in every longer run. Of an invariant, the message of the violation tells.
     """
     own = (one for one in _protocol_checks(scenario) if type(one).finish is not Check.finish)
-    return check in (*FINAL_CHECKS, *(one.name for one in own))
+    return is_at_end(message) or check in (*FINAL_CHECKS, *(one.name for one in own))
 
 
 def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:

@@ -99,8 +99,9 @@ class Node:
     name, nodes, peers
         The node's name, all nodes of the protocol in a fixed order, and all but this one.
     invariants
-        Functions of the nodes that are up, called after every event. They raise an exception if
-        something is wrong. One with a second parameter gets a dict that lasts as long as the run.
+        Functions of the nodes that are up, called after every event and at the end of the run. They
+        raise an exception if something is wrong. One with a second parameter gets a dict that lasts
+        as long as the run.
     model
         What clients may see: a function that returns, for a state and an operation, the next state
         and the result. The first state is None.

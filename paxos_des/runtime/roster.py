@@ -71,8 +71,12 @@ class Roster:
         for function in functions:
             self.invariants.setdefault(function, ({},) if _wants_dict(function) else ())
 
-    def check_invariants(self, platform: Platform) -> None:
-        """Record which invariants do not hold, once all nodes have started that can."""
+    def check_invariants(
+        self, platform: Platform, left_out: Collection[str] = (), when: str = ""
+    ) -> None:
+        """Record which invariants do not hold, once all nodes have started that can. `left_out`
+        has names of invariants, and `when` follows the text of each error.
+        """
         nodes = []
         for name in self.names:
             runtime = self.runtimes[name]
@@ -82,6 +86,8 @@ class Roster:
             elif runtime.platform.is_up:
                 nodes.append(runtime.node)
         for function, seen in self.invariants.items():
+            if left_out and invariant_name(function) in left_out:
+                continue
             try:
                 found = function(nodes, *seen)
                 if found is not None:
@@ -91,7 +97,7 @@ class Roster:
             except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
                 _, text, calls = describe_exception(error)
                 platform.record(
-                    ErrorEvent, (invariant_name(function), function.__name__, text, calls)
+                    ErrorEvent, (invariant_name(function), function.__name__, text + when, calls)
                 )
 
 

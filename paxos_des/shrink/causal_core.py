@@ -17,6 +17,7 @@ from math import inf
 from time import process_time
 
 from paxos_des.checks.check import Violation
+from paxos_des.errors import is_at_end
 from paxos_des.failure import Failure
 from paxos_des.failure.failure import cause_of
 from paxos_des.names import NodeId, client_name, index_of, leader_name
@@ -176,6 +177,7 @@ class CausalCoreSearch:
             one
             for one in simulation.suite.violations
             if one.check == self._check and cause_of(one.message) == self._cause
+            if not is_at_end(one.message)  # a correct protocol may need the events that are cut
         )
         violation = next(violations, None)
         return None if violation is None else (env, scheduler, violation)

@@ -19,7 +19,7 @@ import msgspec
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.overrides import check_choice
-from paxos_des.errors import InputError, NotSimulatedError, short_repr
+from paxos_des.errors import InputError, NotSimulatedError, is_at_end, short_repr
 from paxos_des.failure import Failure, is_same_bug
 from paxos_des.failure.failure import cause_of
 from paxos_des.failure.possible_runs import (
@@ -121,7 +121,7 @@ class Oracle:
         self.failure = failure
         self.runs, self.events = 1, 0
         self.statistics: dict[str, PassStatistics] = {}
-        self.is_final = is_final_check(scenario, failure.check)
+        self.is_final = is_final_check(scenario, failure.check, failure.message)
         self._runs_max = inf if runs_max is None else runs_max
         self._all_events_max = inf if events_max is None else events_max
         self.ends_at_s = self._stalls_at = inf
@@ -137,7 +137,7 @@ class Oracle:
         if violation is None or not is_same_bug(violation, failure):
             message = f"cannot shrink: the schedule does not violate {short_repr(failure.check)}"
             raise InputError(message)
-        self._cause = cause_of(violation.message)
+        self._cause, self._first = cause_of(violation.message), violation
         self._events_max = LONGER_FACTOR * events + LONGER_EVENTS
         # Whether only runs count that could occur in the scenario: see `possible_runs`.
         self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
@@ -259,6 +259,8 @@ class Oracle:
         self._pass.events += events
         if violation is None or violation.check != self.failure.check:
             return None
+        if not _keeps_end(self.failure.scenario, self._first, scenario, violation):
+            return None
         return (violation.time_us, events) if cause_of(violation.message) == self._cause else None
 
     def _require_time(self) -> None:
@@ -305,6 +307,21 @@ def _bound_of(failure: Failure, used: Schedule) -> NemesisConfig | None:
     if nemesis is None or nemesis.bounded != "yes" or scenario.definition.is_asynchronous:
         return None
     return nemesis if keeps_bound(scenario, nemesis, used) else None
+
+
+def _keeps_end(before: Scenario, first: Violation, scenario: Scenario, found: Violation) -> bool:
+    """Whether an invariant fails at the end of the run only if it did so before, and the nodes have
+    no less time. Otherwise, a correct protocol could fail because the run is cut short.
+    """
+    if not (is_at_end(first.message) and is_at_end(found.message)):
+        return is_at_end(first.message) == is_at_end(found.message)
+    if found.time_us == scenario.horizon_us:
+        return found.time_us >= first.time_us
+    endings = {
+        (one.stop_when, one.grace_period_us, one.nemesis and one.nemesis.until_us)
+        for one in (before, scenario)
+    }
+    return first.time_us < before.horizon_us and len(endings) == 1
 
 
 def _used(schedule: Schedule, choices: WatchedChoices) -> Schedule:

@@ -7,6 +7,7 @@ restarts. Fuzzing strategies use this to explore orders directly.
 `ScheduledRun.schedule` returns a schedule with which `simulate` reproduces the run with delays.
 """
 
+import dataclasses
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
@@ -18,7 +19,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.fault_injector import injection
-from paxos_des.errors import ScenarioError
+from paxos_des.errors import ScenarioError, is_at_end
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.rules import OperationMix
@@ -38,6 +39,7 @@ from paxos_des.sim.event_kinds import EventKind
 from paxos_des.sim.network import message_identity
 from paxos_des.sim.scheduler import Action, Allowed, ScheduledEnvironment, Scheduler
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.run import simulate
 from paxos_des.simulation.signature import TraceSignature
 from paxos_des.simulation.simulation import Simulation
 
@@ -124,6 +126,7 @@ class ScheduledRun:
     operations: tuple[Choice, ...]  # the overrides for what clients requested
     env: ScheduledEnvironment  # knows which events there were
     verdicts: dict[str, Verdict] = field(default_factory=dict)
+    ends_in_time: bool = False  # the events that are left after the last step happen, too
 
     @property
     def end_us(self) -> int:
@@ -157,6 +160,9 @@ class ScheduledRun:
             if times_us is None:
                 gone_us = env.withdrawn_us.get(event.number, self.end_us) - since_us
                 answers = _answers_if_gone(kind, gone_us, default_us, self.scenario.horizon_us)
+                if self.ends_in_time and event.number not in env.withdrawn_us:
+                    after_us = max(default_us, (self.steps + 1) * env.step_us - since_us)
+                    answers = _answers(kind, [after_us], default_us)
             else:
                 delays_us = [None if at_us is None else at_us - since_us for at_us in times_us]
                 answers = _answers(kind, delays_us, default_us)
@@ -182,6 +188,9 @@ def run_scheduled(
     scheduler picks nothing or no event is enabled, or after `steps_max` events (by default, see
     `steps_of`). The seed is that of the clients' operations; nothing else is random. `extend` is
     called with the cluster before it starts. A scheduler that `is_scripted` can run any protocol.
+
+    If an invariant is violated only at the end, the verdict is that of a run with the same steps,
+    after which all other events take their default times.
     """
     scenario = without_timed_faults(scenario) if is_scripted else schedulable(scenario)
     step_us, steps = steps_of(scenario)
@@ -202,8 +211,16 @@ def run_scheduled(
     suite = simulation.suite
     violation = next(iter(suite.violations), None)
     operations = tuple(choices.remembered)
-    return ScheduledRun(
+    run = ScheduledRun(
         scenario, suite.verdict, violation, signature.digest(), operations, env, suite.verdicts
+    )
+    if violation is None or not is_at_end(violation.message):
+        return run
+    # The invariant may only have failed because the steps ran out, and events were left undone.
+    run = dataclasses.replace(run, ends_in_time=True)
+    timed = simulate(scenario, schedule=run.schedule(), record="nothing", checks=checks)
+    return dataclasses.replace(
+        run, verdict=timed.verdict, violation=timed.first_violation, verdicts=timed.verdicts
     )
 
 

@@ -2,11 +2,13 @@
 
 from collections.abc import Collection
 from contextlib import AbstractContextManager, nullcontext
+from functools import partial
 
+from paxos_des.checks.check import NoErrors
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
-from paxos_des.errors import InputError, mismatch
+from paxos_des.errors import AT_END, InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
@@ -48,6 +50,7 @@ class Simulation:
         self.cluster = Cluster(scenario, choices, trace, env)
         self.env = self.cluster.env
         self.suite.stop_on_violation(self.env.stop, stop_at)
+        self._stop_at = stop_at
         self._guard = Guard(self.cluster, is_quiet=is_quiet) if _has_users_code(scenario) else None
 
     def run(self) -> None:
@@ -55,7 +58,9 @@ class Simulation:
         with self.repeatable_finalizers():
             self.start()
             self.advance(self.scenario.horizon_us)
-        self.finish()
+            if self.cluster.roster.invariants and not self.env.has_stopped:
+                self.env._now = self.scenario.horizon_us  # a scheduler may run out of steps before
+            self.finish()
 
     def start(self) -> None:
         """Start all nodes."""
@@ -104,8 +109,30 @@ class Simulation:
 
     def finish(self) -> None:
         """End the trace, and run the checks that need the whole run."""
+        self.check_invariants()
         self.cluster.end()
         self.suite.finish(self.env.now)
+
+    def check_invariants(self) -> None:
+        """Call the invariants for the end of the run, unless a violation or a gap has ended it.
+        Since the last event of a node, time has passed, and nodes may have crashed.
+        """
+        roster, stop_at = self.cluster.roster, self._stop_at
+        if not roster.invariants or self.suite.gap is not None:
+            return
+        is_violated = {check.name: check.violation is not None for check in self.suite.checks}
+        stopping = is_violated if stop_at is None else (*stop_at, NoErrors.name)
+        if any(map(is_violated.get, stopping)):
+            return
+        # One that does not judge the run must not add to its trace.
+        names = self.scenario.definition.invariant_names
+        left_out = [name for name in names if is_violated.get(name, True)]
+        for name in roster.names:
+            machine = self.cluster.machines[name]
+            if machine.is_up and machine.runtime.has_started:
+                with self.guarded():
+                    machine.handle(partial(roster.check_invariants, machine, left_out, AT_END))
+                return
 
     def break_cycles(self) -> None:
         """Free the nodes. The trace and the verdicts remain."""

@@ -5,7 +5,7 @@ from itertools import count, takewhile
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.fault_injector import NOTHING, injection
 from paxos_des.cluster.overrides import check_choice
-from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.errors import InputError, is_at_end, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Slot, Value
 from paxos_des.scenario.faults import fault as parse_fault
@@ -74,16 +74,21 @@ class LiveCluster:
         return tuple(one for one in found if one is not None)
 
     def judge(self) -> tuple[Violation, ...]:
-        """Return all violations, also those of checks that need the whole run."""
+        """Return all violations, also those of checks that need the whole run. The invariants are
+        called as if the run ended now.
+        """
+        self._simulation.check_invariants()
         return self._suite.violations
 
     def to_run(self) -> Run:
         """Repeat everything in an ordinary run, with the same events. It ends after the current
         microsecond; with a nemesis, a `liveness_deadline` or a protocol of one's own, at the
-        horizon of the scenario, if that is later.
+        horizon of the scenario, if that is later. If `judge` has found an invariant violated, a
+        protocol of one's own ends at that time, too.
         """
         scenario, end_us = self.scenario, self.now_us + 1
         is_own = any(one.runtime.has_made_node for one in self.cluster.machines.values())
+        is_own &= not any(is_at_end(one.message) for one in self.violations)
         has_long_timer = self.cluster.roster.has_long_timer  # a short run would refuse it
         if is_own or has_long_timer or scenario.nemesis or scenario.liveness_deadline_us:
             end_us = max(end_us, scenario.horizon_us)

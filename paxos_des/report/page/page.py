@@ -133,7 +133,8 @@ def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None =
         checks = ()  # it is known to pass them
     elif until_us is not None and violation is not None:
         checks = (violation.check,)
-    is_final = any(is_final_check(run.scenario, check) for check in checks)
+    message = "" if violation is None else violation.message
+    is_final = any(is_final_check(run.scenario, check, message) for check in checks)
 
     def extend(cluster: Cluster) -> None:
         limit_trace(cluster)
@@ -141,7 +142,11 @@ def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None =
             run.extend(cluster)
         recorder.watch(cluster)
         if until_us is not None and not is_final:
-            cluster.env.call_at(until_us, lambda _: cluster.env.stop(), None)
+            cluster.env.call_at(until_us, stop, cluster)
+
+    def stop(cluster: Cluster) -> None:
+        cluster.roster.invariants.clear()  # this is not the end of the run
+        cluster.env.stop()
 
     again = simulate(
         run.scenario,
