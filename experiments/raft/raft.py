@@ -132,6 +132,8 @@ class Raft(Node):
 
     def on_message(self, sender: str, message: Message) -> None:
         if message.term > self.current_term:  # All Servers: convert to follower
+            if self.role == "leader" and not isinstance(message, AppendEntries):
+                self.believes(None)  # only an AppendEntries names the successor
             self.save_vote(message.term, None)
             self.role, self.leader = "follower", None
         is_current = message.term == self.current_term
@@ -148,6 +150,8 @@ class Raft(Node):
     # Leader election: section 5.2
 
     def start_election(self) -> None:
+        if self.role == "leader":
+            self.believes(None)
         self.role, self.leader = "candidate", None
         self.save_vote(self.current_term + 1, self.name)
         self.votes = {self.name}

@@ -99,6 +99,9 @@ class FaultInjector:
         self._holds: dict[Hold, dict[int, Any]] = {}
         self._rates_ppm: dict[NodeId, int] = {}
         self._was_failed: dict[Hold, bool] = {}  # before the first of its present holds
+        # Crashes that wait for a write and can be withdrawn, by node and number.
+        self._tentative: dict[NodeId, dict[int, Callable[[], object]]] = {}
+        self._bad_disks: set[NodeId] = set()  # the end of a crash also ends their faults
         self._applied = 0
         self._healings = 0
 
@@ -166,9 +169,50 @@ class FaultInjector:
         self._network.heal_all()
         self.note(NEMESIS, None, "healed")
 
+    @property
+    def primary(self) -> NodeId:
+        """The node that a fault of `primary` affects now."""
+        return self._beliefs.primary()
+
+    def is_safe(self, name: NodeId) -> bool:
+        """Return whether a node is not crashed, and waits for no crash that is sure to come."""
+        machine = self._machines[name]
+        storage = machine.stable_storage
+        if storage is None:
+            return True
+        is_certain = storage.crashes_when != "now" and name not in self._tentative
+        return machine.is_up and not is_certain and not storage.outbox.is_closed
+
+    def apply_tentatively(
+        self, crash: Fault, is_allowed: Callable[[], bool], on_withdrawn: Callable[[], object]
+    ) -> bool:
+        """Let a crash of one node wait for a write. Unless it `is_allowed` then, it is withdrawn,
+        and the run is the same as one without it. If that cannot be, do nothing, and return False.
+        """
+        (name,) = crash.nodes
+        storage = self._machines[name].stable_storage
+        if storage is None or not self.is_safe(name) or name in self._bad_disks:
+            return False
+        earlier = self._tentative[name] if storage.crashes_when != "now" else {}
+        self.apply(crash)
+        self._tentative[name] = earlier | {self._applied: on_withdrawn}
+        storage.may_crash = partial(self._may_crash, name, is_allowed)
+        return True
+
+    def _may_crash(self, name: NodeId, is_allowed: Callable[[], bool]) -> bool:
+        if name not in self._tentative or is_allowed():
+            return True
+        hold = ("crash", (name,))
+        for number, on_withdrawn in self._tentative.pop(name).items():
+            self._holds.get(hold, {}).pop(number, None)
+            on_withdrawn()
+        if not self._holds.get(hold):
+            self._holds.pop(hold, None)
+        return False
+
     def _places(self, fault: Fault) -> list[Place]:
         """Return the nodes, or the directed links, that a fault affects if it happens now."""
-        primary = self._beliefs.primary()
+        primary = self.primary
         if RULES[fault.kind].aim == "node":
             return [(name,) for name in self._roles.nodes(fault, primary)]
         return list(self._roles.links(fault, primary))
@@ -191,6 +235,7 @@ class FaultInjector:
                 self._was_failed[hold] = self._machines[hold[1][0]].is_failed
             self._holds.setdefault(hold, {})[number] = _amount(fault)
             if kind == "crash":
+                self._tentative.pop(hold[1][0], None)
                 self._machines[hold[1][0]].crash(fault.when)
             else:
                 self._set(*hold)
@@ -293,6 +338,8 @@ class FaultInjector:
             detail = fault.amount_us
         else:
             assert machine.disk is not None, name
+            self._bad_disks.add(name)
+            self._tentative.pop(name, None)
             if fault.kind == "corrupt" and not machine.disk.corrupt(detail):
                 return False
             if fault.kind == "misdirected-write":

@@ -9,6 +9,9 @@ moment, the voters that are not crashed, paused or failed are enough for the pro
 voter with a corrupt disk may never restart, so there are only so many that any other one may
 fail too. Clocks run within the drift that leases assume. Faults of links need no bound, because
 they are undone in the end. So is a pause of all nodes together.
+
+If the primary is a voter, nobody knows which one when a fault is drawn. So a drawn fault is checked
+again at its time, and is left out of the run and its schedule if it would exceed the bound.
 """
 
 from collections import Counter
@@ -181,16 +184,24 @@ class FaultTolerance(NamedTuple):
 
 
 class FaultBudget:
-    """The faults up to now, whether they kept the bound, and which ones would keep it next."""
+    """The faults up to now, whether they kept the bound, and which ones would keep it next.
+
+    A fault of `primary` counts as one of the first leader.
+    """
 
     def __init__(self, assumptions: FaultTolerance) -> None:
         self._assumptions = assumptions
-        self._harmed = [(name, 0, assumptions.healed_us) for name in assumptions.failed]
-        self._for_ever: tuple[NodeId, ...] = ()
+        self._harmed = [
+            (name, 0, assumptions.healed_us, Fault(0, "fail")) for name in assumptions.failed
+        ]
+        self._for_ever: list[NodeId] = []
         self._verdicts: dict[frozenset[NodeId], bool] = {}  # of `_is_enough`
         self.is_kept = True
 
-    def allows(self, fault: Fault) -> bool:
+    def allows(self, fault: Fault, is_safe: Callable[[NodeId], bool] | None = None) -> bool:
+        """Return whether a fault keeps the bound. `is_safe` says whose crashes do not count now:
+        they still wait for a write, or the node has restarted at once.
+        """
         known = self._assumptions
         if fault.kind == "clock-rate" and known.drift_ppm is not None:
             return abs(fault.rate_ppm - TRUE_RATE_PPM) <= known.drift_ppm
@@ -207,7 +218,10 @@ class FaultBudget:
             if not rest or not spared:
                 return False
         meanwhile = [
-            name for name, start, end in self._harmed if start <= until_us and from_us <= end
+            name
+            for name, start, end, cause in self._harmed
+            if start <= until_us and from_us <= end
+            if not (is_safe and cause.kind == "crash" and is_safe(name))
         ]
         return self._is_enough((*self._for_ever, *meanwhile, *harmed))
 
@@ -223,9 +237,16 @@ class FaultBudget:
         """Count a fault that is known to keep the bound."""
         if fault.kind in _OF_VOTERS:
             for name in self._voters_of(fault):
-                self._harmed.append((name, *self._span(fault)))
+                self._harmed.append((name, *self._span(fault), fault))
                 if fault.kind in PERMANENT:
-                    self._for_ever += (name,)
+                    self._for_ever.append(name)
+
+    def remove(self, fault: Fault) -> None:
+        """Stop counting a fault: it does not happen after all."""
+        if fault.kind in PERMANENT:
+            for name in (one[0] for one in self._harmed if one[3] is fault):
+                self._for_ever.remove(name)
+        self._harmed = [one for one in self._harmed if one[3] is not fault]
 
     def _voters_of(self, fault: Fault) -> tuple[NodeId, ...]:
         roles = self._assumptions.roles
@@ -260,6 +281,10 @@ def _stream_of(name: str) -> int:
     return stream_id("nemesis", (NEMESIS,), name)
 
 
+def _key(what: dict[str, object]) -> ChoiceKey:
+    return ChoiceKey("nemesis", (NEMESIS,), canonical_json(what), 1)
+
+
 ATTEMPTS = 6
 """How many faults a step draws at most, until one is within the bound."""
 
@@ -282,6 +307,9 @@ class Nemesis:
         self._chooser = chooser
         env = self._env = injector.env
         self._drawn, self._done = FaultBudget(assumptions), FaultBudget(assumptions)
+        self._actual = FaultBudget(assumptions)  # with the nodes that `primary` has meant
+        self._is_voter_primary = self._roles.leaders[0] in self._roles.voters
+        self._overridden_keys = {one.key for one in chooser.origin[1] if one.key.kind == "nemesis"}
         # How many faults had an effect, by kind; of partitions, by shape.
         self.happened: Counter[str] = Counter()
         self._must_be_bounded = self._draw_bounded()
@@ -329,7 +357,7 @@ class Nemesis:
         if self._chooser.has_keys((NEMESIS,)):
             fault = self._overridden(step, fault)
         if fault is not None:
-            self._env.call_at(max(fault.at_us, self._env.now), self._let_happen, fault)
+            self._env.call_at(max(fault.at_us, self._env.now), self._let_happen, (step, fault))
 
     def _overridden(self, step: int, fault: Fault | None) -> Fault | None:
         """Return the fault that the schedule has for a step. It may exceed the bound."""
@@ -369,12 +397,51 @@ class Nemesis:
         return random.bits(_stream_of(name), count) * size >> 64
 
     def _answer(self, what: dict[str, object], drawn: str, default: str) -> str:
-        key = ChoiceKey("nemesis", (NEMESIS,), canonical_json(what), 1)
-        return str(self._chooser.resolve(key, drawn, default))
+        return str(self._chooser.resolve(_key(what), drawn, default))
 
-    def _let_happen(self, fault: Fault) -> None:
-        if self._env.now < self._model.until_us and self._injector.apply(fault):
+    def _let_happen(self, it: tuple[int, Fault]) -> None:
+        step, fault = it
+        if self._env.now >= self._model.until_us:
+            return
+        if self._is_voter_primary and fault.kind in _OF_VOTERS and self.bounded:
+            has_happened = self._apply_within_bound(_key({"step": step}), fault)
+        else:
+            has_happened = self._injector.apply(fault)
+        if has_happened:
             self.happened[label_of(fault)] += 1
+
+    def _apply_within_bound(self, key: ChoiceKey, fault: Fault) -> bool:
+        """Apply a fault, unless it was drawn and exceeds the bound, now that the primary is known.
+        A crash that waits for a write is checked when its moment has come.
+        """
+        actual, injector = self._actual, self._injector
+        nodes = (injector.primary,) if fault.nodes == (PRIMARY,) else fault.nodes
+        aimed = replace(fault, at_us=self._env.now, nodes=nodes)
+
+        def is_allowed() -> bool:
+            due = replace(aimed, at_us=self._env.now)
+            return not self.bounded or actual.allows(due, injector.is_safe)
+
+        def withdraw() -> None:
+            actual.remove(aimed)
+            self._done.remove(fault)
+            self._chooser.withdraw(key, NOTHING)
+
+        def withdraw_later() -> None:
+            withdraw()
+            self.happened -= Counter((label_of(fault),))
+
+        is_drawn = key not in self._overridden_keys
+        is_tentative = is_drawn and fault.when != "now"
+        is_tentative = is_tentative and injector.apply_tentatively(
+            aimed, is_allowed, withdraw_later
+        )
+        if is_drawn and not is_tentative and not is_allowed():
+            withdraw()
+            return False
+        actual.forget_before(self._env.now)
+        actual.add(aimed)
+        return is_tentative or injector.apply(fault)
 
     def _note_bounds(self) -> None:
         """Add to the trace whether the nemesis is bounded, and which kinds of faults are on."""

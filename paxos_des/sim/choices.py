@@ -287,6 +287,14 @@ class ChoiceSource:
             self.remembered.append(Choice(key, answer))
         return answer
 
+    def withdraw(self, key: ChoiceKey, default: Answer) -> None:
+        """Record that a choice has its default answer after all: the drawn one had no effect."""
+        for place in reversed(range(len(self.remembered))):
+            if self.remembered[place].key == key:
+                kept = [Choice(key, default)] if self._remember == "decisions" else []
+                self.remembered[place : place + 1] = kept
+                return
+
     def name_next(
         self, place: tuple[NodeId, ...], it: object, identify: Callable[[Any], Any] | None = None
     ) -> Name:

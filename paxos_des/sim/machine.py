@@ -328,7 +328,8 @@ class Machine:
         if storage is None:
             return  # it cannot have crashed
         # It has not written in the meantime, or it has in this instant, and would crash after this.
-        if storage.crashes_when == "after-send" or storage.awaits_restart:
+        is_due = storage.crashes_when == "after-send" and storage.confirm_crash()
+        if is_due or storage.awaits_restart:
             self.crash()
         if self.is_up:
             storage.crashes_when = "now"

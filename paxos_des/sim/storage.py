@@ -1,6 +1,6 @@
 """Stable storage: the log of a node's writes on its simulated disk, and crashes at a write."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from sys import maxsize
 from typing import TYPE_CHECKING, Literal
 
@@ -33,8 +33,16 @@ class StableStorage:
         # What became durable while the node was paused, and is not reported yet.
         self._finished: list[WriteBatch] = []
         self.crashes_when: When = "now"  # at which moment of the next write; `now`: at none
+        self.may_crash: Callable[[], bool] = lambda: True  # asked when that moment has come
         self.awaits_restart = False  # it is about to crash, and will not restart by itself
         self._compact_above = COMPACT_FROM_BYTES
+
+    def confirm_crash(self) -> bool:
+        """Return whether the crash that has waited happens now. If not, it is cancelled."""
+        if self.crashes_when != "now" and self.may_crash():
+            return True
+        self.crashes_when = "now"
+        return False
 
     def append(self, write: Write) -> None:
         """Append a write to the log on the disk. A log that has grown to twice its size is replaced
@@ -116,7 +124,7 @@ class StableStorage:
 
     def _crash_soon(self) -> None:
         """Let nothing leave any more, and crash the node when its current handler has returned."""
-        if not self.outbox.is_closed:
+        if not self.outbox.is_closed and self.confirm_crash():
             env = self._machine.env
             if self.crashes_when == "after-send":
                 env.call_at(env.now + RESTART_US, lambda _: self._machine.restart(), None)

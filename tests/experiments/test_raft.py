@@ -57,3 +57,18 @@ def test_a_mistake_is_found_and_shrunk(protocol: str, check: str, seed: int) -> 
 
     assert [bug.failure.check for bug in report.bugs] == [check]
     assert len(report.bugs[0].failure.schedule) <= OVERRIDES_MAX
+
+
+def test_a_deposed_leader_says_that_it_knows_no_leader() -> None:
+    """It is cut off, and after that hears of the new term only from a follower."""
+    faults = [
+        {"at": "1s", "partition": "primary-alone", "duration": "1s"},
+        {"at": "1500ms", "cut": ["primary", "node-*"], "ways": "both", "duration": "1s"},
+    ]
+    raft = f"{FOLDER}/raft.py:Raft"
+    scenario = Scenario(protocol=raft, requests=1, horizon="2200ms", faults=faults)
+    trace = simulate(scenario.replace(delay="5ms", stop_when="horizon"), seed=1).trace
+    beliefs = [one for one in trace if one["event"] == "primary"]
+    first = beliefs[0]["node"]
+
+    assert [one["primary"] for one in beliefs if one["node"] == first][:2] == [first, None]

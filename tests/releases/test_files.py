@@ -26,6 +26,15 @@ FAILURES = [
     ("9d8db074", "liveness"),
     ("9d8db074", "program"),
 ]
+WRONG_RUNS = {
+    "0139ed0": {
+        # A bounded nemesis had two of three nodes down.
+        *("2ba983057901c0b0", "a720a1fea2c22c5c", "b8a9f63eafdba458", "57531d0471c62aaa"),
+        # A deposed leader of the Raft example did not call `believes(None)`.
+        *("438833be5550ff29", "2e9c0995cf77b97f"),
+    },
+}
+"""The digests of released runs that were wrong, and have changed."""
 
 
 @pytest.fixture
@@ -48,8 +57,9 @@ def test_a_scenario_and_a_seed_keep_their_digest(project, release, monkeypatch):
         monkeypatch.chdir(ROOT)
     rows = map(json.loads, (project / "digests.jsonl").read_bytes().splitlines())
     runs = ((row, simulate(scenario_of(row), seed=row["seed"])) for row in rows)
+    changed = {row["digest"] for row, run in runs if not run.digest.startswith(row["digest"])}
 
-    assert [row for row, run in runs if not run.digest.startswith(row["digest"])] == []
+    assert changed == WRONG_RUNS.get(release, set())
 
 
 @pytest.mark.parametrize(("release", "folder"), FAILURES)
