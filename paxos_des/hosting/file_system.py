@@ -67,7 +67,6 @@ class FileSystem:
         self._open: dict[int, Descriptor] = {}
         self._folder = "/node"
         self.maps: list[Any] = []  # see `MappedFile`
-        self.power_losses = 0
         for change in (("mkdir", "/"), ("mkdir", TEMPORARY), ("mkdir", self._folder), *changes):
             self._apply(change)
 
@@ -100,8 +99,7 @@ class FileSystem:
             case "rename", old, new:
                 for path in [one for one in paths if f"{one}/".startswith(f"{old}/")]:
                     paths[new + path.removeprefix(old)] = paths.pop(path)
-            case "power-loss", count:
-                self.power_losses = count
+            case ("power-loss",):
                 for inode in inodes:
                     inode.content[:] = inode.synced
 

@@ -6,7 +6,7 @@ import asyncio
 import gc
 import logging
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import count
 from random import Random
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import InputError
 from paxos_des.hosting.event_loop import NodeLoop
-from paxos_des.hosting.file_system import FileSystem
+from paxos_des.hosting.file_system import FileChange, FileSystem
 from paxos_des.hosting.gaps import RUNNING, watch_real_calls
 from paxos_des.hosting.module_copies import ModuleCopies
 from paxos_des.hosting.polling import FIRST_DESCRIPTOR
@@ -57,6 +57,19 @@ def whole_run() -> Iterator[None]:
             gc.enable()
 
 
+def _with_power_losses(log: Sequence[FileChange], machine: "Machine") -> list[FileChange]:
+    """Return the changes of files, with each loss of power in its place.
+
+    The machine keeps these places. A record on the disk would take time, and could be lost.
+    """
+    changes = list(log)
+    applied = [min(place, len(changes)) for place in machine.power_losses_at]  # after a wipe
+    machine.power_losses_at = (*applied, *[len(changes)] * (machine.power_losses - len(applied)))
+    for place in reversed(machine.power_losses_at):
+        changes.insert(place, ("power-loss",))
+    return changes
+
+
 class System:
     """The context in which a library runs.
 
@@ -77,9 +90,8 @@ class System:
         self.pid = self.entropy.randrange(2, 2**22)
         self.clock = ProgramClock()
         numbers, log = count(FIRST_DESCRIPTOR), program.storage.log("files")
-        self.files = FileSystem(log, lambda change: self.later(log.append, change), numbers)
-        if machine.power_losses > self.files.power_losses:
-            self.files.change("power-loss", machine.power_losses)
+        changes = _with_power_losses(log, machine)
+        self.files = FileSystem(changes, lambda change: self.later(log.append, change), numbers)
         is_ordered = machine.connections is not None
         self.sockets = SocketTable(
             self.name, program.nodes, program._transmit, numbers, is_ordered=is_ordered

@@ -56,6 +56,7 @@ class Machine:
     _has_started = False
     _lives = 0
     power_losses = 0  # a `Program` applies them to its files when it restarts
+    power_losses_at: tuple[int, ...] = ()  # for each that it has applied: the changes before it
     pump: AdversarialPump | None = None
     processor: Processor | None = None  # if messages cost time
     connections: OrderedNetwork | None = None  # the network, if its links are ordered

@@ -103,6 +103,30 @@ def test_what_a_fault_leaves_of_a_file(host, fault, kept):
     assert host(source, faults=faults) == [None, kept, kept]
 
 
+@pytest.mark.parametrize(
+    ("faults", "found"),
+    [
+        ("power-loss crash crash", ["", "", "b", "bc"]),
+        ("crash power-loss crash power-loss crash", ["", "a", "ab", "abc", "abcd", "abcde"]),
+        ("power-loss power-loss power-loss crash", ["", "", "b", "b", "bd"]),
+        ("crash crash power-loss wipe crash crash", ["", "a", "ab", "ab", "", "e", "ef"]),
+    ],
+)
+def test_a_loss_of_power_is_applied_once(faults, found):
+    def append(node):
+        life = round(node.now)
+        with open("log", "a+b", buffering=0) as file:  # noqa: PTH123
+            before = Path("log").read_text()
+            file.write(b"abcdefg"[life : life + 1])
+            if life % 2:
+                os.fsync(file)
+        return before
+
+    kinds = enumerate(faults.split(), 1)
+    plan = [{"at": f"{second}s", kind: "node-0", "duration": "1ms"} for second, kind in kinds]
+    assert results_of(append, faults=plan, horizon="8s") == found
+
+
 def test_a_killed_library_cleans_nothing_up(host):
     source = """
         import asyncio, os, pathlib
