@@ -21,6 +21,7 @@ Observers = Mapping[type, Callable[[Any], None]]
 
 - the type of a trace event, such as `LearnEvent`;
 - a message type: entries in which such a message is sent;
+- `SendEvent`: the entries of all message types, mixed with those of all record and other types;
 - a record type: entries in which such a record became durable;
 - any other type: entries in which a node emits such an object;
 - `FirstVote`: see there.

@@ -1,14 +1,14 @@
 """The `liveness` check: after the last fault, every request is answered within a deadline.
 
-When it is violated, its message says what the nodes wait for, and whether the run repeats itself.
+When it is violated, its message says what the nodes wait for, and what they repeat.
 """
 
-from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.checks.check import Check, CheckContext, Observers, Verdict
+from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Command, Slot
@@ -25,12 +25,10 @@ from paxos_des.sim.events import (
     PrimaryEvent,
     RecoverEvent,
     SendEvent,
+    TimerEvent,
     TraceEvent,
 )
 
-_STATES_KEPT = 128
-_ROUNDS_MIN = 3
-"""How often a sequence of states must occur in a row to count as a cycle."""
 _DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
 _ENDS = {"heal": "failed", "restart": "crashed", "resume": "paused"}
 _REFUSED = "refused to recover"
@@ -101,41 +99,6 @@ class WaitGraph:
         return f"{'; '.join((*nodes, *asked))}."
 
 
-class LivelockDetector:
-    """Finds out whether a run ends in a cycle of elections, or since when it stands still."""
-
-    def __init__(self) -> None:
-        self.changed_us = 0
-        self._states: deque[tuple[int, object]] = deque(maxlen=_STATES_KEPT)
-
-    def restart(self, now_us: int) -> None:
-        self._states.clear()
-        self.changed_us = now_us
-
-    def add(self, state: object, now_us: int) -> None:
-        """Add the state after a node has started a ballot, or follows another primary."""
-        self.changed_us = now_us
-        self._states.append((now_us, state))
-
-    def describe(self, end_us: int) -> str:
-        states = [state for _, state in self._states]
-        for size in range(1, len(states) // _ROUNDS_MIN + 1):
-            rounds = 1
-            while states[-(rounds + 1) * size : -rounds * size] == states[-size:]:
-                rounds += 1
-            first_us, last_us = self._states[-1 - (rounds - 1) * size][0], self._states[-1][0]
-            if rounds >= _ROUNDS_MIN and end_us - last_us < last_us - first_us:
-                period = format_duration((last_us - first_us) // (rounds - 1))
-                return (
-                    f"The state repeats every {period} on average, at least {rounds} times up to "
-                    f"{format_duration(last_us)}."
-                )
-        return (
-            f"Nothing has changed since {format_duration(self.changed_us)}: no new request, "
-            "answer, learned value, election or fault."
-        )
-
-
 _FAULTS = (*STOPS, *CONTINUES, NemesisEvent)
 
 
@@ -145,6 +108,8 @@ class _Missed(NamedTuple):
     due_us: int
     message: str
     evidence: tuple[int, ...]
+    doing: str = ""
+    """What the nodes did until a late answer; empty if there is no answer."""
 
 
 class Liveness(Check):
@@ -203,6 +168,8 @@ class Liveness(Check):
             PrimaryEvent: self._on_primary,
             RecoverEvent: self._on_recover,
             Request: self._on_request,
+            SendEvent: self._livelock.on_event,
+            TimerEvent: self._livelock.on_event,
         }
         for kind, update in self._waiting.updates().items():
             observers[kind] = partial(self._on_other, update)
@@ -230,8 +197,12 @@ class Liveness(Check):
         if missed is not None and self._lacks_quorum():
             self._is_unknown = True
         elif missed is not None:
-            reasons = f"{self._waiting.describe(self._learned)} {self._livelock.describe(end_us)}"
+            doing = missed.doing or self._describe_activity(missed, end_us)
+            reasons = f"{self._waiting.describe(self._learned)} {doing}"
             self.violate(missed.due_us, f"{missed.message}. {reasons}", *missed.evidence)
+
+    def _describe_activity(self, missed: _Missed, now_us: int) -> str:
+        return self._livelock.describe(missed.due_us - self._deadline_us, now_us)
 
     def _lacks_quorum(self) -> bool:
         """Whether faults have stopped so many nodes that no progress can be expected."""
@@ -285,18 +256,16 @@ class Liveness(Check):
         # Deadlines start again.
         self._fault_us, self._fault_number = entry.time_us, entry.index
         self._late = None
-        self._livelock.restart(entry.time_us)
+        self._livelock.restart()
         self._target = max((prefix.top for prefix in self._learned.values()), default=0)
         self._caught_up_us.clear()
         for name in self._leaders:
             self._check_caught_up(name, entry.time_us)
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
-        self._livelock.changed_us = entry.time_us
         self._open.setdefault(entry.command, entry)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
-        self._livelock.changed_us = entry.time_us
         request = self._open.pop(entry.command, None)
         if request is None or self._late is not None:
             return
@@ -311,10 +280,10 @@ class Liveness(Check):
             request = self._given_up
         due_us = max(self._fault_us, request.time_us) + self._deadline_us
         if entry.time_us > due_us:
-            self._late = self._unanswered(request.command, due_us, request.index, entry.index)
+            late = self._unanswered(request.command, due_us, request.index, entry.index)
+            self._late = late._replace(doing=self._describe_activity(late, entry.time_us))
 
     def _on_learn(self, entry: LearnEvent) -> None:
-        self._livelock.changed_us = entry.time_us
         if entry.node in self._learned:
             self._learned[entry.node].learn(entry.slot)
             self._check_caught_up(entry.node, entry.time_us)

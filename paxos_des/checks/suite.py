@@ -22,7 +22,8 @@ from paxos_des.checks.replicas import ExactlyOnce, InOrderApply
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
-from paxos_des.sim.events import LearnEvent
+from paxos_des.sim.events import LearnEvent, SendEvent
+from paxos_des.sim.trace import observe_all_data
 from paxos_des.support.lazy_imports import lazy_getattr
 
 CHECKS = (
@@ -115,7 +116,10 @@ class Suite:
         """Add the functions of the checks to the observers of a trace."""
         for functions in self._observers:
             for key, function in functions.items():
-                observers[key].append(function)
+                if key is SendEvent:
+                    observe_all_data(observers, function)
+                else:
+                    observers[key].append(function)
 
     def stop_on_violation(
         self, stop: Callable[[], object], names: Collection[str] | None = None

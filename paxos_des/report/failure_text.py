@@ -36,7 +36,7 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     overrides = pluralize(len(failure.schedule), "override")
     lines = [
         *cause,
-        *_hanging("", violation + failure.message),
+        *_hanging("", violation + failure.message, 2 * _LINES_MAX),
         *rounds,
         "",
         *labelled("scenario", variation(failure.scenario)),
@@ -169,14 +169,14 @@ def labelled(label: str, text: str) -> list[str]:
     return _hanging(f"{label:{_LABEL}}", text)
 
 
-def _hanging(head: str, text: str) -> list[str]:
+def _hanging(head: str, text: str, lines_max: int = _LINES_MAX) -> list[str]:
     lines = wrap(
         text,
         WIDTH,
         initial_indent=head,
         subsequent_indent=" " * len(head),
         break_on_hyphens=False,
-        max_lines=_LINES_MAX,
+        max_lines=lines_max,
         placeholder=" …",
     )
     return lines or [head.rstrip()]

@@ -17,7 +17,14 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node import Write
-from paxos_des.sim.events import DeliverEvent, DurableEvent, EmitEvent, SendEvent, TraceEvent
+from paxos_des.sim.events import (
+    DeliverEvent,
+    DurableEvent,
+    EmitEvent,
+    SendEvent,
+    TraceEvent,
+    event_types,
+)
 from paxos_des.values.encoding import encodable, to_json, to_table
 
 TRACE_FORMAT = "paxos-des-trace"
@@ -161,6 +168,19 @@ class Trace:
             self._lines.append(lines)
         self._bytes += len(lines)
         self.check_length(self.events, self._bytes)
+
+
+def observe_all_data(observers: defaultdict[type, list[Observer]], observer: Observer) -> None:
+    """Add an observer for each type of message, value or emitted object, also for those that are
+    not known yet. Runs without such an observer pay nothing for this.
+    """
+    for kind in event_types().values():
+        observers.setdefault(kind, [])
+    for kind, others in observers.items():
+        if not issubclass(kind, TraceEvent):
+            others.append(observer)
+    earlier = observers.default_factory or list
+    observers.default_factory = lambda: [*earlier(), observer]
 
 
 def _to_json(event: TraceEvent) -> TraceEvent:

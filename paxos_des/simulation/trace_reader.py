@@ -45,8 +45,7 @@ Lines = Iterator[tuple[bytes, TraceEvent | None]]
 
 def read_trace(path: Path) -> tuple[TraceHeader, Lines]:
     """Return the header of a saved trace, and an iterator that reads its lines with their entries.
-    An entry is None if no check needs it: an unknown event, or a message or note of another
-    protocol.
+    An entry is None if no check needs it: an unknown event, or a message without a type.
 
     A file that cannot be read or is not a trace is a TraceError; so is, while iterating, a damaged
     entry. The message contains the line number.
@@ -151,7 +150,7 @@ class _EntryDecoder:
         )
 
     def _message(self, content: object) -> object:
-        """Return a message, or None if no check needs its type."""
+        """Return a message: as a table if its type is not known, and None if it has no type."""
         name = content.get("type", "") if isinstance(content, dict) else None
         if not isinstance(name, str):
             return msgspec.convert(content, Request) if self._types.messages else None  # damaged
@@ -159,7 +158,7 @@ class _EntryDecoder:
             return msgspec.convert(content, self._types.messages[name])
         with suppress(KeyError, msgspec.ValidationError):  # a protocol may use these names, too
             return msgspec.convert(content, _OF_CLIENTS[name])
-        return None
+        return content
 
 
 def check_lines(suite: Suite, lines: Lines) -> tuple[int, str]:

@@ -1,0 +1,117 @@
+"""Says what a run does instead of making progress: which states, messages and timers repeat."""
+
+import re
+from collections import Counter, deque
+from dataclasses import dataclass, field
+from itertools import pairwise
+
+from paxos_des.names import NodeId
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import SendEvent, TimerEvent, TraceEvent
+
+_STATES_KEPT = 128
+_ROUNDS_MIN = 3
+"""How often a sequence of states must occur in a row to count as a cycle."""
+_EVENTS_KEPT = 2_000
+_KINDS_SHOWN, _NODES_SHOWN, _NAME_MAX = 6, 3, 40
+
+
+@dataclass(slots=True)
+class _Activity:
+    """The messages of one type, or the timers of one name."""
+
+    counts: Counter[NodeId] = field(default_factory=Counter)
+    first_us: dict[NodeId, int] = field(default_factory=dict)
+    repeats: bool = False
+
+    def add(self, entry: TraceEvent, count: int) -> None:
+        self.counts[entry.node] += count
+        self.repeats |= self.first_us.setdefault(entry.node, entry.time_us) != entry.time_us
+
+
+class LivelockDetector:
+    """Keeps the last states, messages and timers of a run, to say what repeats."""
+
+    def __init__(self) -> None:
+        self._states: deque[tuple[int, object]] = deque(maxlen=_STATES_KEPT)
+        self._events: deque[TraceEvent] = deque(maxlen=_EVENTS_KEPT)
+
+    def restart(self) -> None:
+        self._states.clear()
+
+    def add(self, state: object, now_us: int) -> None:
+        """Add the state after a node has started a ballot, or follows another primary."""
+        self._states.append((now_us, state))
+
+    def on_event(self, entry: TraceEvent) -> None:
+        if type(entry) is SendEvent or type(entry) is TimerEvent:
+            self._events.append(entry)
+
+    def describe(self, start_us: int, end_us: int) -> str:
+        """Return sentences about the time from the start of a deadline until now."""
+        if len(self._events) == _EVENTS_KEPT:
+            start_us = max(start_us, self._events[0].time_us)
+        events = [one for one in self._events if one.time_us >= start_us]
+        repeats = _describe_repeats(events)
+        sentences = [self._describe_cycle(end_us), repeats]
+        times_us = (start_us, *(one.time_us for one in events), end_us)
+        from_us, to_us = max(pairwise(times_us), key=lambda gap: gap[1] - gap[0])
+        if not repeats or 2 * (to_us - from_us) > end_us - start_us:
+            between = f"{format_duration(from_us)} and {format_duration(to_us)}"
+            sentences.append(f"Between {between}, no message is sent and no timer fires.")
+        return " ".join(filter(None, sentences))
+
+    def _describe_cycle(self, end_us: int) -> str:
+        states = [state for _, state in self._states]
+        for size in range(1, len(states) // _ROUNDS_MIN + 1):
+            rounds = 1
+            while states[-(rounds + 1) * size : -rounds * size] == states[-size:]:
+                rounds += 1
+            first_us, last_us = self._states[-1 - (rounds - 1) * size][0], self._states[-1][0]
+            if rounds >= _ROUNDS_MIN and end_us - last_us < last_us - first_us:
+                period = format_duration((last_us - first_us) // (rounds - 1))
+                return (
+                    f"The state repeats every {period} on average, at least {rounds} times up to "
+                    f"{format_duration(last_us)}."
+                )
+        return ""
+
+
+def _describe_repeats(events: list[TraceEvent]) -> str:
+    """Return which messages and timers some node has more than once; empty if there are none."""
+    messages: dict[str, _Activity] = {}
+    timers: dict[str, _Activity] = {}
+    for entry in events:
+        if isinstance(entry, SendEvent):
+            messages.setdefault(_type_of(entry.message), _Activity()).add(entry, len(entry.to))
+        elif isinstance(entry, TimerEvent):
+            timers.setdefault(_name_of(entry), _Activity()).add(entry, 1)
+    lists = (("messages", _listed(messages, "from")), ("timers", _listed(timers, "at")))
+    said = "; and ".join(f"these {what} repeat: {listed}" for what, listed in lists if listed)
+    if not said:
+        return ""
+    first, last = (format_duration(events[place].time_us) for place in (0, -1))
+    return f"From {first} to {last}, {said}."
+
+
+def _type_of(message: object) -> str:
+    """Return the type of a message. A saved trace has the messages of users as tables."""
+    return str(message.get("type")) if isinstance(message, dict) else type(message).__name__
+
+
+def _name_of(entry: TimerEvent) -> str:
+    """Return the name of a timer without its numbers: a retry may have a new one each time."""
+    return re.sub(r"\d+", "#", str(getattr(entry.timer, "name", entry.timer)))
+
+
+def _listed(kinds: dict[str, _Activity], preposition: str) -> str:
+    """Return the most frequent of the kinds that repeat, each with its count and its nodes."""
+    repeating = [(name, one.counts) for name, one in kinds.items() if one.repeats]
+    repeating.sort(key=lambda one: -one[1].total())
+    items = []
+    for name, counts in repeating[:_KINDS_SHOWN]:
+        nodes = ", ".join(sorted(counts)) if len(counts) <= _NODES_SHOWN else f"{len(counts)} nodes"
+        items.append(f"{name[:_NAME_MAX]} ({counts.total():,} times {preposition} {nodes})")
+    if len(repeating) > _KINDS_SHOWN:
+        items.append(f"{len(repeating) - _KINDS_SHOWN:,} more")
+    return ", ".join(items)
