@@ -42,9 +42,9 @@ def test_random_timeouts_prevent_split_votes() -> None:
     ("protocol", "check", "seed"),
     [
         ("mistakes.py:ForgottenVote", "election-safety", 30022),
-        ("mistakes.py:OldTermCommitted", "leader-completeness", 30019),
+        ("mistakes.py:OldTermCommitted", "leader-completeness", 30023),
         ("mistakes.py:StaleTruncation", "leader-completeness", 30014),
-        ("mistakes.py:LastRequestOnly", "linearizability", 30001),
+        ("mistakes.py:LastRequestOnly", "linearizability", 30002),
         ("mistakes.py:LocalRead", "linearizability", 30134),
         ("exercise.py:Revised", "election-safety", 4),
     ],
