@@ -100,7 +100,9 @@ class CommonKeys:
     client goes on.
     """
     request_timeout_us: Duration = 2_000_000
-    """Time after which a client sends an unanswered request to the next leader."""
+    """Time between two looks of a client at its unanswered requests. A request goes to the next
+    leader after one to two of these times: by default, after 2 to 4 s.
+    """
     request_timeout_max_us: DurationOrZero = 0
     """Limit of the request timeout, which doubles with each attempt. 0us: it stays the same."""
     retry_jitter: Probability = 0.0

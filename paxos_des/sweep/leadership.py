@@ -1,6 +1,8 @@
 """Measures elections, and the time without a leader."""
 
-from collections.abc import Callable
+import inspect
+from collections.abc import Callable, Iterable
+from types import CodeType
 from typing import Any
 
 import numpy as np
@@ -98,19 +100,38 @@ class Nodes:
             observer(now_us)
 
     def row(self, warm_up_us: int, end_us: int) -> dict[str, Any]:
-        if not self.elections:  # the protocol does not say who leads
-            return {}
+        """Return the columns. Of a time without a leader, the part after the warm-up counts."""
         self._look(end_us)
         without = [*self.leaderless]
         if self._without_since_us is not None:
             without.append((self._without_since_us, end_us))
-        lengths_us = [end - start for start, end in without if start > warm_up_us]
-        elections = [is_false for at_us, is_false in self.elections if at_us > warm_up_us]
+        lengths_us = [end - max(start, warm_up_us) for start, end in without]
+        first_us = max(warm_up_us, 1)  # a node that leads from the start was not elected
+        elections = [is_false for at_us, is_false in self.elections if at_us >= first_us]
         return {
             "leader_changes": len(elections),
             "false_elections": sum(elections),
-            "leaderless_us": np.array(lengths_us, dtype=np.int64),
+            "leaderless_us": np.array([one for one in lengths_us if one > 0], dtype=np.int64),
         }
+
+
+def reports_leaders(classes: Iterable[type]) -> bool:
+    """Return whether a method of these classes says who leads. A run cannot tell that if no node
+    ever leads in it.
+    """
+    methods = (
+        inspect.unwrap(method)
+        for kind in classes
+        for base in kind.__mro__
+        for name, method in vars(base).items()
+        if inspect.isfunction(method) and name != "believes"
+    )
+    codes = [method.__code__ for method in methods if inspect.isfunction(method)]
+    for code in codes:
+        if not {"believes", PrimaryEvent.__name__}.isdisjoint(code.co_names):
+            return True
+        codes.extend(one for one in code.co_consts if isinstance(one, CodeType))
+    return False
 
 
 class QuorumTime:

@@ -10,7 +10,7 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.simulation.run import Run
 from paxos_des.support.lazy_imports import lazy_getattr
-from paxos_des.sweep.leadership import Nodes, QuorumTime
+from paxos_des.sweep.leadership import Nodes, QuorumTime, reports_leaders
 from paxos_des.sweep.service import MeasuredRequest, ServiceMeter, Window
 
 __all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
@@ -28,9 +28,10 @@ COLUMNS = {
     "throughput": "answers per second, from the warm-up to the end or until all are answered",
     "utilisation": "share of the same time in which the busiest processor "
     "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
-    "leader_changes": "number of times that a node took the lead",
+    "leader_changes": "number of times that a node took the lead, except at time 0",
     "false_elections": "number of those while another leader was up",
-    "leaderless_us": "length of each time in which no leader was up",
+    "leaderless_us": "length of each time in which no leader was up, as far as it lies between "
+    "the warm-up and the end",
     "quorum_up": "share of time in which enough of the initial voters were up to make progress",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "
     "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
@@ -72,7 +73,12 @@ class Meter:
             If the run ended before there was anything to measure.
         """
         end_us = run.stats.simulated_us
-        found = {"simulated_us": end_us, **self._nodes.row(self._window.warm_up_us, end_us)}
+        found: Row = {"simulated_us": end_us}
+        # A cluster that answers although no node says that it leads needs no leader.
+        if self._nodes.elections or (
+            not run.stats.answered and reports_leaders(run.scenario.definition.classes)
+        ):
+            found |= self._nodes.row(self._window.warm_up_us, end_us)
         requests = None
         if self._service is not None:
             requests = self._service.requests(run)

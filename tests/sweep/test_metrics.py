@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from paxos_des import Scenario, simulate
+from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.mutants import MUTANTS
 from paxos_des.sweep.metrics import COLUMNS, PARTS, Meter, Window
@@ -117,6 +117,71 @@ def test_only_the_loss_of_the_leader_leaves_the_cluster_without_one() -> None:
     )
 
     assert list(row["leaderless_us"]) == [1_000_000]  # up to the end of the run
+
+
+@pytest.mark.parametrize(
+    ("at", "warm_up_us", "lengths_us"),
+    [
+        ("0s", 0, [3_000_000]),
+        ("1us", 0, [2_999_999]),
+        ("1s", 1_000_000, [2_000_000]),
+        ("1s", 1_500_000, [1_500_000]),
+        ("3s", 0, []),
+    ],
+)
+def test_an_outage_counts_between_the_warm_up_and_the_end(at, warm_up_us, lengths_us):
+    scenario = EVERY_20_MS.replace(requests=0, faults=[{"at": at, "crash": "leader-*"}])
+
+    assert list(measure(scenario, warm_up_us=warm_up_us)["leaderless_us"]) == lengths_us
+
+
+@pytest.mark.parametrize(
+    ("warm_up_us", "lengths_us", "changes"),
+    [(0, [250_000], 1), (200_000, [50_000], 1), (250_000, [], 1), (250_001, [], 0)],
+)
+def test_the_first_election_counts_unless_it_is_in_the_warm_up(warm_up_us, lengths_us, changes):
+    scenario = EVERY_20_MS.replace(requests=0, initial_primaries="none", failed_leaders=1)
+
+    row = measure(scenario, warm_up_us=warm_up_us)
+
+    assert (list(row["leaderless_us"]), row["leader_changes"]) == (lengths_us, changes)
+
+
+def test_paxos_whose_leaders_never_lead_has_no_leader_for_the_whole_run():
+    row = with_faults(initial_primaries="none", failed_leaders=2)
+
+    assert (list(row["leaderless_us"]), row["leader_changes"]) == ([3_000_000], 0)
+
+
+class Silent(Node):
+    def on_request(self, request):
+        pass
+
+
+class Elected(Silent):
+    def on_start(self):
+        self.set_timer("election", 1)
+
+    def on_timer(self, _):
+        self.believes("node-0")
+
+
+class NeedsNoLeader(Elected):
+    def on_request(self, request):
+        self.reply(request)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "failed", "lengths_us"),
+    [(Elected, 0, [1_000_000]), (Elected, 1, [3_000_000]), (Silent, 1, []), (NeedsNoLeader, 1, [])],
+)
+def test_only_a_protocol_with_leaders_is_without_one(protocol, failed, lengths_us):
+    scenario = Scenario(protocol=protocol, requests=3, failed_nodes=failed, horizon="3s")
+
+    row = measure(scenario)
+
+    assert list(row.get("leaderless_us", [])) == lengths_us
+    assert ("leader_changes" in row) == bool(lengths_us)
 
 
 def test_replacing_a_leader_that_is_only_cut_off_is_a_false_election() -> None:
