@@ -9,6 +9,7 @@ from shell import assert_refuses, in_process
 
 from paxos_des import Scenario, simulate
 from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.support.text import csv_cell, text_of_cell
 
 
 @pytest.mark.parametrize("command", ["run", "check", "replay"])
@@ -65,3 +66,14 @@ def test_a_character_that_only_looks_like_a_space_is_named(tmp_path):
     path = tmp_path / "pasted.toml"
     path.write_text("clients = 1\nrequests =\N{NO-BREAK SPACE}2\n", "utf-8")
     assert_refuses("column 11): it is a no-break space", in_process("run", str(path)))
+
+
+@pytest.mark.parametrize(
+    ("text", "cell"),
+    [
+        *((text, f"'{text}") for text in ("=1+1", "+a", "-5ms", "@a", "\t=1", "-1+1", "'=1")),
+        *((text, text) for text in ("-5", "+1.5e-3", "a=1", "'a", "")),
+    ],
+)
+def test_a_cell_is_no_formula_and_gives_its_text_back(text, cell):
+    assert (csv_cell(text), text_of_cell(cell)) == (cell, text)

@@ -22,6 +22,7 @@ from paxos_des.errors import InputError
 from paxos_des.fuzz.strategies import DEFAULT, STRATEGIES, make_strategy
 from paxos_des.mutants import MUTANTS, mutant_named
 from paxos_des.support.child_processes import process_pool
+from paxos_des.support.text import csv_cell, text_of_cell
 
 
 def can_find(mutant: str, strategy: str) -> bool:
@@ -51,7 +52,10 @@ def read(path: Path) -> list[Result]:
     if not path.exists():
         return []
     with path.open(encoding="utf-8", newline="") as file:
-        rows = [{key: value for key, value in row.items() if value} for row in csv.DictReader(file)]
+        rows = [
+            {key: text_of_cell(value) for key, value in row.items() if value}
+            for row in csv.DictReader(file)
+        ]
     return msgspec.convert(rows, list[Result], strict=False)
 
 
@@ -62,7 +66,7 @@ def write(path: Path, results: Sequence[Result]) -> None:
     with partial.open("w", encoding="utf-8", newline="") as file:
         writer = csv.writer(file, lineterminator="\n")
         writer.writerow([field.name for field in fields(Result)])
-        writer.writerows(map(astuple, sorted(results)))
+        writer.writerows(map(csv_cell, astuple(result)) for result in sorted(results))
     partial.replace(path)
 
 

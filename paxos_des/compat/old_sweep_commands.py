@@ -10,6 +10,7 @@ from paxos_des.compat.old_sweeps import Results, folder_for_output, read_results
 from paxos_des.scenario.parse import reject
 from paxos_des.support.files import write_text
 from paxos_des.support.first_release import compat
+from paxos_des.support.text import csv_cell
 from paxos_des.sweep.intervals import summarize
 from paxos_des.sweep.store import TABLE
 from paxos_des.workers.dask_cluster import requested_executor
@@ -72,7 +73,7 @@ def _summary(results: Results) -> str:
     for column in results.measured:
         one = summarize(results.table, column, ["point"]).set_index("point")
         found[[column, f"{column}_low", f"{column}_high"]] = one[["estimate", "low", "high"]]
-    return str(found.to_csv())
+    return str(found.map(csv_cell).rename(columns=csv_cell).to_csv())
 
 
 def _print(document: dict[str, object], *, as_json: bool) -> None:

@@ -1,4 +1,6 @@
-"""Reads text however it was saved: with a byte order mark, in UTF-16, with any line end."""
+"""Reads text however it was saved: with a byte order mark, in UTF-16, with any line end.
+Keeps the cells of a CSV file from being taken for formulas.
+"""
 
 import codecs
 import io
@@ -28,6 +30,8 @@ _NOT_TEXT = {
 }
 _START = 256
 _PART_IN_UTF_16 = re.compile("\0[^\0]\0[^\0]\0")
+_FORMULA = re.compile(r"(?![+-](\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\Z)'*\s*[=+@-]", re.ASCII)
+"""With apostrophes in front too, so that `text_of_cell` can tell whether one was added."""
 _WINDOWS_1252 = {
     0xDC00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 256)
 }
@@ -93,6 +97,18 @@ def numbered_lines(text: str) -> Iterator[tuple[int, str]]:
             if line.lstrip()[:1] not in ("", "#"):
                 yield number, line
         start = end
+
+
+def csv_cell(value: object) -> object:
+    """Return a value for a CSV file. Text that a spreadsheet would take for a formula gets an
+    apostrophe in front.
+    """
+    return f"'{value}" if isinstance(value, str) and _FORMULA.match(value) else value
+
+
+def text_of_cell(cell: str) -> str:
+    """Return the text of which `csv_cell` has made this cell."""
+    return cell[1:] if cell.startswith("'") and _FORMULA.match(cell, 1) else cell
 
 
 def _encoding_of(start: bytes) -> str:

@@ -79,6 +79,20 @@ def test_the_table_of_checks_names_bugs_that_one_check_alone_sees() -> None:
     assert "| agreement | 1 | 0 | - |" in lines
 
 
+def test_a_name_that_looks_like_a_formula_is_saved_as_text(tmp_path):
+    results = [
+        replace(
+            search("answers-before-chosen", "pct", 0, schedules_max=1, seconds_max=inf),
+            mutant="=1+1",
+        )
+    ]
+
+    run.write(tmp_path / "searches.csv", results)
+
+    assert "\n'=1+1," in (tmp_path / "searches.csv").read_text(encoding="utf-8")
+    assert [one.mutant for one in run.read(tmp_path / "searches.csv")] == ["=1+1"]
+
+
 def test_the_benchmark_resumes_with_what_is_missing(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

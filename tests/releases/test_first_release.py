@@ -1,5 +1,6 @@
 """What version 0.1.0 wrote, and the programs of its README, which are in the folder `343856f`."""
 
+import csv
 import gzip
 import json
 import runpy
@@ -180,6 +181,18 @@ def test_a_plan_measures_what_it_measured(copy):
 
     # These runs draw only delays and losses, which a seed draws as it did.
     assert new.columns == {name: pytest.approx(cells) for name, cells in old.columns.items()}
+
+
+def test_the_summary_of_a_plan_has_no_formulas(tmp_path):
+    (tmp_path / "plan.toml").write_text(
+        'replications = 1\nmetrics = ["end"]\nscenario = { values = 1 }\n'
+        '[[axes]]\nkey = "drop"\nlist = [0]\nlabels = { "@label" = ["=1+1"], number = [-1.5] }\n'
+    )
+
+    assert main(["sweep", str(tmp_path / "plan.toml"), "--out", str(tmp_path / "out")]) == 0
+
+    (row,) = csv.DictReader((tmp_path / "out/summary.csv").read_text().splitlines())
+    assert (row["'@label"], row["number"]) == ("'=1+1", "-1.5")
 
 
 def test_the_regression_test_of_a_hunt_fails_while_its_bug_is_there():
