@@ -77,13 +77,22 @@ PARSERS = {
     "matrix": (
         lambda path, _: latency_matrix(str(path), "").to_dict(),
         ['from,A,"B, b"\nA,0.2,20\n"B, b",21,\n', "RTT (us);;\n;A;B\na;-;20,5\nb;1.021,5;\n",
-         "from\tto\tmin\tavg\nA\tB\t1\t2 ms\nB\tA\t1\t3\n", "A,B,1\nA,C,2\n"],
+         "from\tto\tmin\tavg\nA\tB\t1\t2 ms\nB\tA\t1\t3\n", "A,B,1\nA,C,2\n",
+         '{"unit":"ms","data":{"A":{"A":null,"B":{"avg":2}},"B":{"A":2.5}}}',
+         '[{"from":"A","to":"B","rtt":2},{"region":"B","all":[{"to":"A","avg":3}]}]',
+         '{"regions":["A","B"],"rtt":[[0,1],[2,0]]}', '[["","A","B"],["A",0,1],["B",2,0]]'],
     ),
     "samples": (
         lambda path, _: format_delay(parse_delay({"kind": "samples", "file": str(path)}, "")),
         ["from a: icmp_seq=1 ttl=5 time=1.5 ms\nZeit<1ms TTL=5\ntime=9 ms (DUP!)\n",
          "[1.5] a : [0], 64 bytes, 1.2 ms (1.2 avg, 0% loss)\n", "a : 1.20 - 3.40\n",
-         "delay (us)\n12,5\n3\n", "seq,rtt\n1,2.5\n2,\n"],
+         "delay (us)\n12,5\n3\n", "seq,rtt\n1,2.5\n2,\n",
+         "4 KiB >>> .: request=1 time=3 ms (warmup)\n4 KiB >>> .: request=2 time=1.5 us\n",
+         '[{"io":{"operation":"write","time":250,"ignored":false}}]', "fsync(3) = 0 <0.0002>\n",
+         ("a: (groupid=0, jobs=1)\nsync (usec): min=1, max=9k, avg=2\n"
+          "sync percentiles (usec):\n | 1.00th=[ 2], 50.00th=[ 3]\n"), "0, 250, 1, 4096, 0\n",
+         ('{"fio version":"3","jobs":[{"sync":{"lat_ns":{"min":1,"max":9,'
+          '"percentile":{"50.0":3}}}}]}')],
     ),
     "scenario": (
         lambda path, _: Scenario.load(path),

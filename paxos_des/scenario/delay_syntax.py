@@ -4,7 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, fields
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, get_args
 
@@ -13,14 +13,14 @@ import msgspec
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.sample_file import Measured, read_samples
+from paxos_des.scenario.measured.sample_file import Measured, read_delay
 from paxos_des.scenario.parse import located, unparse_duration
 from paxos_des.sim import delays
 from paxos_des.sim.delays import Constant, Delay, Empirical, Quantiles
 
 
 class _Samples(msgspec.Struct, forbid_unknown_fields=True):
-    """A file with measured times. By default, those of `ping` are round trips."""
+    """A file with measured times. For a link, those of `ping` are round trips by default."""
 
     kind: Literal["samples"]
     file: str
@@ -39,13 +39,13 @@ _ALLOWED = (
 )
 
 
-def parse_delay(found: object, where: str) -> Delay:
+def parse_delay(found: object, where: str, *, is_link: bool = True) -> Delay:
     try:
         if isinstance(found, str):
             return _of_text(found)
         if isinstance(found, Mapping):
             table: _Samples = parse.convert(found, _Samples, "")
-            return Empirical(read_samples(Path(table.file), table.measured))
+            return read_delay(Path(table.file), table.measured, is_link=is_link)
     except ScenarioError as error:
         message = str(error).removeprefix("delay: ").removeprefix("delay, ")
         raise ScenarioError(located(where, message)) from None
@@ -54,8 +54,11 @@ def parse_delay(found: object, where: str) -> Delay:
 
 if TYPE_CHECKING:
     AnyDelay = Delay
+    LinkDelay = Delay
 else:
-    AnyDelay = parse.written_as("delay", parse_delay, *get_args(Delay))
+    AnyDelay = parse.written_as("delay", partial(parse_delay, is_link=False), *get_args(Delay))
+    LinkDelay = parse.written_as("delay", parse_delay, *get_args(Delay))
+    """The time of a message, of which a file may have the round trips."""
 
 
 @lru_cache(maxsize=1024)

@@ -16,7 +16,7 @@ from paxos_des.errors import ScenarioError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.scenario import latency_matrix, parse, rules
 from paxos_des.scenario.costs import FREE, AnyCosts
-from paxos_des.scenario.delay_syntax import AnyDelay
+from paxos_des.scenario.delay_syntax import AnyDelay, LinkDelay
 from paxos_des.scenario.faults import AnyFault
 from paxos_des.scenario.latency_matrix import AnyMatrix, Regions
 from paxos_des.scenario.nemesis_config import NemesisConfig
@@ -100,8 +100,8 @@ class CommonKeys:
     client goes on.
     """
     request_timeout_us: Duration = 2_000_000
-    """Time between two looks of a client at its unanswered requests. A request goes to the next
-    leader after one to two of these times: by default, after 2 to 4 s.
+    """A client sends an unanswered request to the next leader after one to two of these times: by
+    default, after 2 to 4 s.
     """
     request_timeout_max_us: DurationOrZero = 0
     """Limit of the request timeout, which doubles with each attempt. 0us: it stays the same."""
@@ -113,10 +113,10 @@ class CommonKeys:
     """Time that the adversarial pump waits for a message before it delivers an earlier one."""
     pump_skip: Probability = 0.05
     """Probability that the adversarial pump skips a delivery."""
-    delay: AnyDelay = Uniform(low_us=200, high_us=1_000)
+    delay: LinkDelay = Uniform(low_us=200, high_us=1_000)
     """Time that a message takes, such as `2ms` or `uniform 1ms 10ms`."""
     latency_matrix: AnyMatrix | None = None
-    """Round trips between regions, used instead of `delay`: a name, a CSV file, or a table."""
+    """Round trips between regions, used instead of `delay`: a name, a CSV or JSON file, a table."""
     regions: Regions = ()
     """Region of each node: a table from names or patterns to regions."""
     intra_region_delay_us: DurationOrZero = 1_000
@@ -147,7 +147,9 @@ class CommonKeys:
     disks: Literal["as-needed", "on"] = "as-needed"
     """Whether nodes always have disks (`on`), or only if a fault needs them."""
     fsync: AnyDelay = Constant(0)
-    """Time that a disk takes to make a write durable, written like `delay`."""
+    """Time that a disk takes to make a write durable, written like `delay`. A file can have the
+    output of `ioping`, `fio` or `strace -T`.
+    """
     disk_faults: rules.DiskFaults = rules.DiskFaults()
     """`torn`: the probability that a crash keeps some of the bytes that were being written."""
     horizon_us: Duration = 60_000_000

@@ -1,7 +1,7 @@
 """Measured round trips between cities, and the city of each node.
 
 The delay of a link is half of the round trip from the sender's city to the receiver's city. The two
-directions may differ. Round trips are a shipped matrix, a CSV file, or a table.
+directions may differ. Round trips are a shipped matrix, a CSV or JSON file, or a table.
 """
 
 from bisect import bisect_left
@@ -83,7 +83,7 @@ def names() -> tuple[str, ...]:
 
 
 def latency_matrix(found: object, where: str) -> RoundTrips:
-    """Return the round trips of a shipped matrix, a CSV file or a table."""
+    """Return the round trips of a shipped matrix, a file or a table."""
     if isinstance(found, str):
         path = SHIPPED / f"{found}.csv" if found in names() else Path(found)
         file = f"file {short_path(path)}"
@@ -95,7 +95,7 @@ def latency_matrix(found: object, where: str) -> RoundTrips:
     if not isinstance(found, Mapping) or not all(
         isinstance(row, Mapping) for row in found.values()
     ):
-        allowed = "the name of a shipped matrix, a CSV file, or a table of tables"
+        allowed = "the name of a shipped matrix, a CSV or JSON file, or a table of tables"
         parse.reject(where, found, allowed)
     times_us: dict[Way, Fraction | int] = {
         (source, target): parse.duration_us(time, located(where, describe_way(source, target)))

@@ -7,7 +7,7 @@ import msgspec
 from msgspec import Meta
 
 from paxos_des.scenario import parse
-from paxos_des.scenario.delay_syntax import AnyDelay, format_delay
+from paxos_des.scenario.delay_syntax import AnyDelay, LinkDelay, format_delay
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import (
     ClockRate,
@@ -62,7 +62,7 @@ class LinkRule(Table, frozen=True):
 
     source: Text
     target: Text
-    delay: AnyDelay | None = None
+    delay: LinkDelay | None = None
     drop: Probability | None = None
     duplicate: Probability | None = None
 

@@ -1,1 +1,1 @@
-"""Reads files with measured times: tables of round trips, and the output of `ping`."""
+"""Reads files with measured times: round trips, and the output of `ping` and of disk tools."""

@@ -1,18 +1,20 @@
 """The rows of a table and the times in its cells, as people and spreadsheets write them."""
 
 import csv
+import json
 import re
 import unicodedata
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from paxos_des.errors import short_repr
+from paxos_des.errors import ScenarioError, short_repr
 from paxos_des.scenario import parse
-from paxos_des.support.text import warn_about_input
+from paxos_des.support.files import without_repeated_keys
+from paxos_des.support.text import TOO_DEEP, warn_about_input
 
 UNITS_US: dict[str, Fraction | int] = {
-    **dict.fromkeys(("ns", "nanoseconds"), Fraction(1, 1_000)),
+    **dict.fromkeys(("ns", "nsec", "nanoseconds"), Fraction(1, 1_000)),
     **dict.fromkeys(("us", "\u00b5s", "\u03bcs", "usec", "microseconds"), 1),
     **dict.fromkeys(("ms", "msec", "milliseconds"), 1_000),
     **dict.fromkeys(("s", "sec", "seconds"), 1_000_000),
@@ -31,15 +33,19 @@ _UNIT_IN_HEADING = re.compile(
     rf"(?:[(\[_/]|\bin |, |\b(?:rtt|time|latency|delay|unit:) |^)({_UNIT})(?=[)\]]|$)"
     r"|\bin (\w*seconds)|\b(\u03bcs|microseconds)\b"
 )
-_TIME_HEADINGS = ("avg|average|mean", "median|p50", "rtt|round.?trip|latency|delay", r"ping|ms\b")
+_TIME_HEADINGS = (
+    "avg|average|mean", "median|p50", "rtt|round.?trip|latency|delay", r"ping|ms\b", "sync|duration"
+)  # fmt: skip
 _OTHER_QUANTITY = re.compile(
     r"(?<![a-z])(km|miles|distance|loss|bandwidth|[kmg](bps|bit))(?![a-z])"
 )
 _COMMENT = re.compile(r"^[ \t]*#+[ \t]*(.*)", re.MULTILINE)
+_JSON = re.compile(r'\s*(\{\s*["}]|\[\s*[\[{"\]])')
+_SPACE = re.compile(r"\s*")
 
 
 class TableRow(NamedTuple):
-    """The cells of a line, without space around them."""
+    """The cells of a line, without space around them. Those from JSON have the line 0."""
 
     line: int
     cells: list[str]
@@ -85,6 +91,31 @@ def split_rows(lines: Sequence[tuple[int, str]], where: str) -> list[TableRow]:
     ]
 
 
+def in_line(where: str, line: int) -> str:
+    return f"{where}, line {line}" if line else where
+
+
+def is_json(text: str) -> bool:
+    return _JSON.match(text) is not None
+
+
+def json_values(text: str, where: str) -> list[Any]:
+    """Return the JSON values of a text: one, or one for each line. Numbers stay text."""
+    decoder = json.JSONDecoder(
+        parse_int=str, parse_float=str, parse_constant=str, object_pairs_hook=without_repeated_keys
+    )
+    values, end = [], 0
+    try:
+        while (space := _SPACE.match(text, end)) and space.end() < len(text):
+            value, end = decoder.raw_decode(text, space.end())
+            values.append(value)
+    except (ValueError, RecursionError) as error:
+        problem = f"it is {TOO_DEEP}" if isinstance(error, RecursionError) else error
+        message = f"{where}: cannot parse JSON: {problem}"
+        raise ScenarioError(message) from None
+    return values
+
+
 def fold_name(text: str) -> str:
     """Return a text without differences in letter case, space, and the encoding of accents."""
     return " ".join(unicodedata.normalize("NFKC", text).replace("\u200b", "").casefold().split())
@@ -114,7 +145,7 @@ def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:
         if len(found) == 1:
             return found[0]
     allowed = "one column with times: call it 'rtt' or 'delay', or remove the others"
-    return parse.reject(f"{where}, line {header.line}", header.cells, allowed)
+    return parse.reject(in_line(where, header.line), header.cells, allowed)
 
 
 def comments_in(text: str) -> list[str]:
@@ -141,14 +172,19 @@ class TimeFormat:
             self._unit = _unit_in(heading) or self._unit
         self._unit_us = UNITS_US.get(self._unit, UNITS_US["ms"])
 
-    def warn_of_remarks(self, remarks: Iterable[str], where: str, *, is_round_trip: bool) -> None:
-        """Warn if a comment or a footnote contradicts how the times are read."""
+    def warn_of_remarks(
+        self, remarks: Iterable[str], where: str, *, is_round_trip: bool | None
+    ) -> None:
+        """Warn if a comment or a footnote contradicts how the times are read. `is_round_trip` is
+        None if they are not those of a link.
+        """
+        kind = {True: "as round trips ", False: "as one-way delays ", None: ""}[is_round_trip]
         says_other = says_one_way if is_round_trip else says_round_trip
         for remark in remarks:
-            if says_other(remark) or UNITS_US.get(_unit_in(remark)) not in (None, self._unit_us):
-                kind = "round trips" if is_round_trip else "one-way delays"
+            has_other_unit = UNITS_US.get(_unit_in(remark)) not in (None, self._unit_us)
+            if has_other_unit or (kind and says_other(remark)):
                 warn_about_input(
-                    f"{where}: took the times as {kind} in {self._unit}, and ignored the remark "
+                    f"{where}: took the times {kind}in {self._unit}, and ignored the remark "
                     f"{short_repr(remark)}; if it applies, make it the first line, without '#'"
                 )
                 return

@@ -1,4 +1,4 @@
-"""Reads round trips between cities from a matrix, or from a list of pairs."""
+"""Reads round trips between cities from a matrix or a list of pairs, in CSV or JSON."""
 
 import re
 from collections import Counter
@@ -15,12 +15,15 @@ from paxos_des.scenario.measured.cells import (
     TimeFormat,
     comments_in,
     fold_name,
+    in_line,
     is_gap,
+    is_json,
     is_time,
     says_one_way,
     split_rows,
     time_column,
 )
+from paxos_des.scenario.measured.matrix_json import json_cells
 from paxos_des.support.text import numbered_lines, warn_about_input
 
 CITIES_MAX = 300
@@ -29,6 +32,7 @@ _ROWS_MAX = 100_000
 _TITLES_MAX = 50
 _FROM = re.compile(r"(from|source|src|origin|sender)(?![a-z])")
 _TO = re.compile(r"(to|target|destination|dest|dst|receiver)(?![a-z])")
+_OPENS = re.compile(r"^[\[{]", re.MULTILINE)  # JSON with a mistake before or at its start
 
 Way = tuple[str, str]
 
@@ -44,13 +48,9 @@ class _Table(NamedTuple):
 def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fraction]]:
     """Return the cities of a file, and the round trips that it has, in microseconds."""
     text = parse.read_text(path, where, BYTES_MAX, any_code_page=True)
-    lines = list(islice(numbered_lines(text), _ROWS_MAX + 1))
-    if len(lines) > _ROWS_MAX:
-        parse.reject(where, "more", f"at most {_ROWS_MAX:,} rows")
-    rows = split_rows(lines, where)
-    if not rows:
-        require_city_count(0, where)
-    pairs = _pairs(rows, where)
+    in_json = is_json(text) or (path.suffix.lower() == ".json" and _OPENS.search(text))
+    rows = [] if in_json else _rows(text, where)
+    pairs = _of_json(text, where) if in_json else _pairs(rows, where)
     cities, cells, headings = pairs or _matrix(rows, where)
     require_city_count(len(cities), where)
     form = TimeFormat((cell for _, _, cell in cells), headings)
@@ -58,7 +58,7 @@ def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fracti
     times_us: dict[Way, Fraction] = {}
     for line, way, cell in cells:
         if not is_gap(cell):
-            place = f"{where}, line {line}, {describe_way(*way)}"
+            place = f"{in_line(where, line)}, {describe_way(*way)}"
             time_us = factor * form.time_us(cell, place)
             if times_us.setdefault(way, time_us) != time_us:
                 parse.reject(place, cell, "one time for these cities: an earlier line has another")
@@ -82,6 +82,25 @@ def describe_way(source: str, target: str) -> str:
 def require_city_count(count: int, where: str) -> None:
     if not 0 < count <= CITIES_MAX:
         parse.reject(where, f"{count:,} cities", f"1 to {CITIES_MAX} cities")
+
+
+def _rows(text: str, where: str) -> list[TableRow]:
+    lines = list(islice(numbered_lines(text), _ROWS_MAX + 1))
+    if len(lines) > _ROWS_MAX:
+        parse.reject(where, "more", f"at most {_ROWS_MAX:,} rows")
+    rows = split_rows(lines, where)
+    if not rows:
+        require_city_count(0, where)
+    return rows
+
+
+def _of_json(text: str, where: str) -> _Table:
+    found, headings = json_cells(text, where)
+    spelling: dict[str, str] = {}
+    names = dict.fromkeys(name for cell in found for name in cell[:2])
+    city = {name: spelling.setdefault(fold_name(name), name) for name in names}
+    cells = [(0, (city[source], city[target]), cell) for source, target, cell in found]
+    return _Table({*spelling.values()}, cells, headings)
 
 
 def _matrix(rows: Sequence[TableRow], where: str) -> _Table:

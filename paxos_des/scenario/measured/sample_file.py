@@ -1,4 +1,4 @@
-"""Reads the measured times of one link: the output of `ping` or `fping`, or a list of numbers."""
+"""Reads measured times: the output of `ping`, `fping` or a disk tool, or a list of numbers."""
 
 import re
 from collections import Counter
@@ -21,7 +21,8 @@ from paxos_des.scenario.measured.cells import (
     split_rows,
     time_column,
 )
-from paxos_des.sim.delays import SAMPLES_MAX
+from paxos_des.scenario.measured.disk_tools import disk_times, fio_quantiles
+from paxos_des.sim.delays import SAMPLES_MAX, Empirical, Quantiles
 from paxos_des.support.files import short_path
 from paxos_des.support.text import DATA_BYTES_MAX, decode_text, numbered_lines, warn_about_input
 
@@ -52,7 +53,7 @@ _FPING = re.compile(
     rf"{_HOST}(?::\s+\[\d+\],\s+\d+\sbytes,\s+|is alive \()({_NUMBER})\sms", re.MULTILINE
 )
 _FPING_SUMMARY = re.compile(rf"{_HOST}:((?: (?:\d+\.\d+|-))++)[ \t]*$", re.MULTILINE | re.ASCII)
-_ALLOWED = "a time in ms, such as 12.3, or the replies of ping or fping, such as time=12.3 ms"
+_ALLOWED = "a time in ms, such as 12.3, or the output of ping, fping, ioping, fio or strace -T"
 
 _Times = Iterable[tuple[Fraction, int]]
 """Times in microseconds, and how often each was measured."""
@@ -60,12 +61,36 @@ _Times = Iterable[tuple[Fraction, int]]
 
 def read_samples(path: Path, measured: Measured | None) -> tuple[int, ...]:
     """Return the one-way times of a file, in microseconds."""
+    return _samples(*_read(path), path.name, measured, is_link=True)
+
+
+def read_delay(path: Path, measured: Measured | None, *, is_link: bool) -> Empirical | Quantiles:
+    """Return the delay that a file describes. Unless `measured` says so, only the times of a link
+    can be round trips.
+    """
+    text, where = _read(path)
+    quantiles = fio_quantiles(text, where)
+    if quantiles is None:
+        return Empirical(_samples(text, where, path.name, measured, is_link=is_link))
+    if measured == "round-trip":
+        parse.reject("measured", measured, "'one-way' for a report of fio")
+    return quantiles
+
+
+def _read(path: Path) -> tuple[str, str]:
+    """Return the text of a file, and its name for messages."""
     where = f"file {short_path(path)}"
-    text = parse.read_text(path, where, DATA_BYTES_MAX, any_code_page=True)
-    times: _Times = _of_fping(text, where) or _of_ping(text, where)
-    is_round_trip = measured != "one-way"
+    return parse.read_text(path, where, DATA_BYTES_MAX, any_code_page=True), where
+
+
+def _samples(
+    text: str, where: str, name: str, measured: Measured | None, *, is_link: bool
+) -> tuple[int, ...]:
+    of_disk = disk_times(text, name, where)
+    times: _Times = of_disk or _of_fping(text, where) or _of_ping(text, where)
+    is_round_trip = measured == "round-trip" if measured else is_link and not of_disk
     if not times:
-        times, is_round_trip = _of_list(text, where, measured)
+        times, is_round_trip = _of_list(text, where, measured, is_link=is_link)
     delays_us: list[int] = []
     for time_us, count in times:
         delays_us += [parse.half_us(time_us) if is_round_trip else round(time_us)] * count
@@ -141,7 +166,9 @@ def _time_us(number: str, unit: str, where: str) -> Fraction:
     return require_measured(time_us, number, where)
 
 
-def _of_list(text: str, where: str, measured: Measured | None) -> tuple[_Times, bool]:
+def _of_list(
+    text: str, where: str, measured: Measured | None, *, is_link: bool
+) -> tuple[_Times, bool]:
     """Return the times in a column, and whether they are round trips."""
     lines = list(islice(numbered_lines(text), SAMPLES_MAX + 2))
     _require_few(len(lines) - 1, where)
@@ -154,8 +181,9 @@ def _of_list(text: str, where: str, measured: Measured | None) -> tuple[_Times, 
         (form.time_us(cell, f"{where}, line {first_lines[cell]}"), count)
         for cell, count in counts.items()
     )
-    is_round_trip = measured == "round-trip" if measured else says_round_trip(" ".join(headings))
-    form.warn_of_remarks(comments_in(text), where, is_round_trip=is_round_trip)
+    is_round_trip = is_link and says_round_trip(" ".join(headings))
+    is_round_trip = measured == "round-trip" if measured else is_round_trip
+    form.warn_of_remarks(comments_in(text), where, is_round_trip=is_round_trip if is_link else None)
     return times, is_round_trip
 
 
