@@ -161,6 +161,7 @@ class Cluster:
         }
         self.fault_injector: FaultInjector | None = None
         self.nemesis: Nemesis | None = None
+        self.random_failures: FailureRepairProcess | None = None
         has_faults = scenario.faults or scenario.random_failures or choices.injected_faults
         if has_faults or scenario.nemesis is not None:
             self._add_faults(scenario)
@@ -249,7 +250,9 @@ class Cluster:
         injector.schedule(scenario.faults)
         injector.schedule_chosen(choices)
         if scenario.random_failures and choices.random is not None:
-            FailureRepairProcess(scenario.random_failures, roles, injector, choices)
+            self.random_failures = FailureRepairProcess(
+                scenario.random_failures, roles, injector, choices
+            )
         if scenario.nemesis is not None:
             assumptions = assumptions_of(scenario, scenario.nemesis)
             self.nemesis = Nemesis(

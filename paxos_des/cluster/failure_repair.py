@@ -30,6 +30,7 @@ class FailureRepairProcess:
         assert chooser.random is not None, "without a seed, the schedule has the failures"
         self._random = chooser.random
         self._env = injector.env
+        self.failed: set[NodeId] = set()  # at any time
         found = {name: life_of(rules, roles, name) for name in roles.all}
         self._rules = {name: rule for name, rule in found.items() if rule is not None}
         # `schedule_chosen` applies the faults of the schedule, at their own times.
@@ -68,4 +69,5 @@ class FailureRepairProcess:
         """Apply all failures that are due now."""
         for key, fault in self._due.pop(at_us):
             if self._chooser.resolve(key, fault.to_text(), NOTHING) != NOTHING:
+                self.failed.update(fault.nodes)
                 self._injector.apply(fault)

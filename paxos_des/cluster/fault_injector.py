@@ -65,7 +65,7 @@ _ON_LINKS = {
 """Faults of links, and the attribute of `LinkFaults` that each sets."""
 _OVER = {"cut": "heal", "hold": "release"}
 """What the trace says when it is over."""
-_ENDS = {
+ENDS = {
     "heal": ("fail",), "restart": ("crash",), "resume": ("pause",), "release": ("hold",),
     "heal-link": tuple(_ON_LINKS),
 }  # fmt: skip
@@ -104,6 +104,12 @@ class FaultInjector:
         self._bad_disks: set[NodeId] = set()  # the end of a crash also ends their faults
         self._applied = 0
         self._healings = 0
+        self.corrupted: set[tuple[NodeId, int]] = set()  # nodes, each with `records_back`
+
+    @property
+    def has_primary(self) -> bool:
+        """Whether any node has taken one for the primary."""
+        return bool(self._beliefs._believed)
 
     def schedule(self, faults: Iterable[Fault]) -> None:
         for fault in faults:
@@ -132,7 +138,7 @@ class FaultInjector:
                 self.heal_all()
             case "heal" | "restart" | "resume" | "release" | "heal-link":
                 for place in self._places(fault):
-                    for kind in _ENDS[fault.kind]:
+                    for kind in ENDS[fault.kind]:
                         self._end((kind, place))
                     if fault.kind == "heal-link":
                         self._network.heal(*place)  # a user's own process may have cut it too
@@ -340,8 +346,10 @@ class FaultInjector:
             assert machine.disk is not None, name
             self._bad_disks.add(name)
             self._tentative.pop(name, None)
-            if fault.kind == "corrupt" and not machine.disk.corrupt(detail):
-                return False
+            if fault.kind == "corrupt":
+                if not machine.disk.corrupt(detail):
+                    return False
+                self.corrupted.add((name, detail))
             if fault.kind == "misdirected-write":
                 machine.disk.misdirect_next_write(detail)
             if fault.kind == "fsync-fails":

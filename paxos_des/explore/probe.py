@@ -123,6 +123,8 @@ class Probe:
     def now_us(self) -> int:
         self._unsupported("it reads the time")
 
+    wall_us = now_us
+
     def random_seed(self) -> int:
         self._unsupported("it draws random numbers")
 

@@ -43,7 +43,7 @@ from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.guard.guard import quiet_nodes
-from paxos_des.simulation.untested import warn_of_unused_classes
+from paxos_des.simulation.untested import IdleSettings, warn_of_unused_classes
 from paxos_des.support.first_release import compat
 from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
 from paxos_des.workers.shipment import OtherRunError, UnsendableError
@@ -128,6 +128,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     with ExitStack() as stack:
         stack.enter_context(quiet_nodes())
         worker = stack.enter_context(closing(Worker(config)))
+        idle = IdleSettings([worker.watch])
+        idle.warn(are_runs_over=False)
         journal, before = None, 0
         if folder is not None:
             check_size(scenario, "scenario")  # else a failure would be found that cannot be saved
@@ -146,7 +148,9 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             on_progress=on_progress, tell=tell, report=report, executor=executor,
             starts_alone=starts_alone,
         )  # fmt: skip
-        return fuzzer.run(max_failures)
+        report = fuzzer.run(max_failures)
+    idle.warn()
+    return report
 
 
 def results_folder(folder: Path | None) -> Path | None:
@@ -326,6 +330,7 @@ class _Fuzzer:
         report.unanswered += chunk.unanswered.count("1", 0, stop - chunk.start)
         for counts in (counts for seed, counts in chunk.tolerated.items() if seed < stop):
             report.tolerated.update(counts)
+        self.worker.watch.keep(chunk.doubts)
         earlier = report.never_ran if report.schedules else chunk.never_ran
         report.never_ran = (
             () if is_over else tuple(one for one in earlier if one in chunk.never_ran)

@@ -16,6 +16,7 @@ from paxos_des.failure.reproducibility import explain, why_not_reproducible
 from paxos_des.fuzz.runaways import RUNAWAY_SHRINK_S, runaway_schedule
 from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.coverage_guided import CoverageGuided
+from paxos_des.fuzz.strategies.pct import is_schedulable
 from paxos_des.fuzz.strategies.random_delays import Attempt
 from paxos_des.fuzz.unused_functions import UnusedFunctions
 from paxos_des.scenario.scenario import Scenario
@@ -24,6 +25,7 @@ from paxos_des.shrink.shrink import Shrunk, shrink, signature
 from paxos_des.simulation.guard.endless_handlers import recognising_loops
 from paxos_des.simulation.guard.guard import quiet_nodes
 from paxos_des.simulation.scheduled_run import ScheduledRun
+from paxos_des.simulation.untested import SettingsWatch
 
 SCHEDULES_SAVED = 64
 """Number of schedules per check that a worker saves.
@@ -85,6 +87,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
     tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
+    doubts: list[str] = []  # likewise: see `SettingsWatch`
 
     def __post_init__(self) -> None:
         """Reject what this package did not write: msgspec raises a ValidationError."""
@@ -127,6 +130,8 @@ class Worker:
         self._is_users = bool(user_modules(config.scenario.protocol))
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
+        is_scheduled = config.strategy == "pct" and is_schedulable(config.scenario)
+        self.watch = SettingsWatch(config.scenario, is_scheduled=is_scheduled)
         self._learner = self._strategy if isinstance(self._strategy, CoverageGuided) else None
         self._next_seed = config.first_seed
         self.round_size = 1 if self._learner is None else self._learner.round_size
@@ -143,12 +148,17 @@ class Worker:
 
     def try_seeds(self, seeds: range) -> Chunk:
         """Run the schedules of some seeds. The results do not depend on earlier calls."""
-        with self._unused.watching(), quiet_nodes():
+        with self._unused.watching(), self.watch.watching(), quiet_nodes():
             if seeds.start != self._next_seed and (done := self.place_in_round(seeds.start)):
                 self._try(range(seeds.start - done, seeds.start))  # to learn from them again
             chunk = self._try(seeds)
         self._next_seed = chunk.stop
-        return msgspec.structs.replace(chunk, files=self._new_files(), never_ran=self._unused.names)
+        return msgspec.structs.replace(
+            chunk,
+            files=self._new_files(),
+            never_ran=self._unused.names,
+            doubts=self.watch.sentences,
+        )
 
     def place_in_round(self, seed: int) -> int:
         """Return on how many seeds before it the schedule of a seed depends."""

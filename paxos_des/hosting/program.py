@@ -171,6 +171,8 @@ class Program(Node):
                 self.__raise_errors()
         finally:
             system.clock.end_event()
+            if clock is not None and system.clock.is_wall_read:
+                clock.is_read = True
             if isinstance(system.refusal, NotSimulatedError):
                 system.machine.record(ErrorEvent, (GAP, "", str(system.refusal)))
             if system.refusal is not None:

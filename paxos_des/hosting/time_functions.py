@@ -65,6 +65,8 @@ class _Datetime(dt.datetime, metaclass=_LikeDatetime):
 class ProgramClock:
     """What the clocks of a node show during an event."""
 
+    is_wall_read = False
+
     def __init__(self) -> None:
         self.steady_us = UPTIME_US
         self._wall_ahead_us = EPOCH_US - UPTIME_US
@@ -81,6 +83,7 @@ class ProgramClock:
 
     @property
     def wall_us(self) -> int:
+        self.is_wall_read = True
         return self.steady_us + self._wall_ahead_us
 
     def read_seconds(self, clock: int | None = None) -> float:
@@ -96,7 +99,8 @@ class ProgramClock:
         return self.steady_us
 
     def read_wall_us(self) -> int:
-        return self.read_steady_us() + self._wall_ahead_us
+        self.read_seconds()
+        return self.wall_us
 
     def modules(self) -> dict[str, ModuleType]:
         """Return what hosted packages get if they import `time` or `datetime`."""

@@ -12,6 +12,7 @@ from typing import Any, ClassVar, NamedTuple, Self, cast
 from paxos_des.node.host import AnsweringHost, DrawingHost, Host, ProcessHost
 from paxos_des.node.params import has_params, params_of_new_node
 from paxos_des.node.storage import Change, Storage, StoredLog, StoredMap, Write
+from paxos_des.node.wall_clock import WallClock
 
 __all__ = [
     "Change",
@@ -114,6 +115,8 @@ class Node:
         Carries out the node's calls.
     storage
         What the node keeps when it crashes; all else is lost.
+    wall_clock
+        The time in seconds, on the clock that has the node's offset and jumps. It may go back.
     """
 
     name: str
@@ -126,6 +129,7 @@ class Node:
     model: ClassVar[Callable[[Any, Any], tuple[Any, Any]] | None] = None
     operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
     timer_loops: Sequence[TimerLoop] = ()
+    wall_clock = WallClock()
     on_nothing: Any = None
     """A method without parameters that is called when an adversarial pump has no message."""
 

@@ -9,6 +9,42 @@ from paxos_des.values import copy_of
 
 GIVEN_PARAMS: ContextVar[Mapping[str, Any]] = ContextVar("GIVEN_PARAMS")
 """Those of the scenario, while a node is made. So even `__init__` sees them, whoever calls it."""
+UNREAD_PARAMS: ContextVar[set[str]] = ContextVar("UNREAD_PARAMS")
+"""The names of those that a user has set, and that no node has read yet."""
+
+
+def _reading(method: Any, *, is_by_name: bool = False) -> Any:  # noqa: ANN401 - of a dict
+    def read(params: dict[Any, Any], *arguments: Any) -> Any:  # noqa: ANN401 - likewise
+        unread = UNREAD_PARAMS.get(set())
+        unread.difference_update(arguments[:1] if is_by_name else dict.keys(params))
+        if not unread:
+            params.__class__ = _Params
+        return method(params, *arguments)
+
+    return read
+
+
+class _Params(dict[str, Any]):
+    """Like any dict, also in its copies. An object of `dict` itself cannot change its class."""
+
+    __slots__ = ()
+    COPIED_AS = dict
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self.items()),)
+
+
+class _WatchedParams(_Params):
+    """Removes the names that are read from `UNREAD_PARAMS`, until that is empty."""
+
+    __slots__ = ()
+    __getitem__, get, pop, setdefault = (
+        _reading(one, is_by_name=True)
+        for one in (dict.__getitem__, dict.get, dict.pop, dict.setdefault)
+    )
+    __iter__, keys, values, items, copy = map(
+        _reading, (dict.__iter__, dict.keys, dict.values, dict.items, dict.copy)
+    )
 
 
 @lru_cache(maxsize=1024)
@@ -29,4 +65,4 @@ def params_of_new_node(kind: type) -> dict[str, Any]:
         value = copy_of(given.get(name, default), f"params.{name}")
         # A file has no tuples, and may say 1 for 1.0.
         params[name] = type(default)(value) if type(default) in (tuple, float) else value
-    return params
+    return _WatchedParams(params) if UNREAD_PARAMS.get(None) else params

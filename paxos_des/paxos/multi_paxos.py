@@ -28,14 +28,14 @@ from paxos_des.paxos.adapter.scenario_space import paxos_space
 from paxos_des.paxos.adapter.summary import PAXOS_COLUMNS, consensus_rows
 from paxos_des.paxos.adapter.topology import AcceptorsTalk, RoleTopology
 from paxos_des.paxos.adapter.trace_types import TRACE_TYPES
-from paxos_des.paxos.adapter.validate import validate_settings
+from paxos_des.paxos.adapter.validate import needs_of_settings, validate_settings
 from paxos_des.paxos.checks.quorum_rule import has_both_quorums
 from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import KINDS
 from paxos_des.paxos.settings import PaxosSettings, settings_of
-from paxos_des.protocol.definition import ClientHabits, FaultMix, ProtocolDefinition
+from paxos_des.protocol.definition import ClientHabits, FaultMix, KeyNeed, ProtocolDefinition
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.progress import LearningProgress
 from paxos_des.protocol.reductions import Reductions
@@ -145,6 +145,9 @@ class Paxos(ProtocolDefinition):
             f"{getattr(part, '__name__', part)} of {self.name} is never used: it needs {needs}"
             for part, needs in getattr(leader, "_unused_parts", ())
         )
+
+    def key_needs(self, scenario: Scenario) -> list[KeyNeed]:
+        return needs_of_settings(scenario)
 
     # Clients.
 

@@ -35,6 +35,9 @@ if TYPE_CHECKING:
 
 MAJORITY_FROM = 3
 """With fewer nodes, any of them may be down for a time. Otherwise a majority has to be up."""
+KeyNeed = tuple[tuple[str, ...], str, bool | Callable[["Cluster"], bool]]
+"""Some keys, why they may have no effect, and whether they have one all the same. If only a run can
+tell, the last is a function of its cluster at the end."""
 
 
 @dataclass(frozen=True)
@@ -147,6 +150,10 @@ class ProtocolDefinition:
     def unused_classes(self, scenario: "Scenario") -> tuple[str, ...]:
         """Return a sentence for each of its classes that no node of a scenario uses."""
         return ()
+
+    def key_needs(self, scenario: "Scenario") -> list[KeyNeed]:
+        """Return what its own keys need to have an effect."""
+        return []
 
     # Clients.
 

@@ -37,6 +37,9 @@ class Platform(Protocol):
     def now_us(self) -> int:
         """Return the time on the node's own clock."""
 
+    def wall_us(self) -> int:
+        """Return the same with the clock's offset and jumps."""
+
     def true_time_us(self) -> int: ...
 
     def random_seed(self) -> int | str: ...

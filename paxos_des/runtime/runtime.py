@@ -332,6 +332,9 @@ class Runtime:
     def now_us(self) -> int:
         return self.platform.now_us()
 
+    def wall_us(self) -> int:
+        return self.platform.wall_us()
+
     def random_seed(self) -> int | str:
         return self.platform.random_seed()
 

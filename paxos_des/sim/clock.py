@@ -19,6 +19,8 @@ NOMINAL_RATE_PPM = 1_000_000
 class Clock:
     """A node's clock. At first, it is `offset_us` ahead of simulated time."""
 
+    is_read = has_timers = False  # by its node, at any time
+
     def __init__(
         self, env: DeterministicEnvironment, offset_us: int = 0, rate_ppm: int = NOMINAL_RATE_PPM
     ) -> None:
@@ -35,6 +37,11 @@ class Clock:
     def local_us(self) -> int:
         """Return the time that it shows, in µs, rounded down."""
         return self.ticks() // NOMINAL_RATE_PPM
+
+    def read_us(self) -> int:
+        """Return the same to its node."""
+        self.is_read = True
+        return self.local_us()
 
     def time_when(self, ticks: int) -> int:
         """Return the simulated time at which it shows so many ticks, or now if it does already."""
@@ -101,7 +108,7 @@ class Timers:
         if self.clock is not None:
             clock = self.clock.steady if is_steady else self.clock
             ticks = clock.ticks() + after_us * NOMINAL_RATE_PPM
-            self._due[timer] = clock, ticks
+            self._due[timer], clock.has_timers = (clock, ticks), True
             at_us = clock.time_when(ticks)
         order = self._running[timer] = env.next_order()
         env.call_in_order(at_us, order, self.on_due, (timer, order))

@@ -53,6 +53,7 @@ class Machine:
     is_idle = False  # it is failed, paused or down, so its node handles nothing
     refused: str | None = None  # why the node did not restart: what its disk has lost
     has_own_default_seed = True  # see the key `default_random`
+    has_drawn = False  # a node has used `random`
     _has_started = False
     _lives = 0
     power_losses = 0  # a `Program` applies them to its files when it restarts
@@ -187,12 +188,16 @@ class Machine:
         self.processes.interrupt(name, cause)
 
     def now_us(self) -> int:
-        return self.env.now if self.clock is None else self.clock.steady.local_us()
+        return self.env.now if self.clock is None else self.clock.steady.read_us()
+
+    def wall_us(self) -> int:
+        return self.env.now if self.clock is None else self.clock.read_us()
 
     def true_time_us(self) -> int:
         return self.env._now
 
     def random_seed(self) -> int | str:
+        self.has_drawn = True
         seed = self.choices.random_seed(self.name, self._lives)
         return f"{self.name}/{self._lives}" if not seed and self.has_own_default_seed else seed
 

@@ -155,6 +155,7 @@ class Link:
     # If sending costs time: takes that time for one message, and returns `ready_us`.
     occupy_sender: Callable[[], int] | None = None
     ready_us = 0  # when the sender's processor is done with the last message
+    filtered: frozenset[str] = frozenset()  # the types of the messages that a filter has caught
 
     def __init__(
         self,
@@ -178,6 +179,19 @@ class Link:
         # What was drawn before a fault began, and how many outcomes were drawn by then.
         self.spare: list[int] = []
         self.spare_end = 0
+
+    @property
+    def has_carried(self) -> bool:
+        return self.drawn > len(self.outcomes)
+
+    def loses(self, message: object) -> bool:
+        """Whether a fault of the link, which must have some, loses a message."""
+        faults = self.faults
+        assert faults is not None, self.place
+        if type(message).__name__ not in faults.lost_types:
+            return faults.is_cut
+        self.filtered |= {type(message).__name__}
+        return True
 
     def rewind(self) -> None:
         """Put aside the outcomes that were drawn ahead, until the fault is over."""
@@ -215,9 +229,6 @@ class LinkFaults:
     free_at_us: int = field(default=0, compare=False)  # when no message occupies the link any more
     # Each message that waits, with its delay.
     held: list[tuple[SendEvent, int]] = field(default_factory=list, compare=False)
-
-    def loses(self, message: object) -> bool:
-        return self.is_cut or type(message).__name__ in self.lost_types
 
 
 _NO_FAULTS = LinkFaults()
@@ -343,7 +354,7 @@ class Network:
         name = choices.name_next(place, envelope.message, message_identity)
         if link.occupy_sender is not None:
             link.ready_us = link.occupy_sender()
-        if link.faults is not None and link.faults.loses(envelope.message):
+        if link.faults is not None and link.loses(envelope.message):
             self._drop(link, envelope, "partition")
             return None
         if choices.happens("drop", place, number, kind.drop_below, name):

@@ -36,6 +36,7 @@ class StableStorage:
         self.may_crash: Callable[[], bool] = lambda: True  # asked when that moment has come
         self.awaits_restart = False  # it is about to crash, and will not restart by itself
         self._compact_above = COMPACT_FROM_BYTES
+        self.used_us = -1  # when a write last began or ended
 
     def confirm_crash(self) -> bool:
         """Return whether the crash that has waited happens now. If not, it is cancelled."""
@@ -48,6 +49,7 @@ class StableStorage:
         """Append a write to the log on the disk. A log that has grown to twice its size is replaced
         by what the node has stored now.
         """
+        self.used_us = self._machine.env._now
         if self._begin():
             self.disk.append(write)
             if self.disk.size > self._compact_above and self._begin():
@@ -104,6 +106,7 @@ class StableStorage:
         the calls that came before the next one: a promise reports the votes before it, not those
         after.
         """
+        self.used_us = self._machine.env._now
         if self._machine.is_paused:
             self._finished.append(batch)
             return

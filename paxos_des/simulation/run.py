@@ -1,7 +1,7 @@
 """Simulates a scenario under its checks: `simulate` and its result, `Run`."""
 
 from collections.abc import Callable, Collection, Iterable
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 from zlib import crc32
@@ -46,7 +46,7 @@ from paxos_des.simulation.result import (
     nemesis_record,
 )
 from paxos_des.simulation.simulation import Simulation
-from paxos_des.simulation.untested import warn_of_unused_classes
+from paxos_des.simulation.untested import WATCH, IdleSettings, SettingsWatch, warn_of_unused_classes
 from paxos_des.support.files import write_text
 from paxos_des.support.first_release import old_attributes
 
@@ -112,7 +112,16 @@ def simulate(
     stop_at = None if stop_at is None else tuple(stop_at)
     if seed is not None and not overrides:
         warn_of_unused_classes(scenario)
-    return Run(scenario, seed, overrides, record, checks, extend, observe, stop_at)
+    run = partial(Run, scenario, seed, overrides, record, checks, extend, observe, stop_at)
+    if schedule is not None or WATCH.get() is not None:  # a repetition, or one of many runs
+        return run()
+    watch = SettingsWatch(scenario, is_extended=extend is not None)
+    if not watch.open:
+        return run()
+    with watch.watching():
+        done = run()
+    IdleSettings([watch]).warn()
+    return done
 
 
 def require_simulated(run: "Run") -> "Run":

@@ -17,6 +17,7 @@ from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.guard.guard import Guard
+from paxos_des.simulation.untested import WATCH
 from paxos_des.values.classes import is_of_package
 
 
@@ -112,6 +113,9 @@ class Simulation:
         self.check_invariants()
         self.cluster.end()
         self.suite.finish(self.env.now)
+        if (watch := WATCH.get()) is not None and watch.open:
+            is_whole = self.suite.verdict != "violated" and self.suite.gap is None
+            watch.look(self.cluster, is_whole=is_whole)
 
     def check_invariants(self) -> None:
         """Call the invariants for the end of the run, unless a violation or a gap has ended it.

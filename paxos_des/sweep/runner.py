@@ -22,6 +22,7 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.simulation.run import require_simulated, simulate
+from paxos_des.simulation.untested import IdleSettings, SettingsWatch
 from paxos_des.support.files import format_json
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
@@ -34,6 +35,8 @@ from paxos_des.workers.shipment import UnsendableError, hashes_in_memory
 RUNS_PER_TASK = 25
 """Enough to make up for the cost of a task, and few enough to keep all processes busy."""
 LISTED = 10
+_DOUBTS = "doubts about settings"
+"""In the first row of a task, until it is stored: see `SettingsWatch`."""
 
 OnProgress = Callable[[int, int, int], object]
 """Called with the number of finished runs, of all runs, and of violated ones."""
@@ -129,6 +132,14 @@ def sweep(
     store = ResultStore(None if out is None else Path(out))
     tasks = {_key(point, wanted, code): _tasks(point, wanted, functions) for point in points}
     todo = [(key, task) for key, its in tasks.items() if key not in store for task in its]
+    watches = {
+        key: SettingsWatch(its[0].scenario, is_extended=extend is not None)
+        for key, its in tasks.items()
+    }
+    for key in tasks.keys() - dict(todo):  # nothing is known about the runs of an earlier sweep
+        watches[key].keep(())
+    idle = IdleSettings(watches.values())
+    idle.warn(are_runs_over=False)
     done = wanted_runs - sum(len(task.seeds) for _, task in todo)
     violated = 0
     with _results([task for _, task in todo], jobs, executor) as results:
@@ -136,12 +147,14 @@ def sweep(
         for key, group in groupby(finished, key=lambda pair: pair[0][0]):
             rows: list[Row] = []
             for _, found in group:
+                watches[key].keep(found[0].pop(_DOUBTS, ()))
                 rows += found
                 done += len(found)
                 violated += sum(row["verdict"] == "violated" for row in found)
                 if on_progress is not None:
                     on_progress(done, wanted_runs, violated)
             store.add(key, rows)
+    idle.warn()
     return store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
 
 
@@ -160,7 +173,9 @@ def _code_of(points: list[Point], functions: UserFunctions) -> dict[str, Hashes]
     protocols = {point.scenario.protocol: point.scenario for point in points}
     for scenario in protocols.values():
         if homes_of(scenario.protocol):  # handlers may import further modules
-            simulate(scenario.replace(), seed=0, record="nothing")  # a copy: it keeps objects
+            simulate(
+                scenario.replace(), seed=0, schedule=(), record="nothing"
+            )  # a copy keeps objects
     return {
         protocol: hashes_in_memory(protocol, *functions) | hashes_of(protocol)
         for protocol in protocols
@@ -225,7 +240,12 @@ def _run_sent(
 
 def run_task(task: Task) -> list[Row]:
     """Run a task, and return a row for each run."""
-    return [_run(task, seed) | task.cells for seed in task.seeds]
+    watch = SettingsWatch(task.scenario, is_extended=task.functions.extend is not None)
+    with watch.watching():
+        rows = [_run(task, seed) | task.cells for seed in task.seeds]
+    if watch.open:
+        rows[0][_DOUBTS] = watch.sentences
+    return rows
 
 
 def _run(task: Task, seed: int) -> Row:

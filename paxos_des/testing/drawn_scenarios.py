@@ -125,7 +125,8 @@ class _Fitter:
             if key not in self._taken
         }
         try:
-            scenario = Scenario(**keys, **self._fixed)
+            given = (key.partition(".")[0] for key in self._taken)
+            scenario = Scenario(**keys, **self._fixed).with_given_keys(given)
             unused_classes(scenario)  # the classes of the protocol may refuse it, too
         except ScenarioError as error:
             return str(error)

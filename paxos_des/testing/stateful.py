@@ -23,7 +23,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.simulation.untested import unused_classes
+from paxos_des.simulation.untested import SettingsWatch, unused_classes
 from paxos_des.testing.assertions import assert_safe
 from paxos_des.testing.live_cluster import LiveCluster
 from paxos_des.testing.tally import current_tally
@@ -47,7 +47,7 @@ SMALL = Scenario(
     backoff_min="20ms",
     backoff_max="60ms",
     request_timeout="200ms",
-)
+).with_given_keys(())
 """Two leaders that both consider themselves the primary, and so compete for slots."""
 _HEARTBEATS = {"heartbeats": "on", "heartbeat_interval": "40ms", "heartbeat_timeout": "90ms"}
 _TIMES_MS = (100, 50, 20, 10, 5, 1)
@@ -127,6 +127,10 @@ class ClusterMachine(RuleBasedStateMachine):
         has_learned = any(self.cluster._learned.values())
         verdicts = self.cluster._suite.verdicts
         current_tally().add(self.cluster.scenario, verdicts, has_learned=has_learned)
+        given = self.scenario.given_keys - {"params"}  # reads of these are not watched
+        watch = SettingsWatch(self.cluster.scenario.with_given_keys(given), is_extended=True)
+        watch.look(self.cluster.cluster)
+        current_tally().idle.watches.append(watch)
 
     @property
     def _variations(self) -> list[Table]:

@@ -12,6 +12,7 @@ from paxos_des.errors import InputError, is_runaway, mismatch, short_repr
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.run import Run
+from paxos_des.simulation.untested import SettingsWatch
 from paxos_des.support.first_release import compat, old_attributes
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,
@@ -73,6 +74,8 @@ def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run
     with untimed():
         run = _draw_run(draw, scenarios, tally)
         add_to_tally(run)
+    if "_watch" in vars(run):
+        tally.idle.watches.append(run._watch)
     refuse_gap(run)
     for violation in run._violations:
         if tally.failed_at_s is None and is_runaway(violation.message):
@@ -159,7 +162,9 @@ class DrawnRun(Run):
     def __init__(self, *given: Any) -> None:  # noqa: ANN401 - as in `Run`
         self._used: set[str] = set()
         with untimed():
-            super().__init__(*given)
+            self._watch = SettingsWatch(given[0])
+            with self._watch.watching():
+                super().__init__(*given)
 
     def __getattribute__(self, name: str) -> Any:  # noqa: ANN401 - of the attribute's type
         if not name.startswith("_"):

@@ -9,11 +9,13 @@ from time import process_time
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.simulation.untested import UntestedWarning, unused_classes, why_skipped
+from paxos_des.simulation.untested import IdleSettings, UntestedWarning, unused_classes, why_skipped
 from paxos_des.testing.engine import per_test
 
 _SAY_NOTHING = ("no-exceptions", "something-chosen", "liveness")
 """Checks that pass whatever the nodes decide."""
+_FIXED_SHARE = 0.25
+"""A setting that fewer examples have is one of many that a strategy draws."""
 
 
 @dataclass
@@ -28,6 +30,7 @@ class Tally:
     """For runs of a hosted library: whether a request was answered."""
     unused: dict[str, set[str]] = field(default_factory=dict)
     """By protocol, a sentence for each class that no run has used."""
+    idle: IdleSettings = field(default_factory=IdleSettings)
     liveness: set[str | None] = field(default_factory=set)
     """For runs with a deadline: why the check was skipped, or None."""
     ignored: Counter[str] = field(default_factory=Counter)
@@ -66,6 +69,7 @@ class Tally:
         if not self.unused:  # there was no run
             return
         sentences = sorted(set().union(*self.unused.values()))
+        sentences += self.idle.sentences(share=_FIXED_SHARE)
         if not self.has_learned and (self.compares_histories or not self.has_other_results):
             sentences.append("nothing was learned in any run, so no histories were compared")
         if self.answered == {False}:

@@ -124,7 +124,7 @@ def _pack(key: str, function: Function, scenarios: Collection[Scenario]) -> Ship
 def _probe(scenario: Scenario) -> str | None:
     with suppress(InputError):  # other keys need all requests
         scenario = scenario.replace(requests=min(scenario.requests, PROBE_REQUESTS))
-    return simulate(scenario, seed=0).digest
+    return simulate(scenario, seed=0, schedule=()).digest
 
 
 def _environment(packages: Collection[str]) -> Hashes:

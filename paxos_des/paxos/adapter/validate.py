@@ -1,7 +1,9 @@
 """Checks of the keys of Paxos against each other, and against the common keys."""
 
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.paxos.lease import holder_duration_us
 from paxos_des.paxos.settings import PaxosSettings, asked_for, settings_of
+from paxos_des.protocol.definition import KeyNeed
 from paxos_des.scenario.parse import reject, unparse_duration
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import require_known
@@ -34,6 +36,36 @@ def validate_settings(scenario: Scenario) -> None:
     _check_changes(it, "reconfigurations")
     for name in it.primary_names:
         require_known("initial_primaries", name, it.leader_names)
+
+
+def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
+    """Return the keys that matter only with others: see `ProtocolDefinition.key_needs`."""
+    it = settings_of(scenario)
+    mix, own_operations = scenario.operations, scenario.definition.operations
+    in_time = [one.at_us < scenario.horizon_us for one in it.reconfigurations]
+    return [
+        (("heartbeat_interval", "heartbeat_timeout", "elections"), 'it needs heartbeats = "on"',
+         it.heartbeats == "on"),
+        (("heartbeat_interval", "elections", "catch_up_interval", "catch_up_batch", "peer_timeout"),
+         "it needs two leaders", it.leaders > 1),
+        (("heartbeat_timeout",), "it needs two leaders", it.leaders > 1 or not it.primary_names),
+        (("window",), 'it needs phase1 = "stable"', it.phase1 == "stable"),
+        (("batch_wait",), "it needs a batch_size above 1", it.batch_size > 1),
+        (("batch_size",), 'it needs a batch_wait, or phase1 = "stable"',
+         bool(it.batch_wait_us) or it.phase1 == "stable"),
+        (("peer_timeout",), "it needs a snapshot_interval", it.snapshot_interval != "never"),
+        (("lease_duration", "max_clock_drift"), 'it needs reads = "lease"', it.reads == "lease"),
+        (("reads",), "operations has no reads", bool(mix.get or mix.read or own_operations)),
+        (("snapshot_interval",), "too few slots were chosen for a snapshot", _has_snapshot),
+        (("standby_acceptors",), "no reconfiguration adds an acceptor",
+         any(one.joins for one in it.reconfigurations)),
+        (("reconfigurations",), "the run ends before, at its horizon", any(in_time)),
+    ]  # fmt: skip
+
+
+def _has_snapshot(cluster: Cluster) -> bool:
+    parts = (getattr(leader, "truncation", None) for leader in cluster.leaders.values())
+    return any(one is not None and one.snapshot is not None for one in parts)
 
 
 def _check_changes(it: PaxosSettings, where: str) -> None:

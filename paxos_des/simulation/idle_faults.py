@@ -1,0 +1,279 @@
+"""Which faults and clocks that a user has set may have no effect."""
+
+from collections.abc import Iterator
+from fnmatch import fnmatchcase
+from functools import partial
+
+from msgspec.structs import replace
+
+from paxos_des.cluster.cluster import Cluster, assumptions_of
+from paxos_des.cluster.fault_injector import ENDS
+from paxos_des.cluster.nemesis import FaultBudget
+from paxos_des.names import NodeId
+from paxos_des.protocol.partitions import Link
+from paxos_des.protocol.topology import PRIMARY, Names
+from paxos_des.scenario.faults import NEEDS_DISK, RULES, TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig
+from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.topology import life_of
+from paxos_des.sim.clock import NodeClock
+from paxos_des.simulation.idle_keys import NOTHING_STORED, Asked, Doubt, has_carried, has_stored
+
+_DAMAGES = ("corrupt", "misdirected-write")
+_CRASHES = NEEDS_DISK - {*_DAMAGES, "disk-latency"}
+_COUNTS_AS = {"partition": "cut", "flap": "cut", **dict.fromkeys(NEEDS_DISK, "crash")}
+"""Kinds of fault that end like another kind."""
+_DRAWS_TRIED = 6
+_NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
+
+
+def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Iterator[Doubt]:
+    """Yield them. If a run `is_extended`, a user's own code may cause and end further faults."""
+    for place, fault in asked.items("faults"):
+        subject = f"the fault at {unparse_duration(fault.at_us)} ({fault})"
+        yield from _doubts_about_fault(it, fault, subject)
+        if not (is_extended or it.nemesis or it.random_failures):
+            yield from _doubts_about_order(it, place, subject)
+    for _, rule in asked.items("random_failures"):
+        subject = f"the rule for random failures of {rule.node}"
+        names = tuple(
+            one for one in it.node_names if life_of(it.random_failures, it.roles, one) is rule
+        )
+        yield Doubt(subject, "later rules replace it", bool(names))
+        yield Doubt(subject, "the run ended before any failure", partial(_has_failed, names))
+        yield from _doubts_about_kind(it, rule.fault, names, subject)
+    for place, _ in asked.items("clocks"):
+        yield from _doubts_about_clock(it, place)
+    if it.nemesis is not None and "nemesis" in asked.keys:
+        usual = getattr(asked.preset, "nemesis", None) or NemesisConfig()
+        yield from _doubts_about_nemesis(it, it.nemesis, usual)
+
+
+def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
+    rule, places = RULES[fault.kind], _places_of(it, fault)
+    yield Doubt(subject, "the run ends before, at its horizon", fault.at_us < it.horizon_us)
+    if "amount" in rule.required:
+        yield Doubt(subject, "its amount is 0", bool(fault.amount_us))
+    if fault.kind == "clock-rate" and fault.rate_ppm == TRUE_RATE_PPM:
+        rates = {one.rate_ppm for one in it.clocks} | {one.rate_ppm for one in it.faults}
+        rates -= {None, TRUE_RATE_PPM}
+        yield Doubt(subject, "the clock has that rate already", bool(rates))
+    why = 'the run ended before (set stop_when = "horizon", or more requests)'
+    yield Doubt(subject, why, partial(_has_reached, fault.at_us))
+    if rule.aim == "node":
+        names = tuple(name for (name,) in places)
+        yield from _doubts_about_kind(it, fault.kind, names, subject)
+        yield from _doubts_about_writes(fault, names, subject)
+    elif rule.aim != "all":
+        links = [(source, target) for source, target in places]
+        yield Doubt(subject, "no message was sent there", partial(has_carried, links))
+        if fault.types:
+            why = f"no {' or '.join(fault.types)} was sent there while it lasted"
+            yield Doubt(subject, why, partial(_has_filtered, links, fault.types))
+        for name in fault.types if len(fault.types) > 1 else ():
+            yield Doubt(f"{name} in {subject}", "none was sent", partial(_was_sent, name))
+    if fault.draw:
+        others = (replace(fault, draw=draw) for draw in range(_DRAWS_TRIED))
+        cuts = {it.roles.links(one, it.leader_names[-1]) for one in (fault, *others)}
+        yield Doubt(f"draw of {subject}", "the partition has no variants", len(cuts) > 1)
+    named = (*fault.nodes, *(name for group in fault.groups for name in group))
+    if (PRIMARY in named or fault.shape == "primary-alone") and len(it.leader_names) > 1:
+        why = f"no node named a leader with believes, so it hit {it.leader_names[-1]}"
+        yield Doubt(subject, why, _has_primary, " on a primary")
+
+
+def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[Doubt]:
+    why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
+    if fault.when != "now":
+        yield Doubt(f"when of {subject}", why, is_written)
+    elif fault.kind in ("fsync-fails", "misdirected-write", "disk-latency"):
+        yield Doubt(subject, why, is_written)
+    elif fault.kind == "corrupt":
+        records = {(name, fault.records_back) for name in names}
+        yield Doubt(subject, "the disk had no such record", partial(_has_corrupted, records))
+
+
+def _places_of(it: Scenario, fault: Fault) -> list[tuple[NodeId, ...]]:
+    """Return the nodes or links that a fault may affect, whoever is the primary."""
+    aim, roles = RULES[fault.kind].aim, it.roles
+    named = (*fault.nodes, *(name for group in fault.groups for name in group))
+    leaders = it.leader_names if fault.shape or PRIMARY in named else it.leader_names[-1:]
+    found: dict[tuple[NodeId, ...], None] = {}
+    for one in leaders if aim != "all" else ():
+        found |= dict.fromkeys(
+            zip(roles.nodes(fault, one)) if aim == "node" else roles.links(fault, one)
+        )
+    return list(found)
+
+
+def _doubts_about_kind(it: Scenario, kind: str, names: Names, subject: str) -> Iterator[Doubt]:
+    """Yield what a kind of fault needs of the nodes that it hits."""
+    if kind in (*_DAMAGES, "fsync-fails", "disk-latency"):
+        yield Doubt(subject, NOTHING_STORED, partial(has_stored, names))
+    elif kind == "wipe":
+        yield Doubt(subject, NOTHING_STORED, partial(has_stored, names), " beyond a crash")
+    elif kind == "power-loss":
+        is_hosted = any(hasattr(one, "_hosted_packages") for one in it.definition.classes)
+        rest = " beyond a crash"
+        yield Doubt(subject, "only a Program has files that are not synced", is_hosted, rest)
+        yield Doubt(subject, "no file was written", partial(_has_files, names), rest)
+    elif kind == "clock-rate":
+        why = "no node with that clock set a timer or read the time"
+        yield Doubt(subject, why, partial(_uses_rate, names))
+    elif kind == "clock-jump":
+        yield Doubt(subject, _NO_WALL_CLOCK, partial(_notices_jumps, names))
+        is_intended = partial(_reads_no_other_clock, names)
+        yield Doubt(subject, _NO_WALL_CLOCK, is_intended, " beyond moving timers")
+    elif kind != "request" and not it.total_requests and set(names) <= set(it.client_names):
+        links = [(name, other) for name in names for other in it.leader_names]
+        yield Doubt(subject, "no client sends a request", partial(has_carried, links))
+
+
+def _doubts_about_order(it: Scenario, place: int, subject: str) -> Iterator[Doubt]:
+    """Yield what a fault needs of the faults before and after it."""
+    fault = it.faults[place]
+    places = set(_places_of(it, fault))
+    earlier: list[Fault] = []
+    later: list[Fault] = []
+    for at, other in enumerate(it.faults):
+        if at != place and (not places or not places.isdisjoint(_places_of(it, other))):
+            (earlier if (other.at_us, at) < (fault.at_us, place) else later).append(other)
+    if fault.kind in ENDS:
+        lasting = {
+            _COUNTS_AS.get(one.kind, one.kind)
+            for one in earlier
+            if one.duration_us is None or one.at_us + one.duration_us >= fault.at_us
+        }
+        lasting |= {"fail"} if places & set(zip(it.failed_names)) else set()
+        why = f"it ends only {', '.join(ENDS[fault.kind])}, and there is no such fault at that time"
+        yield Doubt(subject, why, not lasting.isdisjoint(ENDS[fault.kind]))
+    elif fault.kind == "heal-all":
+        yield Doubt(subject, "no fault comes before it", bool(earlier or it.failed_names))
+    elif fault.kind in _DAMAGES and fault.duration_us is None:
+        others = (*earlier, *later)
+        restarts = any(one.kind in _CRASHES for one in others)
+        restarts |= any(one.kind in _DAMAGES and one.duration_us for one in others)
+        why = "a node reads its disk only after a crash (add a duration)"
+        yield Doubt(subject, why, restarts)
+
+
+def _doubts_about_clock(it: Scenario, place: int) -> Iterator[Doubt]:
+    rule = it.clocks[place]
+    for key, name, usual in (("offset", "offset_us", 0), ("rate", "rate_ppm", TRUE_RATE_PPM)):
+        if getattr(rule, name) in (None, usual):
+            continue
+        subject = f"the {key} of the clock of {rule.node}"
+        later = [one.node for one in it.clocks[place + 1 :] if getattr(one, name) is not None]
+        names = tuple(
+            one
+            for one in it.node_names
+            if fnmatchcase(one, rule.node) and not any(fnmatchcase(one, other) for other in later)
+        )
+        yield Doubt(subject, "later rules replace it", bool(names))
+        if key == "rate":
+            yield from _doubts_about_kind(it, "clock-rate", names, subject)
+        else:
+            yield Doubt(subject, _NO_WALL_CLOCK, partial(_reads_wall_clock, names))
+
+
+def _doubts_about_nemesis(
+    it: Scenario, nemesis: NemesisConfig, usual: NemesisConfig
+) -> Iterator[Doubt]:
+    kinds = set(nemesis.may_draw)
+    needs = {
+        "by_us": {"slow", "bandwidth", "latency", "disk-latency", "clock-jump"},
+        "drift": {"clock-rate"},
+    }
+    for name, needed in needs.items():
+        if getattr(nemesis, name) != getattr(usual, name):
+            why = f"it needs {' or '.join(sorted(needed))} in nemesis.kinds"
+            yield Doubt(f"nemesis.{name.removesuffix('_us')}", why, bool(kinds & needed))
+    if nemesis.lasts_us != usual.lasts_us:
+        is_used = bool(kinds - {"clock-jump", "reset"})
+        yield Doubt("nemesis.lasts", "no fault of nemesis.kinds has a duration", is_used)
+    for label in nemesis.without:
+        why = "nemesis.kinds does not have it"
+        yield Doubt(f"{label} in nemesis.without", why, label.split()[0] in kinds)
+    for kind in () if nemesis.may_draw == DRAWN else nemesis.may_draw:  # else: all that apply
+        if kind not in nemesis.without and (usual.may_draw == DRAWN or kind not in usual.may_draw):
+            yield from _doubts_about_listed_kind(it, nemesis, kind)
+
+
+def _doubts_about_listed_kind(
+    it: Scenario, nemesis: NemesisConfig, kind: FaultKind
+) -> Iterator[Doubt]:
+    subject, servers = f"{kind} in nemesis.kinds", it.roles.servers
+    if RULES[kind].aim != "node":
+        has_link = len(servers) > 1 or (kind != "partition" and bool(it.total_requests))
+        yield Doubt(subject, "the cluster has no such link", has_link)
+        if kind == "filter":
+            is_known = it.total_requests or it.roles.message_types(servers[0], servers[-1])
+            yield Doubt(subject, "it hits only the messages of clients", bool(is_known))
+        return
+    if kind == "clock-rate":
+        yield Doubt(subject, "nemesis.drift is 0", bool(nemesis.drift_ppm))
+    elif nemesis.bounded == "yes" and kind != "pause":  # that may stop all nodes together
+        budget = FaultBudget(assumptions_of(it, nemesis))
+        faults = (Fault(nemesis.from_us, kind, (name,), duration_us=1) for name in servers)
+        why = 'too few nodes would be left (add nodes, or set nemesis.bounded = "no")'
+        yield Doubt(subject, why, any(map(budget.allows, faults)), " on the nodes")
+    yield from _doubts_about_kind(it, kind, servers, subject)
+
+
+# What a run has shown.
+
+
+def _has_reached(at_us: int, cluster: Cluster) -> bool:
+    return cluster.env.now >= at_us
+
+
+def _clocks(names: Names, cluster: Cluster) -> list[NodeClock]:
+    return [clock for name in names if (clock := cluster.machines[name].clock) is not None]
+
+
+def _reads_wall_clock(names: Names, cluster: Cluster) -> bool:
+    return any(clock.is_read for clock in _clocks(names, cluster))
+
+
+def _notices_jumps(names: Names, cluster: Cluster) -> bool:
+    return any(clock.is_read or clock.has_timers for clock in _clocks(names, cluster))
+
+
+def _reads_no_other_clock(names: Names, cluster: Cluster) -> bool:
+    clocks = _clocks(names, cluster)
+    is_unread = bool(clocks) and not any(clock.steady.is_read for clock in clocks)
+    return is_unread or _reads_wall_clock(names, cluster)
+
+
+def _uses_rate(names: Names, cluster: Cluster) -> bool:
+    clocks = (one for clock in _clocks(names, cluster) for one in (clock, clock.steady))
+    return any(clock.is_read or clock.has_timers for clock in clocks)
+
+
+def _has_files(names: Names, cluster: Cluster) -> bool:
+    nodes = (cluster.machines[name].node for name in names)
+    logs = (one.storage.get("files", ()) for one in nodes if hasattr(one, "_hosted_packages"))
+    return any(change[0] != "power-loss" for log in logs for change in log)
+
+
+def _has_filtered(links: list[Link], types: tuple[str, ...], cluster: Cluster) -> bool:
+    return any(not cluster.network.link(*link).filtered.isdisjoint(types) for link in links)
+
+
+def _was_sent(name: str, cluster: Cluster) -> bool:
+    return any(kind.__name__ == name for kind in cluster.network.sent_by_type)
+
+
+def _has_primary(cluster: Cluster) -> bool:
+    return cluster.fault_injector is not None and cluster.fault_injector.has_primary
+
+
+def _has_corrupted(records: set[tuple[NodeId, int]], cluster: Cluster) -> bool:
+    injector = cluster.fault_injector
+    return injector is not None and not injector.corrupted.isdisjoint(records)
+
+
+def _has_failed(names: Names, cluster: Cluster) -> bool:
+    failures = cluster.random_failures
+    return failures is not None and not failures.failed.isdisjoint(names)

@@ -1,0 +1,205 @@
+"""Which keys that a user has set may have no effect. `idle_faults` does the same for faults."""
+
+from collections.abc import Callable, Iterable, Iterator
+from fnmatch import fnmatchcase
+from functools import cache, partial
+from itertools import permutations
+from typing import Any, NamedTuple
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.names import NodeId
+from paxos_des.node.params import UNREAD_PARAMS
+from paxos_des.protocol.definition import KeyNeed
+from paxos_des.protocol.partitions import Link
+from paxos_des.runtime.messages import Request
+from paxos_des.scenario.faults import NEEDS_DISK
+from paxos_des.scenario.rules import LinkRule
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_code import homes_of
+
+_OF_CLIENTS = (
+    "state_machine", "operations", "key_count", "max_in_flight", "arrivals",
+    "arrival_rate", "think_min", "think_max", "interarrival_min", "interarrival_max",
+    "first_contact", "client_retries", "request_timeout", "request_timeout_max", "retry_jitter",
+)  # fmt: skip
+_OF_MESSAGES = (
+    "delay", "latency_matrix", "drop", "duplicate", "transport", "receive_cost", "send_cost",
+)  # fmt: skip
+_OF_LINKS = ("delay", "drop", "duplicate")
+NOTHING_STORED = "nothing was written to storage"
+
+
+class Doubt(NamedTuple):
+    """Why a setting may have no effect. `is_wrong` is a function of a cluster whose run is over,
+    unless the scenario alone tells.
+    """
+
+    subject: str
+    why: str
+    is_wrong: bool | Callable[[Cluster], bool] = False
+    rest: str = ""  # the effect that it has all the same, such as " beyond a crash"
+
+    def __str__(self) -> str:
+        return f"{self.subject} has no effect{self.rest}: {self.why}"
+
+
+class Asked:
+    """The keys that a user has set, to other values than those of the preset and the defaults."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._scenario, self.preset = scenario, _preset_named(scenario.name)
+        self.keys = {
+            name.removesuffix("_us")
+            for name, field in scenario.fields.items()
+            if name.removesuffix("_us") in scenario.given_keys
+            and getattr(scenario, name) not in (field.default, getattr(self.preset, name, None))
+        }
+
+    def items(self, key: str) -> Iterator[tuple[int, Any]]:
+        """Yield those items of a list that the user has added, each with its place."""
+        for place, one in enumerate(getattr(self._scenario, key) if key in self.keys else ()):
+            if one not in getattr(self.preset, key, ()):
+                yield place, one
+
+
+@cache
+def _preset_named(name: str) -> Scenario | None:
+    return Scenario.named(name) if name in Scenario.names() else None
+
+
+def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    rules = [*_general_rules(it), *_rules_of_network(it, asked), *it.definition.key_needs(it)]
+    for keys, why, is_wrong in rules:
+        yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
+    for key in asked.keys & {"fsync"}:  # clients store their requests
+        rest = " on the nodes" if it.total_requests else ""
+        yield Doubt(key, NOTHING_STORED, partial(has_stored, it.roles.servers), rest)
+    for name in it.params if "params" in asked.keys else ():
+        yield Doubt(
+            f"params.{name}", f"no node read self.params[{name!r}]", partial(_is_read, name)
+        )
+    for place, rule in asked.items("links"):
+        yield from _doubts_about_link_rule(it, place, rule)
+
+
+def _general_rules(it: Scenario) -> list[KeyNeed]:
+    kinds = {fault.kind for fault in it.faults} | {rule.fault for rule in it.random_failures}
+    kinds |= set(() if it.nemesis is None else it.nemesis.may_draw)
+    may_crash = not kinds.isdisjoint(NEEDS_DISK - {"disk-latency"}) or not it.disk_faults.torn
+    asks = bool(it.total_requests) or "request" in kinds or _has_asked
+    is_own, servers = bool(it.definition.kinds), it.roles.servers
+    has_model = any(one.model for one in it.definition.classes)
+    judges_more = not is_own or any(getattr(one, "eventually", ()) for one in it.definition.classes)
+    return [
+        (_OF_CLIENTS, "no client sends a request", asks),
+        (("clients",), "no client sends a request", not it.clients or asks),
+        (("liveness_deadline",), "no client sends a request", judges_more or asks),
+        (("interarrival_min", "interarrival_max"), 'it needs arrivals = "open"',
+         it.arrivals == "open"),
+        (("request_timeout_max",), 'it needs client_retries = "on"', it.client_retries == "on"),
+        (("request_timeout_max",), "it is not above request_timeout",
+         it.request_timeout_max_us > it.request_timeout_us),
+        (("first_contact",), "clients can ask only one node", len(it.names_asked) != 1),
+        (("first_contact",), "clients of this protocol spread their requests anyway",
+         it.first_contact != "spread" or not it.definition.client_habits.asks_any),
+        (("pump_wait", "pump_skip"), 'it needs pump = "adversarial"', it.pump == "adversarial"),
+        (("grace_period",), 'stop_when is "horizon"', it.stop_when != "horizon"),
+        (("stop_when",), "no node called learned",
+         it.stop_when != "learned" or not is_own or _has_learned),
+        (("handler_cpu_limit", "event_limit", "default_random"),
+         "it needs a protocol of your own", bool(homes_of(it.protocol))),
+        (("default_random",), "no node used self.random", _has_drawn),
+        (("state_machine",), "the protocol has its own model and operations",
+         not (has_model and it.definition.operations) or bool(it.operations.weights)),
+        (("disks",), f"{NOTHING_STORED}, and no node crashes",
+         partial(_uses_disks, servers)),
+        (("disk_faults",), NOTHING_STORED, partial(has_stored, servers)),
+        (("disk_faults",), "no node crashes", may_crash or _has_crashed),
+    ]  # fmt: skip
+
+
+def _rules_of_network(it: Scenario, asked: Asked) -> Iterator[KeyNeed]:
+    is_ordered = it.transport == "ordered"
+    yield ("delay",), "latency_matrix replaces it", it.latency_matrix is None
+    yield ("intra_region_delay",), "it needs latency_matrix", it.latency_matrix is not None
+    if it.latency_matrix is not None and "intra_region_delay" in asked.keys:
+        is_near = any(it._regions[one] == it._regions[other] for one, other in it.roles.pairs())
+        yield ("intra_region_delay",), "no link is within a region", is_near
+    yield ("duplicate",), "ordered links duplicate nothing", not is_ordered
+    yield ("transport_retry",), 'it needs transport = "ordered"', is_ordered
+    has_faults = it.faults or it.nemesis or it.random_failures
+    may_lose = it.drop or any(rule.drop for rule in it.links) or has_faults
+    yield ("transport_retry",), "no link loses messages", bool(may_lose)
+    for key in asked.keys.intersection(_OF_LINKS) if it.links else ():
+        is_left = any(_last_rule(it, key, link) is None for link in _links_of(it))
+        yield (key,), "links replaces it on every link", is_left
+    yield _OF_MESSAGES, "no message was sent", _has_sent
+
+
+def _doubts_about_link_rule(it: Scenario, place: int, rule: LinkRule) -> Iterator[Doubt]:
+    subject = f"the rule for links from {rule.source} to {rule.target}"
+    links = [link for link in _links_of(it) if _matches(rule, link)]
+    yield Doubt(subject, "the cluster has no such link", bool(links))
+    for key in _OF_LINKS if links else ():
+        if getattr(rule, key) is not None:
+            is_last = any(_last_rule(it, key, link) == place for link in links)
+            yield Doubt(f"{key} in {subject}", "later rules replace it", is_last)
+    if rule.duplicate and links:
+        why = "ordered links duplicate nothing"
+        yield Doubt(f"duplicate in {subject}", why, it.transport != "ordered")
+    yield Doubt(subject, "no message was sent there", partial(has_carried, links))
+
+
+def _links_of(it: Scenario) -> Iterator[Link]:
+    return (link for link in permutations(it.node_names, 2) if it.roles.has_link(*link))
+
+
+def _matches(rule: LinkRule, link: Link) -> bool:
+    return fnmatchcase(link[0], rule.source) and fnmatchcase(link[1], rule.target)
+
+
+def _last_rule(it: Scenario, key: str, link: Link) -> int | None:
+    """Return the place of the rule from which a link gets the value of a key."""
+    rules = reversed([*enumerate(it.links)])
+    found = (at for at, one in rules if getattr(one, key) is not None and _matches(one, link))
+    return next(found, None)
+
+
+# What a run has shown.
+
+
+def has_carried(links: Iterable[Link], cluster: Cluster) -> bool:
+    return any(cluster.network.link(*link).has_carried for link in links)
+
+
+def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> bool:
+    storages = (cluster.machines[name].stable_storage for name in names)
+    return any(one is not None and one.used_us >= since_us for one in storages)
+
+
+def _has_sent(cluster: Cluster) -> bool:
+    return any(cluster.network.sent_by_type.values())
+
+
+def _has_asked(cluster: Cluster) -> bool:
+    return Request in cluster.network.sent_by_type
+
+
+def _has_learned(cluster: Cluster) -> bool:
+    return any(cluster.roster.learned.values())
+
+
+def _has_drawn(cluster: Cluster) -> bool:
+    return any(machine.has_drawn for machine in cluster.machines.values())
+
+
+def _has_crashed(cluster: Cluster) -> bool:
+    return any(machine._lives or not machine.is_up for machine in cluster.machines.values())
+
+
+def _uses_disks(names: Iterable[NodeId], cluster: Cluster) -> bool:
+    return has_stored(names, cluster) or _has_crashed(cluster)
+
+
+def _is_read(name: str, _: Cluster) -> bool:
+    return name not in UNREAD_PARAMS.get(())
