@@ -34,7 +34,13 @@ def main() -> int:
             return 3
         sys.stderr.write(f"paxos-des: cannot be imported: {type(error).__name__}: {error}\n")
         return SKIP
-    return run()
+    try:
+        return run()
+    except SystemExit:
+        raise
+    except BaseException as error:  # noqa: BLE001 - of a signal handler; Python would end with 1
+        sys.stderr.write(f"paxos-des: interrupted: {type(error).__name__}\n")
+        return 130
 
 
 def _fix_order_of_sets() -> None:

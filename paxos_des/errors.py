@@ -1,13 +1,16 @@
 """Errors caused by wrong input. The message of each is one sentence for the user.
 
 Bugs in this package raise an `AssertionError` instead. What a node of a protocol raises is a
-finding: see `describe_exception`.
+finding: see `describe_exception`. What comes from outside is neither: see `raise_if_from_outside`.
 """
 
 import re
+import signal
+import sys
+from itertools import pairwise
 from pathlib import Path
 from traceback import walk_tb
-from types import CodeType
+from types import CodeType, FrameType
 from typing import NamedTuple
 
 
@@ -58,6 +61,64 @@ class RunawayError(BaseException):
     """Ends a protocol that has exceeded a limit. The simulation turns it into a violation."""
 
 
+def raise_if_from_outside(error: BaseException) -> None:
+    """Raise an exception again if it is not the fault of the code that it has interrupted. Each
+    clause that catches all exceptions of a user's code calls this first.
+    """
+    if (found := from_outside(error)) is not None:
+        raise found
+
+
+def from_outside(error: BaseException) -> BaseException | None:
+    """Return the exception of Ctrl-C, of a signal handler, or of quitting a debugger or pytest, if
+    an exception is that one or was raised in its place.
+    """
+    if type(error).__module__.startswith("paxos_des.") and not isinstance(error, Exception):
+        return None  # it ends a node, perhaps in a debugger that reads what is not simulated
+    frames = [frame for frame, _ in walk_tb(error.__traceback__)]
+    ends = getattr(sys.modules.get("bdb"), "BdbQuit", ())
+    exits = getattr(sys.modules.get("_pytest.outcomes"), "Exit", ())
+    # The first frame has caught it. Reading its variables would keep them alive.
+    if isinstance(error, (KeyboardInterrupt, ends, exits)) or any(map(_interrupts, frames[1:])):
+        return error
+    inner = list(error.exceptions) if isinstance(error, BaseExceptionGroup) else []
+    before = error.__context__
+    # One that a caller was handling when the run began has nothing to do with it.
+    if before is not None and before.__traceback__ and before.__traceback__.tb_frame in frames:
+        inner.append(before)
+    return next((one for one in map(from_outside, inner) if one is not None), None)
+
+
+def _interrupts(frame: FrameType) -> bool:
+    """Return whether Python has made a call for a debugger or for a signal. A signal handler gets a
+    number and the frame that it interrupts; it may have deleted them.
+    """
+    code = frame.f_code
+    if frame.f_globals.get("__name__") == "bdb":
+        return code.co_name.startswith("dispatch_")
+    values, count = frame.f_locals, code.co_argcount
+    names = code.co_varnames[:count]
+    given = [values.get(name) for name in names]
+    if code.co_flags & _HAS_VARARGS:
+        names += (code.co_varnames[count + code.co_kwonlyargcount],)
+        given += rest if type(rest := values.get(names[-1])) is tuple else ()
+    if any(
+        type(one) is int and other is frame.f_back is not None for one, other in pairwise(given)
+    ):
+        return True
+    has_lost_one = any(values.get(name) is None for name in names)
+    return has_lost_one and code in map(_code_of_handler, signal.valid_signals())
+
+
+def _code_of_handler(number: int) -> object:
+    handler = signal.getsignal(number)
+    handler = getattr(handler, "func", handler)  # of a `partial`
+    return getattr(
+        handler if hasattr(handler, "__code__") else type(handler).__call__, "__code__", None
+    )
+
+
+_HAS_VARARGS = 4  # `inspect.CO_VARARGS`, which takes long to import
 _PACKAGE = Path(__file__).parent
 _SIMULATOR = tuple(
     str(_PACKAGE / part)
@@ -102,7 +163,8 @@ def describe_exception(error: BaseException) -> tuple[str, str, tuple[str, ...]]
         if found and "@pytest_ar" in found[-1][0].f_globals:  # a test module
             text = _EXPLANATION.sub("", text)
         text = " ".join(text.split())
-    except Exception:  # noqa: BLE001 - it is a user's own
+    except Exception as other:  # noqa: BLE001 - it is a user's own
+        raise_if_from_outside(other)
         text = "its text raises another exception"
     if not text or not isinstance(error, AssertionError):
         text = f"{type(error).__name__}: {text}".removesuffix(": ")

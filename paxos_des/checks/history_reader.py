@@ -40,7 +40,7 @@ from paxos_des.checks.histories.semantics import (
 from paxos_des.checks.linearizability.checker import STEPS_MAX, LinearizabilityResult, check_objects
 from paxos_des.checks.linearizability.models import Action
 from paxos_des.checks.linearizability.search import ClientOperation
-from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.errors import InputError, mismatch, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.support.files import read_bytes, short_path
 from paxos_des.support.text import DATA_BYTES_MAX, decode_text, stream_lines
@@ -134,8 +134,8 @@ def is_history(path: Path) -> bool:
                 break
             if is_large or _OF_HISTORY.search(line) or line.startswith((b"\x1f\x8b", b"PK")):
                 return True
-    except (OSError, ValueError):  # the reader of traces reports it
-        pass
+    except (OSError, ValueError) as error:  # the reader of traces reports it
+        raise_if_from_outside(error)
     return False
 
 

@@ -17,7 +17,7 @@ import click
 from click.shell_completion import shell_complete
 
 from paxos_des.cli.commands import PROGRAM, usage_message
-from paxos_des.errors import InputError, NotSimulatedError, printable
+from paxos_des.errors import InputError, NotSimulatedError, from_outside, printable
 from paxos_des.support.first_release import compat
 from paxos_des.support.text import InputWarning
 
@@ -49,7 +49,7 @@ def _run(arguments: list[str]) -> int:
     if isinstance(sys.stdout, TextIOWrapper):  # where it cannot hold a letter, escape it
         sys.stdout.reconfigure(errors="backslashreplace")
     try:
-        with _short_warnings(), _output_for(arguments):
+        with _as_interrupt(), _short_warnings(), _output_for(arguments):
             code = _dispatch(arguments)
         sys.stdout.flush()
     except click.UsageError as error:
@@ -67,10 +67,24 @@ def _run(arguments: list[str]) -> int:
             _discard_output()
         _complain(f"{error.filename or 'cannot write output'}: {error.strerror}")
         return WRONG_INPUT
-    except KeyboardInterrupt:
-        _complain("interrupted")
+    except KeyboardInterrupt as error:
+        _complain(": ".join(("interrupted", *map(str, error.args))))
         return INTERRUPTED
     return code
+
+
+@contextmanager
+def _as_interrupt() -> Iterator[None]:
+    """Treat quitting a debugger, and the error of a signal handler, like Ctrl-C."""
+    try:
+        yield
+    except Exception as error:
+        found = from_outside(error)
+        if found is None or isinstance(found, InputError):  # that of our own time limit
+            raise
+        if not isinstance(found, Exception):
+            raise found from None
+        raise KeyboardInterrupt(f"{type(found).__name__}: {found}".removesuffix(": ")) from None
 
 
 def _output_for(arguments: list[str]) -> AbstractContextManager[None]:

@@ -12,6 +12,7 @@ import time
 import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import wraps
 from types import ModuleType
 from typing import Any
@@ -19,6 +20,7 @@ from typing import Any
 from paxos_des.scenario.user_code import user_modules
 
 DIFFERS = "gives another result in each run"
+IN_SIGNAL_HANDLER = ContextVar("in_signal_handler", default=False)
 _RANDOM = "self.random, which the seed of the run determines"
 _CLOCK = "self.now, the simulated time in seconds"
 _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (
@@ -82,7 +84,7 @@ def _guarded(function: Any, where: str, instead: str, callers: set[int]) -> Call
 
     @wraps(function)
     def guard(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has them
-        if id(sys._getframe(1).f_globals) in callers:
+        if id(sys._getframe(1).f_globals) in callers and not IN_SIGNAL_HANDLER.get():
             message = f"{where} {DIFFERS}: use {instead}"
             raise RuntimeError(message)
         return function(*arguments, **options)

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from paxos_des.cluster.forbidden_calls import DIFFERS
-from paxos_des.errors import InputError, describe_exception
+from paxos_des.errors import InputError, describe_exception, raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.node import Write, run_loop_once
 from paxos_des.runtime.events import CompleteEvent, ErrorEvent, LearnEvent
@@ -20,6 +20,7 @@ from paxos_des.runtime.roster import Roster
 from paxos_des.runtime.runtime import NodeFactory, Runtime
 from paxos_des.runtime.timers import Timer
 from paxos_des.simulation.guard.frames import HANDLER_CALLERS
+from paxos_des.simulation.guard.guard import raise_if_signalled
 
 
 class _UnsupportedError(BaseException):
@@ -53,14 +54,16 @@ class Probe:
         self.sent, self.learned, self.cuts = [], [], []
         try:
             handler(*arguments, **options)
-        except (InputError, KeyboardInterrupt):
+        except InputError:
             raise
         except BaseException as error:  # noqa: BLE001 - a bug of the protocol
+            raise_if_from_outside(error)
             _, text, calls = describe_exception(error)
             if DIFFERS in text:
                 _refuse(self.name, str(error).partition(":")[0], calls)
             self.error = "no-exceptions", f"{self.name}: {text}"
         self.require_supported(self.name)
+        raise_if_signalled()
         while self.outbox is not None and self.outbox.is_pending:
             self.cuts.append((len(self.sent), len(self.learned)))
             self.outbox.end_write()

@@ -15,7 +15,6 @@ import threading
 import types
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
 from contextvars import ContextVar
 from enum import Enum
 from functools import cached_property, partial, partialmethod, singledispatchmethod
@@ -24,7 +23,7 @@ from operator import is_
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NoReturn
 
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.explore.probe import place_in_class
 from paxos_des.runtime.node_copies import Walk, content_of
 from paxos_des.scenario.scenario import Scenario
@@ -193,10 +192,12 @@ class SharedState:
             if not is_fixed:  # a state without this result may count as the same
                 self.unseen[f"what the cache of {where} holds"] = None
             is_fresh = False
-            with suppress(Exception):
+            try:
                 again = function.__wrapped__(*arguments, **options)
                 keys = [Walk(self.objects).key(one, where) for one in (result, again)]
                 is_fresh = again is result or keys[0] == keys[1]
+            except Exception as error:  # noqa: BLE001 - of the user's function
+                raise_if_from_outside(error)
             if not is_fresh:
                 self._refuse(f"it keeps state in the cache of {where}", where)
         if not are_constant:

@@ -13,7 +13,7 @@ from importlib.machinery import PathFinder
 from importlib.util import find_spec
 from pathlib import Path
 
-from paxos_des.errors import FailureError, short_repr
+from paxos_des.errors import FailureError, raise_if_from_outside, short_repr
 from paxos_des.scenario.own_protocol import class_names, file_named, is_loaded, search_in
 from paxos_des.support.files import read_bytes, short_path
 
@@ -151,7 +151,8 @@ def _at_top_level(node: ast.AST) -> Iterator[ast.AST]:
 def _is_file(path: Path) -> bool:
     try:
         return path.is_file()
-    except OSError:  # the name is too long
+    except OSError as error:  # the name is too long
+        raise_if_from_outside(error)
         return False
 
 

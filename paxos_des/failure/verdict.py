@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.suite import CHECKS
-from paxos_des.errors import InputError, NotSimulatedError, short_repr
+from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outside, short_repr
 from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.possible_runs import is_possible
@@ -69,6 +69,7 @@ def replay_failure(failure: Failure) -> Replayed:
     except InputError:
         raise
     except Exception as error:  # noqa: BLE001 - the protocol's own: the checks could not decide
+        raise_if_from_outside(error)
         reason = f"the run raised {type(error).__name__}: {short_repr(str(error))}"
         return Replayed(failure, "unknown", reason, None)
     return replayed or Replayed(failure, *_judge(run, failure), run)

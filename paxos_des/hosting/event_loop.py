@@ -5,11 +5,11 @@
 import asyncio
 import sys
 from asyncio.selector_events import BaseSelectorEventLoop
-from contextlib import suppress
 from heapq import heappush
 from math import inf
 from typing import TYPE_CHECKING, Any
 
+from paxos_des.errors import raise_if_from_outside
 from paxos_des.hosting.gaps import gap, gap_function
 from paxos_des.hosting.polling import Selector
 
@@ -106,9 +106,11 @@ class NodeLoop(BaseSelectorEventLoop):
         """Run the `finally` clauses of all tasks now, while files and sockets are simulated."""
         for _ in range(_CLOSE_ATTEMPTS):  # a clause may wait again, or start a task
             for task in list(self.tasks):
-                with suppress(BaseException):
+                try:
                     task.get_coro().close()
                     del self.tasks[task]
+                except BaseException as error:  # noqa: BLE001 - the node has stopped
+                    raise_if_from_outside(error)
         for transport in list(self._transports.values()):  # type: ignore[attr-defined]
             transport._sock, transport._closing = None, True  # or it warns that it is open
 

@@ -18,6 +18,7 @@ from paxos_des.errors import (
     Tolerated,
     describe_exception,
     mismatch,
+    raise_if_from_outside,
     short_repr,
 )
 from paxos_des.hosting.gaps import abandon, first_foreign
@@ -149,6 +150,7 @@ class Program(Node):
                 shown = self.describe(packet.data) or default_description(packet.data)
             self.__system.later(self.send, node, message_for(packet, shown))
         except Exception as error:  # noqa: BLE001 - the library would take it for a failed send
+            raise_if_from_outside(error)
             where, got = f"{type(self).__name__}.describe", describe_exception(error)[1]
             expected = f"a name and a dict for {short_repr(packet.data)}"
             abandon(ScenarioError(mismatch(where, expected, got)))
@@ -210,6 +212,7 @@ class Program(Node):
 
     def __tolerate(self, error: BaseException, *, is_awaited: bool) -> None:
         """Report an exception of a task or callback, or raise it if it is not tolerated."""
+        raise_if_from_outside(error)
         system = self.__system
         module, where = first_foreign(reversed([*walk_tb(error.__traceback__)]))
         is_adapters = any(module == base.__module__ for base in type(self).__mro__)

@@ -6,7 +6,7 @@ from shlex import quote
 from textwrap import wrap
 from typing import Any
 
-from paxos_des.errors import printable, short_repr
+from paxos_des.errors import printable, raise_if_from_outside, short_repr
 from paxos_des.failure import Failure
 from paxos_des.failure.trust import needs_trust
 from paxos_des.names import index_of
@@ -113,7 +113,8 @@ def _explanation(failure: Failure) -> tuple[list[str], list[str]]:
         return [], []
     try:
         story = tell(run)
-    except Exception:  # noqa: BLE001 - the rest of the text is better than nothing
+    except Exception as error:  # noqa: BLE001 - the rest of the text is better than nothing
+        raise_if_from_outside(error)
         return [], []
     cause: list[str] = []
     for step in story.steps:

@@ -10,6 +10,7 @@ from itertools import chain, repeat
 from operator import is_
 from typing import Any
 
+from paxos_des.errors import raise_if_from_outside
 from paxos_des.node import Node
 from paxos_des.values import fields_of
 from paxos_des.values.classes import SCALARS
@@ -34,6 +35,7 @@ def snapshot_of(value: Any, earlier: Any = None) -> Any:
     try:
         return _copy(value, earlier, ())
     except Exception as error:  # noqa: BLE001 - of the user's class
+        raise_if_from_outside(error)
         return f"<{type(value).__name__}: {type(error).__name__}>"
 
 

@@ -6,7 +6,7 @@ from functools import lru_cache
 from inspect import signature
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.errors import RunawayError, describe_exception, mismatch
+from paxos_des.errors import RunawayError, describe_exception, mismatch, raise_if_from_outside
 from paxos_des.names import NodeId, did_you_mean, invariant_name
 from paxos_des.runtime.events import ErrorEvent
 from paxos_des.runtime.mistakes import refuse_result
@@ -92,9 +92,10 @@ class Roster:
                 found = function(nodes, *seen)
                 if found is not None:
                     refuse_result(function, found)
-            except (KeyboardInterrupt, RunawayError):
+            except RunawayError:
                 raise
             except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
+                raise_if_from_outside(error)
                 _, text, calls = describe_exception(error)
                 platform.record(
                     ErrorEvent, (invariant_name(function), function.__name__, text + when, calls)

@@ -17,7 +17,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
 from paxos_des.scenario.parse import read_text, reject, text, written_as
@@ -238,6 +238,7 @@ def load_file(path: Path, given: str, where: str = "protocol") -> ModuleType:
         pass
     except (Exception, SystemExit) as error:
         del sys.modules[name]
+        raise_if_from_outside(error)
         raise not_imported(given, error, where) from error
     finally:
         _BEING_IMPORTED.pop()
@@ -270,6 +271,7 @@ def _import(name: str) -> ModuleType:
     except ScenarioError:
         raise
     except (Exception, SystemExit) as error:
+        raise_if_from_outside(error)
         raise not_imported(name, error) from error
 
 

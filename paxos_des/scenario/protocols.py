@@ -10,7 +10,7 @@ from functools import lru_cache
 from importlib import import_module
 from typing import Any
 
-from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
 from paxos_des.protocol.definition import ProtocolDefinition
@@ -129,4 +129,5 @@ def import_plugins(module: str, where: str) -> None:
     try:
         import_module(module)
     except (Exception, SystemExit) as error:
+        raise_if_from_outside(error)
         raise not_imported(module, error, where) from error

@@ -11,6 +11,7 @@ from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
 
+from paxos_des.errors import raise_if_from_outside
 from paxos_des.scenario.protocols import defining_module, protocol_named
 
 _PACKAGE = Path(__file__).parents[1]
@@ -69,7 +70,8 @@ def hash_of(file: Path) -> str | None:
     try:
         is_known = not _STARTED_S <= file.stat().st_mtime <= time.time()
         return sha256(file.read_bytes()).hexdigest() if is_known else None
-    except OSError:
+    except OSError as error:
+        raise_if_from_outside(error)
         return None
 
 

@@ -19,7 +19,13 @@ import msgspec
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.overrides import check_choice
-from paxos_des.errors import InputError, NotSimulatedError, is_at_end, short_repr
+from paxos_des.errors import (
+    InputError,
+    NotSimulatedError,
+    is_at_end,
+    raise_if_from_outside,
+    short_repr,
+)
 from paxos_des.failure import Failure, is_same_bug
 from paxos_des.failure.failure import cause_of
 from paxos_des.failure.possible_runs import (
@@ -253,7 +259,8 @@ class Oracle:
             violation, events = self._simulate(scenario, choices, events_max, scripted)
         except BudgetExhaustedError:
             raise
-        except Exception:  # noqa: BLE001 - an exception in the protocol is another failure
+        except Exception as error:  # noqa: BLE001 - an exception in the protocol is another failure
+            raise_if_from_outside(error)
             violation, events = None, 0
         self.events += events + START_EVENTS
         self._pass.events += events

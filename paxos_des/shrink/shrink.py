@@ -35,7 +35,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.fault_injector import NOTHING
-from paxos_des.errors import InputError, is_runaway
+from paxos_des.errors import InputError, is_runaway, raise_if_from_outside
 from paxos_des.failure import Failure
 from paxos_des.failure.failure import cause_of
 from paxos_des.shrink.alignment import Aligner
@@ -204,7 +204,8 @@ def _core_labels(core: Iterable[dict[str, Any]]) -> list[str]:
 def _core_of(failure: Failure, ends_at_s: float, events: Core | None = None) -> Core:
     try:
         return causal_core(failure, events=events, ends_at_s=ends_at_s)
-    except Exception:  # noqa: BLE001 - the protocol may raise anything if events come in a new order
+    except Exception as error:  # noqa: BLE001 - the protocol may raise anything if events come in a new order
+        raise_if_from_outside(error)
         return ()
 
 
@@ -396,7 +397,8 @@ class _Shrinker:
             scheduler = ScriptedScheduler(core, Trace("nothing"))
             run = run_scheduled(failing.scenario, scheduler, (self.oracle.failure.check,))
             schedule = run.schedule()
-        except Exception:  # noqa: BLE001 - as in `_core_of`
+        except Exception as error:  # noqa: BLE001 - as in `_core_of`
+            raise_if_from_outside(error)
             return
         again = self.oracle.run_pass(
             "causal core", lambda it: self.oracle.still_fails(run.scenario, schedule) or it, failing

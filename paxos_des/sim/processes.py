@@ -16,7 +16,14 @@ from typing import TYPE_CHECKING, Any
 from simpy import Event, Interrupt
 from simpy.events import PENDING
 
-from paxos_des.errors import InputError, RunawayError, describe_exception, mismatch, short_repr
+from paxos_des.errors import (
+    InputError,
+    RunawayError,
+    describe_exception,
+    mismatch,
+    raise_if_from_outside,
+    short_repr,
+)
 from paxos_des.node import Node, Sleep
 from paxos_des.runtime.timers import Timer
 from paxos_des.sim.events import DuplicateEvent, ErrorEvent, SendEvent, TimerEvent
@@ -88,7 +95,8 @@ class Processes:
 
     def _on_error(self, error: BaseException) -> None:
         """Add to the trace that the node has raised an exception, which violates a check."""
-        if isinstance(error, InputError | KeyboardInterrupt | RunawayError):
+        raise_if_from_outside(error)
+        if isinstance(error, InputError | RunawayError):
             raise error  # it is for the caller: a run is too long, for example
         self._machine.record(ErrorEvent, ("no-exceptions", *describe_exception(error)))
 
@@ -239,9 +247,11 @@ def _end(node: Node, steps: Any, reason: BaseException) -> None:  # noqa: ANN401
     can neither send nor write.
     """
     node.host = _StoppedHost()
-    with suppress(Exception, GeneratorExit):
+    try:
         steps.throw(reason)
         steps.close()
+    except (Exception, GeneratorExit) as error:  # noqa: BLE001 - the node has stopped
+        raise_if_from_outside(error)
 
 
 class _StoppedHost:

@@ -140,7 +140,8 @@ class Simulation:
 
     def break_cycles(self) -> None:
         """Free the nodes. The trace and the verdicts remain."""
-        self.cluster.break_cycles()
+        with nullcontext() if self._guard is None else self._guard.signals:  # `finally` clauses run
+            self.cluster.break_cycles()
         self.suite.break_cycles()
         if self._guard is not None:
             self._guard.break_cycles()

@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from paxos_des.checks.suite import Suite
-from paxos_des.errors import InputError, TraceError
+from paxos_des.errors import InputError, TraceError, raise_if_from_outside
 from paxos_des.protocol.trace_types import TraceTypes
 from paxos_des.runtime.commands import Command
 from paxos_des.runtime.messages import Redirect, Reply, Request
@@ -65,6 +65,7 @@ def _lines(path: Path) -> Iterator[bytes]:
     except InputError:
         raise
     except (OSError, ValueError) as error:  # a ValueError if the path contains a null byte
+        raise_if_from_outside(error)
         reason = error.strerror if isinstance(error, OSError) else error
     message = f"cannot read trace {short_path(path)}: {reason}"
     raise TraceError(message)

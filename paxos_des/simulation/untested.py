@@ -8,7 +8,7 @@ from contextvars import ContextVar
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.simulation.idle_faults import doubts_about_faults
@@ -35,7 +35,8 @@ def unused_classes(scenario: Scenario) -> tuple[str, ...]:
             return scenario.definition.unused_classes(scenario)
     except InputError:
         raise
-    except Exception:  # noqa: BLE001 - the run reports it
+    except Exception as error:  # noqa: BLE001 - the run reports it
+        raise_if_from_outside(error)
         return ()
 
 

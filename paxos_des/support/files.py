@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from paxos_des.errors import FailureError, InputError, short_repr
+from paxos_des.errors import FailureError, InputError, raise_if_from_outside, short_repr
 from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
@@ -32,6 +32,7 @@ def reject_os_errors(what: str) -> Iterator[None]:
     try:
         yield
     except (OSError, ValueError) as error:  # a ValueError if the path contains a null byte
+        raise_if_from_outside(error)
         if isinstance(error, InputError):
             raise
         reject_file(what, str(error.strerror if isinstance(error, OSError) else error))

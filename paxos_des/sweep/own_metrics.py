@@ -7,7 +7,13 @@ from numbers import Real
 
 import numpy as np
 
-from paxos_des.errors import InputError, describe_exception, mismatch, short_repr
+from paxos_des.errors import (
+    InputError,
+    describe_exception,
+    mismatch,
+    raise_if_from_outside,
+    short_repr,
+)
 from paxos_des.scenario import parse
 from paxos_des.simulation.run import Run
 from paxos_des.sweep.plan import RESERVED, Cell
@@ -35,6 +41,7 @@ def own_columns(metrics: OwnMetrics, run: Run, cells: Mapping[str, Cell]) -> dic
         try:
             value: object = function(run)
         except Exception as error:
+            raise_if_from_outside(error)
             _, text, calls = describe_exception(error)
             message = f"{where}: {text} ({calls[-1]})"
             raise InputError(message) from error

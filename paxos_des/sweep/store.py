@@ -11,7 +11,7 @@ import pandas as pd
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.support.files import reject_os_errors, short_path, write_bytes, write_text
 from paxos_des.sweep.metrics import Row
 from paxos_des.sweep.provenance import ATTRIBUTE
@@ -35,6 +35,7 @@ class ResultStore:
                 for one in (folder, folder / POINTS, folder / FAILURES):
                     one.mkdir(parents=True, exist_ok=True)
             except (OSError, ValueError) as error:  # a ValueError if there is a null byte
+                raise_if_from_outside(error)
                 message = f"{short_path(folder)}: cannot use folder: {error}"
                 raise InputError(message) from None
 
@@ -80,7 +81,8 @@ class ResultStore:
             return pq.read_table(
                 self._path(key), use_threads=False, page_checksum_verification=True
             )
-        except (pa.ArrowException, OSError):
+        except (pa.ArrowException, OSError) as error:
+            raise_if_from_outside(error)
             return None
 
 

@@ -187,5 +187,8 @@ def _shrink(
     failure = Failure.of(scenario, schedule, check, {"strategy": "a test"})
     if failure is not None:
         with suppress(InputError):
-            return shrink(failure, runs_max=runs_max, seconds_max=SHRINK_SECONDS).failure
+            shrunk = shrink(failure, runs_max=runs_max, seconds_max=SHRINK_SECONDS)
+            if shrunk.was_interrupted:
+                raise KeyboardInterrupt
+            return shrunk.failure
     return failure

@@ -31,6 +31,9 @@ class LiveCluster:
     def __init__(self, scenario: Scenario, *, seed: int | None = None) -> None:
         self.scenario = scenario.replace(stop_when="horizon")
         self._seed = seed
+        self._is_busy = (
+            False  # it stays True if an exception leaves a node in the middle of an event
+        )
         self._injections: list[Choice] = []
         self._learned: dict[NodeId, dict[Slot, Value]] = {
             name: {} for name in scenario.leader_names
@@ -77,7 +80,8 @@ class LiveCluster:
         """Return all violations, also those of checks that need the whole run. The invariants are
         called as if the run ended now.
         """
-        self._simulation.check_invariants()
+        if not self._is_busy:
+            self._simulation.check_invariants()
         return self._suite.violations
 
     def to_run(self) -> Run:
@@ -139,8 +143,13 @@ class LiveCluster:
 
     def _run_until(self, time_us: int) -> None:
         """Simulate up to the place in the queue where an ordinary run injects faults."""
+        if self._is_busy:
+            message = "cannot advance a cluster that an exception has interrupted"
+            raise InputError(message)
         if not self.violations:
+            self._is_busy = True
             self._simulation.advance(time_us, self._injector.next_place)
+            self._is_busy = False
 
     def _on_learn(self, entry: LearnEvent) -> None:
         self._learned[entry.node][entry.slot] = entry.value

@@ -18,6 +18,7 @@ from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
+from paxos_des.errors import raise_if_from_outside
 from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, versions_of
 
 _IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
@@ -149,10 +150,12 @@ def _parts_of_instance(one: Any) -> Iterator[object]:  # noqa: ANN401 - likewise
     elif hasattr(type(one), "cache_info"):
         yield one.__wrapped__
     else:
-        with suppress(Exception):  # as for a lock or an open file: only its type is known
+        try:
             yield from (
                 list(part) if isinstance(part, Iterator) else part for part in one.__reduce_ex__(4)
             )
+        except Exception as error:  # noqa: BLE001 - as for a lock: only its type is known
+            raise_if_from_outside(error)
 
 
 def _nested(code: CodeType) -> Iterator[CodeType]:
@@ -179,8 +182,10 @@ def _imported_by(
     modules = []
     for name in names:
         if name.partition(".")[0] not in sys.stdlib_module_names.union(hosted):
-            with suppress(Exception):  # the run reports it, if it gets there
+            try:
                 modules.append(import_module(name))
+            except Exception as error:  # noqa: BLE001 - the run reports it, if it gets there
+                raise_if_from_outside(error)
     yield from modules
 
 

@@ -18,7 +18,7 @@ from types import ModuleType
 from typing import Any, NamedTuple
 from uuid import uuid4
 
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.scenario.protocols import defining_module, protocol_named, standing_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, homes_of, is_installed, package_hash
@@ -116,6 +116,7 @@ def _pack(key: str, function: Function, scenarios: Collection[Scenario]) -> Ship
             pickler.dump(code)
             pickler.dump(function)  # apart, as a scenario in it needs its protocol when it arrives
     except Exception as error:  # noqa: BLE001 - the user's objects may raise any
+        raise_if_from_outside(error)
         return Shipment(key, problem=f"{type(error).__name__}: {error}")
     packages = tuple(found.packages)
     return Shipment(key, tuple(_environment(packages).items()), packages, file.getvalue())
@@ -168,6 +169,7 @@ def _unpack(shipment: Shipment) -> tuple[_Code, Function]:
                 for keys, digest in code.probes
             )
     except Exception as error:
+        raise_if_from_outside(error)
         problem = f"{type(error).__name__}: {error}"
         raise _cannot_send(problem) from error
     if not is_same:

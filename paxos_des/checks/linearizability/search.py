@@ -24,7 +24,7 @@ from typing import Any, Literal, NamedTuple
 import msgspec
 
 from paxos_des.checks.linearizability.models import Action, ObjectModel, apply, changes_nothing
-from paxos_des.errors import ScenarioError
+from paxos_des.errors import ScenarioError, raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Operation
 from paxos_des.values import copy_of, state_key, value_key
@@ -174,6 +174,7 @@ def _checked(model: Callable[[Any, Any], tuple[Any, Any]]) -> Callable[[Any, Any
             after = copy_of(after)
             value_key(result)
         except Exception as error:
+            raise_if_from_outside(error)
             name = getattr(model, "__name__", "model")
             message = (
                 f"model {name}: expected a function that returns, for a state and an operation, "

@@ -23,7 +23,7 @@ import msgspec
 
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.failure import Failure, limit_trace
 from paxos_des.names import NodeId
 from paxos_des.protocol.history import FORGOTTEN
@@ -69,7 +69,8 @@ def save_page(failure: Failure, path: Path) -> bool:
         return False
     try:
         write_page(failure.replay(), path)
-    except Exception:  # noqa: BLE001 - see above
+    except Exception as error:  # noqa: BLE001 - see above
+        raise_if_from_outside(error)
         return False
     return True
 

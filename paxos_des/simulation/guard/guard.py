@@ -11,7 +11,7 @@ from contextvars import ContextVar
 from threading import get_ident
 
 from paxos_des.cluster.cluster import Cluster, prepare
-from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.cluster.forbidden_calls import IN_SIGNAL_HANDLER, forbidden_calls
 from paxos_des.errors import RunawayError, describe_call
 from paxos_des.names import NodeId
 from paxos_des.sim.describe import format_duration
@@ -25,6 +25,7 @@ from paxos_des.simulation.guard.frames import (
     users_frames,
 )
 from paxos_des.simulation.guard.node_output import NodeOutput
+from paxos_des.simulation.guard.signals import Signals
 from paxos_des.simulation.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.simulation.guard.unwinding import Unwinding
 from paxos_des.simulation.guard.watchdog import WATCHDOG, raise_in
@@ -50,6 +51,7 @@ class Guard:
 
     def __init__(self, cluster: Cluster, *, is_quiet: bool) -> None:
         self._cluster, self._is_quiet = cluster, is_quiet or _IS_QUIET.get()
+        self.signals = Signals(cluster.env.stop)
         self._storms = StormDetector(cluster)
         self._timer: HandlerTimer | None = None
         self._recognition = present_recognition()
@@ -60,6 +62,7 @@ class Guard:
         self._unwinding: Unwinding | None = None
 
     def __enter__(self) -> None:
+        self.signals.__enter__()
         self._forbidden = forbidden_calls(prepare(self._cluster.scenario).replacements)
         self._forbidden.__enter__()
         self._thread = get_ident()
@@ -68,8 +71,16 @@ class Guard:
         self._cluster.roster.on_action = self._count
         _OUTPUT.open()
         WATCHDOG.watch(self._look)
+        if self.signals.error is not None:
+            self.__exit__(None, None, None)  # it raises the error
 
-    def __exit__(self, _: object, error: BaseException | None, __: object) -> bool:
+    def __exit__(self, kind: object, error: BaseException | None, calls: object) -> bool:
+        try:
+            return self._leave(error)
+        finally:
+            self.signals.__exit__(kind, error, calls)
+
+    def _leave(self, error: BaseException | None) -> bool:
         WATCHDOG.watch(None if self._outer is None else self._outer._look)
         if self._unwinding is not None:
             self._unwinding.close()
@@ -151,8 +162,17 @@ class _UncatchableError(RunawayError):
             guard._unwinding = Unwinding(users_frames(handler_stack(sys._getframe())))
 
 
-def _label() -> str | None:
+def raise_if_signalled() -> None:
+    """Raise the exception of a signal handler that a node has caught, in a search that no
+    environment runs.
+    """
     guard = _active.get(get_ident())
+    if guard is not None and guard.signals.error is not None:
+        raise guard.signals.error
+
+
+def _label() -> str | None:
+    guard = None if IN_SIGNAL_HANDLER.get() else _active.get(get_ident())
     if guard is None or not (node := active_node(env := guard._cluster.env)):
         return ""
     return None if guard._is_quiet else f"[{format_duration(env.now)} {node}] "

@@ -1,0 +1,100 @@
+"""Keeps signal handlers apart from the node that they interrupt.
+
+Python runs a handler in the middle of any code. There, it would get the node's rules and simulated
+clocks, and the node could catch its exception, or fail because of it.
+"""
+
+import _signal  # type: ignore[import-not-found] # `signal` takes ten times as long, for its enums
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
+from functools import partial
+from traceback import walk_stack
+from types import FrameType
+
+from paxos_des.cluster.forbidden_calls import IN_SIGNAL_HANDLER
+from paxos_des.simulation.guard.frames import package_of
+
+_NUMBERS: tuple[int, ...] = tuple(_signal.valid_signals())
+_SWITCHES = frozenset(("__enter__", "__exit__", "enter", "leave"))
+"""Methods of this package that replace functions and streams. They must not be left half done."""
+
+
+class Signals:
+    """A context that ends with the exception of a signal handler, even if a node has caught it.
+    `stop` is called when there is one.
+    """
+
+    def __init__(self, stop: Callable[[], object]) -> None:
+        self.error: BaseException | None = None
+        self._stop = stop
+        self._replaced: list[tuple[int, object, object]] = []
+
+    def __enter__(self) -> None:
+        if threading.current_thread() is not threading.main_thread():  # only that runs handlers
+            return
+        try:
+            for number, handler in zip(_NUMBERS, map(_signal.getsignal, _NUMBERS), strict=True):
+                if callable(handler):
+                    replacement = partial(self._handle, handler)
+                    self._replaced.append((number, handler, replacement))
+                    _signal.signal(number, replacement)
+        except BaseException:  # of a handler that was not yet replaced
+            self._restore()
+            raise
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        try:
+            self._restore()
+        except BaseException:  # of a handler that is restored already
+            self._restore()
+            raise
+        raised, self.error = self.error, None
+        if raised is not None and raised is not error:
+            raise raised
+
+    def _restore(self) -> None:
+        for number, handler, replacement in self._replaced:
+            if _signal.getsignal(number) is replacement:
+                _signal.signal(number, handler)
+        self._replaced.clear()
+
+    def _handle(self, handler: Callable[..., object], number: int, frame: FrameType | None) -> None:
+        stack = [one for one, _ in walk_stack(frame)] if frame else []
+        must_wait = any(
+            one.f_code.co_name in _SWITCHES and package_of(one) == "paxos_des" for one in stack
+        )
+        token = IN_SIGNAL_HANDLER.set(True)
+        try:
+            with nullcontext() if must_wait else _outside_of_library():
+                handler(number, frame)
+        except BaseException as error:
+            if not self._replaced or (not must_wait and _is_at_prompt(stack)):
+                raise
+            self.error = self.error or error
+            self._stop()
+            if not must_wait:
+                raise
+        finally:
+            IN_SIGNAL_HANDLER.reset(token)
+
+
+def _is_at_prompt(stack: list[FrameType]) -> bool:
+    """Return whether a debugger waits for a command. There, Ctrl-C only ends that command."""
+    return any(one.f_code.co_name == "interaction" and package_of(one) == "pdb" for one in stack)
+
+
+@contextmanager
+def _outside_of_library() -> Iterator[None]:
+    """Use real clocks and files for a time, if a hosted library runs."""
+    gaps = sys.modules.get("paxos_des.hosting.gaps")  # few runs import it
+    system = getattr(getattr(gaps, "RUNNING", None), "system", None)
+    if system is None:
+        yield
+        return
+    system.leave()
+    try:
+        yield
+    finally:
+        system.enter()
