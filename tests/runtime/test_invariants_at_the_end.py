@@ -67,6 +67,7 @@ def quiet(kind, **keys):
 
 
 ENDS = [{}, {"stop_when": "horizon", "horizon": "5s"}]
+pytestmark = pytest.mark.filterwarnings("ignore:.* has no effect")
 
 
 @pytest.mark.parametrize("keys", ENDS)
