@@ -26,7 +26,7 @@ _BUFFER_BYTES = 4096
 _RealMap = mmap.mmap
 
 
-class _RawFile(io.RawIOBase):
+class RawFile(io.RawIOBase):
     """The garbage collector may flush and close it at any time. That has no effect."""
 
     def __init__(self, number: int, name: object, mode: str, *, closes: bool) -> None:
@@ -98,7 +98,7 @@ def open_simulated(  # noqa: PLR0917
         number = (opener or files.open)(file, _FLAGS[kind] | access)
     if files.descriptor(number).inode.is_folder:
         raise os_error(errno.EISDIR, file)
-    raw = _RawFile(number, file, f"{kind}b{plus}", closes=closefd)
+    raw = RawFile(number, file, f"{kind}b{plus}", closes=closefd)
     if kind == "a":
         raw.seek(0, os.SEEK_END)
     if not buffering:

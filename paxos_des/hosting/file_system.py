@@ -135,9 +135,9 @@ class FileSystem:
 
     def descriptor(self, number: Any) -> Descriptor:
         number = number if isinstance(number, int) else number.fileno()
-        if number in (0, 1, 2):
-            gap(f"the file descriptor {number}")
         if number not in self._open:
+            if number in (0, 1, 2) or outside_node(os.path.exists, number):
+                gap(f"the file descriptor {number}")
             raise os_error(errno.EBADF)
         return self._open[number]
 

@@ -4,7 +4,6 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterable
-from functools import cache
 from traceback import walk_stack
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
@@ -15,36 +14,14 @@ if TYPE_CHECKING:
     from paxos_des.hosting.system import System
 
 Result = TypeVar("Result")
-_AUDITED = {
-    "open": "a real file",
-    "sqlite3.connect": "SQLite",
-    "subprocess.Popen": "a subprocess",
-    "_thread.start_new_thread": "a thread",
-    "_thread.start_joinable_thread": "a thread",
-    "ctypes.dlopen": "a C library",
-    "builtins.input": "standard input",
-    **dict.fromkeys(("fcntl.fcntl", "fcntl.ioctl"), "fcntl"),
-    **{
-        f"socket.{name}": "a real socket"
-        for name in ("__new__", "bind", "connect", "sendto", "sendmsg")
-    },
-    **{
-        f"socket.{name}": "a real name server"
-        for name in ("getaddrinfo", "gethostbyname", "gethostbyaddr", "getnameinfo")
-    },
-    **{
-        f"os.{name}": f"the real os.{name}"
-        for name in ("fork", "listdir", "mkdir", "remove", "rename", "rmdir", "scandir", "system")
-    },
-}
-"""Audit events of Python. They also report a function that was looked up before the run."""
 _NOT_FOREIGN = {"paxos_des", "simpy", *sys.stdlib_module_names}
-_SOURCE_READERS = ("tokenize", "importlib._bootstrap_external")
-"""They read lines of code for tracebacks and warnings."""
+_PROBES = ("ctypes.util", "platform", "_get_default_tempdir")
+"""These parts of the standard library start programs or try a folder, and leave nothing behind."""
 
 
 class _Running(threading.local):
     system: "System | None" = None
+    importer: "System | None" = None  # in its place, while the node imports a shared module
 
 
 RUNNING = _Running()
@@ -55,8 +32,17 @@ class Abandoned(BaseException):
 
 
 def running_system() -> "System":
-    assert RUNNING.system is not None, "no Program is running"
-    return RUNNING.system
+    system = RUNNING.system or RUNNING.importer
+    assert system is not None, "no Program is running"
+    return system
+
+
+def is_import_restricted() -> bool:
+    """Whether a node imports a shared module, which is not just asking about the system."""
+    return RUNNING.importer is not None and not any(
+        frame.f_globals.get("__name__") in _PROBES or frame.f_code.co_name in _PROBES
+        for frame, _ in walk_stack(sys._getframe())
+    )
 
 
 def outside_node(function: Callable[..., Result], *arguments: object) -> Result:
@@ -98,18 +84,3 @@ def gap_function(what: str) -> Any:  # noqa: ANN401 - it stands for any function
 
 def os_error(code: int, *path: object) -> OSError:
     return OSError(code, os.strerror(code), *path)
-
-
-@cache
-def watch_real_calls() -> None:
-    """Add the audit hook. Python cannot remove it; it does nothing while no library runs."""
-    sys.addaudithook(_audit)
-
-
-def _audit(event: str, arguments: tuple[object, ...]) -> None:
-    if event in _AUDITED and RUNNING.system is not None:
-        if event == "open" and arguments[0] in ("<unknown>", "<string>"):
-            return  # Python looks for the line of a SyntaxError
-        reader = sys._getframe(1).f_globals.get("__name__")
-        if reader not in _SOURCE_READERS:
-            gap(_AUDITED[event])

@@ -167,10 +167,7 @@ class Program(Node):
         system.clock.begin_event(now_us, now_us if clock is None else clock.local_us())
         try:
             with system:
-                if isinstance(result := handler(*arguments), CoroutineType):
-                    system.loop.create_task(result)
-                is_busy = self.__work()
-                self.__raise_errors()
+                is_busy = system.context.run(self.__run_event, handler, arguments)
         finally:
             system.clock.end_event()
             if clock is not None and system.clock.is_wall_read:
@@ -184,6 +181,13 @@ class Program(Node):
                 function(*values)
         self.__set_timer(now_us, is_busy=is_busy)
         return None
+
+    def __run_event(self, handler: Callable[..., object], arguments: tuple[Any, ...]) -> bool:
+        if isinstance(result := handler(*arguments), CoroutineType):
+            self.__system.loop.create_task(result)
+        is_busy = self.__work()
+        self.__raise_errors()
+        return is_busy
 
     def __start(self) -> None:
         if isinstance(result := self.main(), CoroutineType):

@@ -6,37 +6,34 @@ Other threads still get the real functions.
 
 # ruff: noqa: ANN401 - arguments are passed on
 
-import builtins
-import glob
+import atexit
 import io
+import logging
 import os
 import random
-import re
 import sched
+import sys
 import time
-from collections.abc import Callable, Iterable, Iterator
+import weakref
+from collections.abc import Callable, Iterator
 from functools import partial
 from importlib import import_module, metadata
-from importlib.util import find_spec
 from operator import attrgetter
-from types import BuiltinFunctionType
 from typing import Any
 
 from paxos_des.hosting.file_objects import FolderScan, MappedFile, open_simulated
 from paxos_des.hosting.file_system import TEMPORARY, FileSystem
 from paxos_des.hosting.gaps import RUNNING, gap_function, outside_node, running_system
+from paxos_des.hosting.known_calls import SOURCE_READERS, is_for_imports, unknown_functions
 from paxos_des.hosting.polling import Poll, Selector, select_simulated
+from paxos_des.hosting.settings import SETTINGS
 from paxos_des.hosting.sockets import Socket
 from paxos_des.hosting.stable_set import StableSet
+from paxos_des.hosting.switches import Functions, Table, names_of
 from paxos_des.hosting.time_functions import time_functions
 
-_HARMLESS = re.compile(
-    r"W[A-Z]+|get\w*(id|groups?|grouplist|login|pgrp|terminal_size)|fspath|strerror|cpu_count|uname"
-    r"|sysconf|confstr|isatty|device_encoding|major|minor|makedev|putenv|unsetenv|sched_get\w+"
-    r"|waitstatus_to_exitcode"
-)
-"""Functions of `os` that stay real. Any other one is simulated, or is a gap."""
 _FIND_AND_LOAD = vars(import_module("importlib._bootstrap"))["_find_and_load"]
+_REGISTER, _PROXY = (atexit.register,), weakref.proxy  # no function in a tuple is replaced
 
 
 class NodeRandom(random.Random):
@@ -54,17 +51,44 @@ class _Scheduler(sched.scheduler):
 
 
 def _import(name: str, *further: Any) -> Any:
-    """Import a module that is not loaded yet. One that all nodes share sees the real system."""
+    """Import a module that is not loaded yet. One that all nodes share can read the real system."""
     system = running_system()
     if system.modules.hosts(name):
         return system.modules.load(name)
     system.modules.require_found(name)
     system.leave()
-    FUNCTIONS.restore()
+    FUNCTIONS.restore(is_for_import=True)
     try:
-        return _FIND_AND_LOAD(name, *further)
+        with SETTINGS.importing():
+            RUNNING.importer = system
+            return _import_shared(name, *further)
     finally:
+        RUNNING.importer = None
         system.enter()
+
+
+def _import_shared(name: str, *further: Any) -> Any:
+    module = _FIND_AND_LOAD(name, *further)
+    FUNCTIONS.add_module(name)
+    return module
+
+
+def _register_in_import(function: Any, /, *arguments: Any, **options: Any) -> Any:
+    """Stand for `atexit.register`. The process may need the standard library's functions later."""
+    if sys._getframe(1).f_globals["__name__"].partition(".")[0] in sys.stdlib_module_names:
+        _REGISTER[0](function, *arguments, **options)
+    return function
+
+
+def _add_log_handler(handler: logging.Handler) -> None:
+    running_system().log_handlers.append(handler)
+    handler.addFilter(lambda _: RUNNING.system is not None)  # elsewhere, its files would be real
+
+
+def _weak_proxy(target: object, callback: Any = None, /) -> Any:
+    """Stand for `weakref.proxy`, whose target `finalizers` cannot find."""
+    system = running_system()
+    return _PROXY(target, callback and (lambda proxy: system.is_running and callback(proxy)))
 
 
 def _of_system(path: str) -> Callable[..., Any]:
@@ -86,33 +110,83 @@ def _temporary_names() -> Iterator[str]:
 
 
 def _os_functions() -> dict[str, Any]:
+    """Return those that are simulated, or refused."""
     return {
         name: _of_system(f"files.{name}")
         if name in vars(FileSystem)
         else gap_function(f"os.{name}")
-        for name, one in vars(os).items()
-        if isinstance(one, BuiltinFunctionType) and not _HARMLESS.fullmatch(name)
-    } | {
-        "scandir": FolderScan,
-        "urandom": _random_bytes,
-        "getrandom": _random_bytes,
-        "getpid": lambda: running_system().pid,
-        "umask": _constant(0o022),
-        "listxattr": _constant(()),
-        "register_at_fork": _constant(None),
+        for name in unknown_functions(os.name)
+    } | {"scandir": FolderScan, "listxattr": _constant(())}
+
+
+def _real_for_python(name: str) -> Callable[..., Any]:
+    """Return a function of `posix` with which Python looks for modules."""
+
+    def function(*arguments: Any, **options: Any) -> Any:
+        if sys._getframe(1).f_globals.get("__name__") in SOURCE_READERS:
+            return outside_node(vars(os)[name], *arguments)
+        return vars(os)[name](*arguments, **options)
+
+    return function
+
+
+def _ignored() -> Table:
+    """Return the functions that have no effect, as they would have one on the whole process."""
+    nothing = _constant(None)
+    return {
+        "os": {"umask": _constant(0o022)},
+        os.name: {"umask": _constant(0o022)},
+        "signal": {"signal": nothing},
+        "_signal": {"signal": nothing, "siginterrupt": nothing, "set_wakeup_fd": _constant(-1)},
+        "resource": {"setrlimit": nothing},
+        "faulthandler": dict.fromkeys(("enable", "disable", "register", "unregister"), nothing),
+        "gc": {"freeze": nothing, "unfreeze": nothing},
+        "threading": {"stack_size": _constant(0)},
+        "logging": {"shutdown": nothing},
     }
 
 
-def _functions() -> dict[str, dict[str, Any]]:
+def _merged(*tables: Table) -> Table:
+    merged: Table = {}
+    for table in tables:
+        for module, functions in table.items():
+            merged.setdefault(module, {}).update(functions)
+    return merged
+
+
+def _in_imports() -> Table:
+    """Return what replaces functions while a node imports a shared module."""
+    refused = {
+        name: gap_function(f"os.{name}")
+        for name in unknown_functions(os.name)
+        if not is_for_imports(name)
+    }
+    own: Table = {
+        "importlib._bootstrap": {"_find_and_load": _import_shared},
+        "atexit": {"register": _register_in_import},
+        "os": refused,
+        os.name: refused,
+    }
+    return _merged(own, _ignored())
+
+
+def _functions() -> Table:
     """Return the simulated functions, by module and name."""
     draws = [name for name in random.__all__ if name.islower()]
     starts = ("start_new_thread", "start_joinable_thread")
     selectors = ("Default", "Select", "Poll", "Epoll", "Kqueue")
+    of_os = _os_functions() | {
+        "urandom": _random_bytes,
+        "getrandom": _random_bytes,
+        "getpid": lambda: running_system().pid,
+        "register_at_fork": _constant(None),
+    }
     return {
         "importlib._bootstrap": {"_find_and_load": _import},
         "builtins": {"open": open_simulated},
         "io": {"open": open_simulated},
-        "os": _os_functions(),
+        "os": of_os,
+        os.name: of_os | {name: _real_for_python(name) for name in ("stat", "listdir", "getcwd")},
         "fcntl": dict.fromkeys(("flock", "lockf"), _constant(None)),  # a node has one process
         "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
         # These reads take no time, as the level of `logging` must not change a run.
@@ -123,7 +197,7 @@ def _functions() -> dict[str, dict[str, Any]]:
         "importlib.metadata": {"version": partial(outside_node, metadata.version)},
         "logging": {
             "open": lambda *_, **__: io.StringIO(),  # for the same reason
-            "_addHandlerRef": _of_system("log_handlers.append"),
+            "_addHandlerRef": _add_log_handler,
         },
         "random": {name: _of_system(f"random.{name}") for name in draws}
         | {"_urandom": _random_bytes},
@@ -139,11 +213,14 @@ def _functions() -> dict[str, dict[str, Any]]:
         | {name: gap_function(f"select.{name}") for name in ("epoll", "kqueue")},
         "selectors": {f"{name}Selector": Selector for name in selectors},
         "threading": {"_allocate_lock": gap_function("a wait for another thread")}
+        | {"_register_atexit": _constant(None)}
         | {f"_{name}": gap_function("a thread") for name in starts},
         "_thread": dict.fromkeys(starts, gap_function("a thread")),
-        "signal": {"signal": _constant(None)}
-        | {name: gap_function(f"signal.{name}") for name in ("alarm", "setitimer", "raise_signal")},
-        "atexit": {"register": lambda function, *_, **__: function},
+        "signal": {
+            name: gap_function(f"signal.{name}") for name in ("alarm", "setitimer", "raise_signal")
+        },
+        "atexit": {"register": lambda function, *_, **__: function, "unregister": _constant(None)},
+        "weakref": {"proxy": _weak_proxy},
         "asyncio": {
             "run": gap_function("asyncio.run"),
             "new_event_loop": gap_function("a second event loop"),
@@ -155,88 +232,8 @@ def _functions() -> dict[str, dict[str, Any]]:
     }
 
 
-class _Switch:
-    """Stands for a function. It adds no frame: `forbidden_calls` has to see who calls."""
-
-    is_replacement = True  # so `forbidden_calls` never puts it back in place of the function
-
-    def __init__(self, module: str, name: str, real: Any, simulated: Any) -> None:
-        self.__module__, self.__name__, self.__qualname__ = module, name, name
-        self.__wrapped__, self._simulated = real, simulated
-
-    @property
-    def __call__(self) -> Any:
-        return self.__wrapped__ if RUNNING.system is None else self._simulated
-
-    def __reduce__(self) -> str:
-        return self.__name__  # `copy` and `pickle` then treat it as a function
-
-
-def _names_of(module: str, wanted: Iterable[str]) -> dict[str, Any]:
-    """Return the global names of a module, to which the wanted built-in ones are added."""
-    names = vars(import_module(module)) if find_spec(module.partition(".")[0]) else {}
-    for name in vars(builtins).keys() & wanted:
-        names.setdefault(name, vars(builtins)[name])
-    return names
-
-
-def _set_zone(zone: str | None) -> None:
-    os.environ.pop("TZ", None)
-    os.environ.update({} if zone is None else {"TZ": zone})
-    time.tzset()
-
-
-class _Functions:
-    """The replaced functions. They may stay between events, where they call the real ones."""
-
-    def __init__(self) -> None:
-        self._places: list[tuple[dict[str, Any], str]] = []
-        self._switches: list[_Switch] = []
-        self._clock: object = None  # the switch for `time.time`, while all are in place
-        self.real_classes: list[tuple[dict[str, Any], str, Any]] = []
-        self._own_zone: list[str | None] = []  # that of the process, while UTC replaces it
-        for module, functions in _functions().items():
-            names = _names_of(module, functions)
-            for name in filter(names.__contains__, functions):
-                self._places.append((names, name))
-                self._switches.append(_Switch(module, name, names[name], functions[name]))
-
-    def replace(self) -> None:
-        if time.time is self._clock:  # else `forbidden_calls` may have replaced some since
-            return
-        for index, (names, name) in enumerate(self._places):
-            found, switch = names[name], self._switches[index]
-            if found is not switch and found is not switch.__wrapped__:  # somebody's replacement
-                switch = _Switch(switch.__module__, name, found, switch._simulated)
-            names[name] = self._switches[index] = switch
-        self._clock = time.time
-        self.real_classes = [(names, name, names[name]) for names, name, _ in CLASSES]
-        # `datetime` and `mktime` get the time zone from the C library.
-        if (time.timezone or time.daylight) and hasattr(time, "tzset"):
-            self._own_zone = [os.environ.get("TZ")]
-            _set_zone("UTC0")
-
-    def restore(self) -> None:
-        self._clock = None
-        if self._own_zone:
-            _set_zone(self._own_zone.pop())
-        for (names, name), switch in zip(self._places, self._switches, strict=True):
-            if names[name] is switch:
-                names[name] = switch.__wrapped__
-
-
-def _bind_globbing_late() -> None:
-    """From Python 3.13 on, `Path.glob` keeps functions of `os`. Let it look them up instead."""
-    for kind in (vars(glob).get(name) for name in ("_Globber", "_StringGlobber")):
-        for name, one in list(getattr(kind, "__dict__", {}).items()):
-            if isinstance(one, staticmethod) and one.__func__ is vars(os).get(name):
-                setattr(kind, name, staticmethod(lambda path, name=name: vars(os)[name](path)))
-
-
-_bind_globbing_late()
-FUNCTIONS = _Functions()
 CLASSES = [
-    (_names_of(module, [name]), name, kind)
+    (names_of(module, [name]), name, kind)
     for module, name, kind in (
         ("socket", "socket", Socket),
         ("mmap", "mmap", MappedFile),
@@ -248,3 +245,4 @@ CLASSES = [
     )
 ]
 """They are replaced only during events."""
+FUNCTIONS = Functions(_merged(_functions(), _ignored()), _in_imports(), CLASSES)

@@ -5,25 +5,24 @@
 import asyncio
 import gc
 import logging
-import threading
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+import sys
+from collections.abc import Callable, Sequence
 from itertools import count
 from random import Random
 from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
 
 from paxos_des.errors import InputError
 from paxos_des.hosting.event_loop import NodeLoop
 from paxos_des.hosting.file_system import FileChange, FileSystem
-from paxos_des.hosting.gaps import RUNNING, watch_real_calls
+from paxos_des.hosting.finalizers import Remains, keep_remains, mark
+from paxos_des.hosting.gaps import RUNNING
 from paxos_des.hosting.module_copies import ModuleCopies
 from paxos_des.hosting.polling import FIRST_DESCRIPTOR
+from paxos_des.hosting.process import ONE_AT_A_TIME, PROCESS, quiet_finalizers, without_effect
+from paxos_des.hosting.settings import Values, loggers, own_context
 from paxos_des.hosting.sockets import SocketTable
-from paxos_des.hosting.standard_library import (
-    CLASSES,
-    FUNCTIONS,
-    NodeRandom,
-)
+from paxos_des.hosting.standard_library import CLASSES, FUNCTIONS, NodeRandom
 from paxos_des.hosting.time_functions import ProgramClock
 
 if TYPE_CHECKING:
@@ -32,29 +31,8 @@ if TYPE_CHECKING:
 
 COLLECT_EVERY = 50_000
 """Events of the trace between two garbage collections."""
-_ONE_AT_A_TIME = threading.RLock()
-"""All threads share `sys.modules` and the standard library."""
-_runs: list[None] = []
-"""An item for each `whole_run` that has not ended."""
-
-
-@contextmanager
-def whole_run() -> Iterator[None]:
-    """Pause the garbage collector, and keep the replaced functions of the standard library between
-    events. Changing them all for each event would take a seventh of the time.
-    """
-    was_collecting = gc.isenabled()
-    gc.disable()
-    _runs.append(None)
-    try:
-        yield
-    finally:
-        with _ONE_AT_A_TIME:
-            _runs.pop()
-            if not _runs and RUNNING.system is None:
-                FUNCTIONS.restore()
-        if was_collecting:
-            gc.enable()
+_CHANGED_SETTINGS: WeakKeyDictionary[object, Values] = WeakKeyDictionary()
+"""By the roster of a run. They are put back for each of its steps."""
 
 
 def _with_power_losses(log: Sequence[FileChange], machine: "Machine") -> list[FileChange]:
@@ -80,11 +58,12 @@ class System:
     has_ended = True  # until it is complete
 
     def __init__(self, program: "Program", machine: "Machine") -> None:
-        watch_real_calls()
         self.name, self.machine = program.name, machine
         self.effects: list[tuple[Callable[..., object], tuple[Any, ...]]] = []
         self.refusal: InputError | None = None
         self.log_handlers: list[logging.Handler] = []
+        self.remains, self.context = Remains(), own_context()
+        self._settings = _CHANGED_SETTINGS.setdefault(machine.roster, {})
         self.entropy = Random(program.random.getrandbits(64))  # noqa: S311 - seeded by the run
         self.random = NodeRandom(self.entropy.getrandbits(64))
         self.pid = self.entropy.randrange(2, 2**22)
@@ -109,6 +88,9 @@ class System:
     def is_running(self) -> bool:
         return RUNNING.system is self and not self.has_ended
 
+    def may_finalize(self, remains: Remains) -> bool:
+        return remains is self.remains
+
     def later(self, function: Callable[..., object], *arguments: Any) -> None:
         if not self.has_ended:
             self.effects.append((function, arguments))
@@ -121,22 +103,30 @@ class System:
             gc.collect()
 
     def __enter__(self) -> None:
-        _ONE_AT_A_TIME.acquire()
+        ONE_AT_A_TIME.acquire()
         self._was_collecting = gc.isenabled()
         gc.disable()  # finalizers would run at moments that depend on earlier runs
+        PROCESS.enter(self._settings)
+        if self.remains.kept:
+            with without_effect():
+                self.remains.release()
+        mark(self)
         self.enter()
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, error: object, *_: object) -> None:
         self.leave()
-        if self._was_collecting:
-            gc.enable()
-        _ONE_AT_A_TIME.release()
+        mark()
+        if error or self.has_ended:  # the simulator will drop the traceback, or the node
+            keep_remains()
+        PROCESS.leave()
+        (gc.enable if self._was_collecting else gc.disable)()
+        ONE_AT_A_TIME.release()
 
     def enter(self) -> None:
         self._outer_loop = asyncio._get_running_loop()
         asyncio._set_running_loop(self.loop)
-        self.modules.show()
         FUNCTIONS.replace()
+        self.modules.show()
         for names, name, kind in CLASSES:
             names[name] = kind
         RUNNING.system = self
@@ -145,21 +135,18 @@ class System:
         RUNNING.system = None
         for names, name, kind in FUNCTIONS.real_classes:
             names[name] = kind
-        if not _runs:
-            FUNCTIONS.restore()
         self.modules.hide()
         asyncio._set_running_loop(self._outer_loop)
 
     def end(self) -> None:
         """Let the library clean up without any effect, after a crash or at the end of the run."""
-        if not self.has_ended and RUNNING.system is None:
-            self.has_ended = True
-            with self:
-                self.loop.end_tasks()
+        if not self.has_ended and RUNNING.system is None and not sys.is_finalizing():
+            self.has_ended = self.remains.has_ended = True
+            with self, quiet_finalizers():
+                self.context.run(self.loop.end_tasks)
                 self.modules.clear()
-            for handler in self.log_handlers:  # all nodes and runs share the loggers
-                for logger in (logging.root, *logging.root.manager.loggerDict.values()):
-                    if isinstance(logger, logging.Logger):
+                for handler in self.log_handlers:  # all nodes share the loggers
+                    for logger in loggers():
                         logger.removeHandler(handler)
 
     __del__ = end

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any
 
-from paxos_des.hosting.gaps import gap, running_system
+from paxos_des.hosting.gaps import gap, gap_function, running_system
 
 EPOCH_US = 1_700_000_000_000_000
 UPTIME_US = 1_000_000_000
@@ -17,6 +17,7 @@ FREE_READS, READ_US = 500, 1_000
 """After so many reads in one event, each takes time: a loop that waits for the clock must end."""
 
 _REAL = vars(time) | {"timezone": 0, "altzone": 0, "daylight": 0, "tzname": ("UTC", "UTC")}
+_REAL |= {name: gap_function(f"time.{name}") for name in _REAL if name.startswith("clock_set")}
 _REALTIME = _REAL.get("CLOCK_REALTIME", 0)
 
 

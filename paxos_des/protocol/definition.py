@@ -116,6 +116,11 @@ class ProtocolDefinition:
         return tuple(self.kinds.values())
 
     @property
+    def has_programs(self) -> bool:
+        """Whether one of its classes is a `Program`, even one without packages."""
+        return any(hasattr(kind, "_hosted_packages") for kind in self.classes)
+
+    @property
     def hosted_packages(self) -> tuple[str, ...]:
         """The packages that its `Program` classes run."""
         found: list[tuple[str, ...]] = [

@@ -150,9 +150,9 @@ class Simulation:
         """Return the context for a whole run. In it, only a `Program` starts the garbage collector,
         at fixed events: the finalizers of a hosted library can change the run.
         """
-        if self._guard is None or not self.scenario.definition.hosted_packages:
+        if self._guard is None or not self.scenario.definition.has_programs:
             return nullcontext()
-        from paxos_des.hosting.system import whole_run  # noqa: PLC0415 - few runs need it
+        from paxos_des.hosting.process import whole_run  # noqa: PLC0415 - few runs need it
 
         return whole_run()
 

@@ -1,0 +1,126 @@
+"""What the process is like while libraries run, and how it gets back to what it was."""
+
+import atexit
+import gc
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, NoReturn
+
+from paxos_des.hosting.finalizers import (
+    GROWN,
+    SPARED,
+    Remains,
+    finalize_remains,
+    free_remains,
+    keep_remains,
+    mark,
+)
+from paxos_des.hosting.gaps import RUNNING, Abandoned
+from paxos_des.hosting.known_calls import watch_real_calls
+from paxos_des.hosting.settings import SETTINGS, Values
+from paxos_des.hosting.standard_library import FUNCTIONS
+
+FREE_EVERY = 32
+"""After so many lives have left objects with finalizers, a full collection frees them."""
+ONE_AT_A_TIME = threading.RLock()
+"""All threads share `sys.modules` and the standard library."""
+
+
+class _Process:
+    """It is entered for each event, and for a whole run. Only the outermost entry takes time."""
+
+    def __init__(self) -> None:
+        self._depth = 0
+        self._changed: Values = {}
+
+    def enter(self, changed: Values) -> None:
+        """Put in the settings that nodes have changed so far. `leave` updates them."""
+        self._depth += 1
+        if self._depth == 1:
+            watch_real_calls()
+            SETTINGS.save(changed)
+            self._changed = changed
+            if len(GROWN) >= FREE_EVERY:
+                with without_effect():
+                    free_remains()
+
+    def leave(self) -> None:
+        self._depth -= 1
+        if not self._depth:
+            keep_remains()
+            FUNCTIONS.restore()
+            changed, self._changed = self._changed, {}
+            changed.clear()
+            changed.update(SETTINGS.restore())
+            SPARED.clear()
+
+
+PROCESS = _Process()
+
+
+@contextmanager
+def whole_run() -> Iterator[None]:
+    """Pause the garbage collector, and keep the replaced functions of the standard library between
+    events. Changing them all for each event would take a seventh of the time.
+    """
+    was_collecting = gc.isenabled()
+    gc.disable()
+    try:
+        with ONE_AT_A_TIME:
+            PROCESS.enter({})
+        yield
+    finally:
+        with ONE_AT_A_TIME:
+            PROCESS.leave()
+        if was_collecting:
+            gc.enable()
+
+
+class _NoSystem:
+    """Stands for the system of a node. Code that asks it for files, clocks or modules ends."""
+
+    name, refusal, is_running = "", None, False
+
+    def __init__(self) -> None:
+        self.remains = Remains()
+
+    def may_finalize(self, _: Remains) -> bool:
+        return True
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise Abandoned
+
+
+@contextmanager
+def quiet_finalizers() -> Iterator[None]:
+    """Print nothing if one fails. Those of a killed process would not even have run."""
+    hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    try:
+        yield
+    finally:
+        sys.unraisablehook = hook
+
+
+@contextmanager
+def without_effect() -> Iterator[None]:
+    """Run finalizers of nodes. The process must have been entered."""
+    nowhere: Any = _NoSystem()
+    FUNCTIONS.replace()
+    with quiet_finalizers():
+        mark(nowhere)
+        outer, RUNNING.system = RUNNING.system, nowhere
+        try:
+            yield
+        finally:
+            RUNNING.system = outer
+            mark()
+
+
+@atexit.register
+def _at_exit() -> None:
+    if keep_remains():
+        with whole_run(), ONE_AT_A_TIME, without_effect():
+            free_remains()
+            finalize_remains()

@@ -1,0 +1,200 @@
+"""Keeps nodes from real files, databases and C functions that were opened before the run.
+
+Their methods raise no audit event. Other code can use them as before.
+"""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import ctypes
+import gc
+import io
+import logging
+import operator
+import os
+import re
+import stat
+import sys
+import weakref
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from functools import partial
+from itertools import compress
+from typing import Any
+
+from paxos_des.hosting.aliases import attributes_of
+from paxos_des.hosting.gaps import RUNNING, gap, is_import_restricted, running_system
+
+FILE_CLASSES = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO)
+C_FUNCTION: Any = vars(ctypes)["_CFuncPtr"]
+_HANDLES = {
+    "sqlite3": ("Connection", "Cursor", "Blob"),
+    "_dbm": ("dbm",),
+    "_gdbm": ("gdbm",),
+    "mmap": ("mmap",),
+}
+"""Classes whose objects have no attributes of their own, so that they are replaced as a whole."""
+_C_LIBRARY = re.compile(r"(.*/)?(None|lib(c|System|python[\d.]*)[.-].*)?")
+_OUTPUT = ("logging", "paxos_des")
+"""They write what nodes log and print to the files that the user has chosen."""
+
+
+def _is_restricted() -> bool:
+    return RUNNING.system is not None or is_import_restricted()
+
+
+def is_c_library(library: object) -> bool:
+    """Whether an object of `ctypes` stands for the system's own library, or for Python."""
+    return isinstance(library, ctypes.CDLL) and bool(_C_LIBRARY.fullmatch(str(library._name)))
+
+
+def _call_c_function(function: Any, *arguments: Any, **options: Any) -> Any:
+    if RUNNING.system is not None and any(map(is_c_library, (function._objects or {}).values())):
+        gap("a C library")
+    return C_FUNCTION.__call__(function, *arguments, **options)
+
+
+def _close_log_file(handler: logging.FileHandler, close: Any = logging.FileHandler.close) -> None:
+    """Leave the user's log open, also after `basicConfig(force=True)`."""
+    if RUNNING.system is None or handler in running_system().log_handlers:
+        close(handler)
+
+
+def _refusing(method: Callable[..., Any]) -> Callable[..., Any]:
+    def refuse(*arguments: Any, **options: Any) -> Any:
+        caller = str(sys._getframe(1).f_globals.get("__name__"))
+        if _is_restricted() and caller.partition(".")[0] not in _OUTPUT:
+            gap("a real file that is already open")
+        return method(*arguments, **options)
+
+    return refuse
+
+
+class _Handle:
+    """Stands for a database or a memory map."""
+
+    _real: Any
+
+    def __init__(self, real: object) -> None:
+        vars(self)["_real"] = real
+
+    def _use(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        if _is_restricted():
+            gap(f"a real file that is already open, through {type(self._real).__module__}")
+        return function(self._real, *arguments)
+
+    def __getattr__(self, name: str) -> Any:
+        return self._use(getattr, name)
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return type(self._real)
+
+
+def _forwarding(function: Callable[..., Any]) -> Callable[..., Any]:
+    return lambda handle, *arguments: handle._use(function, *arguments)
+
+
+for _name, _function in {
+    **{name: vars(operator)[name] for name in ("getitem", "setitem", "delitem", "contains")},
+    **{one.__name__: one for one in (setattr, len, iter, next, bool)},
+    "enter": lambda real: real.__enter__(),
+    "exit": lambda real, *error: real.__exit__(*error),
+}.items():
+    setattr(_Handle, f"__{_name}__", _forwarding(_function))
+
+
+def _open_files() -> dict[int, int]:
+    """Return the inodes of the open files that have a name, by their descriptors."""
+    found = {}
+    for number in map(int, os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else ()):  # noqa: PTH112, PTH208
+        with suppress(OSError):
+            status = os.fstat(number)
+            if number > 2 and stat.S_ISREG(status.st_mode) and status.st_nlink:  # noqa: PLR2004 - stderr
+                found[number] = status.st_ino
+    return found
+
+
+def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[Any]:
+    """Select objects by their classes. There can be a million."""
+    kinds = set(filter(is_wanted, set(map(type, objects))))
+    return list(compress(objects, map(kinds.__contains__, map(type, objects))))
+
+
+def _is_handle(kind: type) -> bool:
+    return kind.__name__ in _HANDLES.get(str(getattr(kind, "__module__", "")), ())
+
+
+def _is_writable(file: Any, numbers: dict[int, int]) -> bool:
+    with suppress(AttributeError, ValueError):  # it is closed or detached
+        while type(file) in FILE_CLASSES[:-1]:
+            file = file.buffer if type(file) is io.TextIOWrapper else file.raw
+        return type(file) is io.FileIO and file.writable() and file.fileno() in numbers
+    return False
+
+
+def _store(owner: object, name: str, value: object) -> None:
+    if issubclass(type(owner), type):
+        type.__setattr__(owner, name, value)
+    else:
+        attributes_of(owner)[name] = value
+
+
+def _attributes(owner: Any) -> Any:
+    return vars(owner) if issubclass(type(owner), type) else attributes_of(owner)
+
+
+class _RealObjects:
+    """Between runs it refers to them weakly, so that they are closed when they are dropped."""
+
+    def __init__(self) -> None:
+        self.opened = 0  # counts the files that were opened for writing
+        self._searched: object = None  # what was open at the last search
+        self._files: list[weakref.ref[Any]] = []
+        self._handles: list[tuple[weakref.ref[Any], str]] = []  # each an owner and an attribute
+        self._undo = ExitStack()
+
+    def protect(self) -> None:
+        numbers = _open_files()
+        if (numbers, self.opened) != self._searched:
+            self._searched, self._files, self._handles = (numbers, self.opened), [], []
+            if numbers:
+                self._search(numbers)
+        for file in (one for weak in self._files if (one := weak()) is not None):
+            for name in {"write", "truncate", "close"} - vars(file).keys():
+                vars(file)[name] = _refusing(getattr(file, name))
+                self._undo.callback(vars(file).pop, name, None)
+        for weak, name in self._handles:
+            if _is_handle(type(real := _attributes(owner := weak()).get(name))):
+                _store(owner, name, handle := _Handle(real))
+                self._undo.callback(self._put_back, owner, name, handle)
+        for kind in C_FUNCTION.__subclasses__():
+            if "__call__" not in vars(kind):
+                kind.__call__ = _call_c_function
+                self._undo.callback(delattr, kind, "__call__")
+        self._undo.callback(
+            partial(_store, logging.FileHandler, "close", logging.FileHandler.close)
+        )
+        _store(logging.FileHandler, "close", _close_log_file)
+
+    def release(self) -> None:
+        self._undo.close()
+
+    @staticmethod
+    def _put_back(owner: object, name: str, handle: _Handle) -> None:
+        if _attributes(owner).get(name) is handle:
+            _store(owner, name, handle._real)
+
+    def _search(self, numbers: dict[int, int]) -> None:
+        found = objects_of(gc.get_objects(), lambda kind: kind in FILE_CLASSES or _is_handle(kind))
+        self._files = [weakref.ref(one) for one in found if _is_writable(one, numbers)]
+        if handles := [one for one in found if _is_handle(type(one))]:
+            owners = gc.get_referrers(*handles)
+            owners += gc.get_referrers(*(one for one in owners if type(one) is dict))
+            for owner in owners:
+                for name, value in list(_attributes(owner).items()):
+                    if _is_handle(type(value)):
+                        with suppress(TypeError):  # it has no weak references
+                            self._handles.append((weakref.ref(owner), name))
+
+
+REAL_OBJECTS = _RealObjects()
