@@ -150,7 +150,7 @@ def test_commands_run(name: str, tmp_path: Path) -> None:
         )
 
     for command, code, output in type_all(DOCS[name], tmp_path):
-        finds_a_bug = bool(re.search("(fuzz|explore) duel --protocol|replay", command))
+        finds_a_bug = bool(re.search("(fuzz|explore) duel --protocol|replay|--first-seed", command))
         assert code == int(finds_a_bug), f"{command}: {output}"
 
 

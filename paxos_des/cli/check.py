@@ -15,7 +15,7 @@ from paxos_des.cli.console import (
     print_violations,
     verdict_rows,
 )
-from paxos_des.cli.files import scenario_of_trace, suite_without_code
+from paxos_des.cli.files import choices_of, scenario_of_trace, suite_without_code
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import InputError
 from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
@@ -111,7 +111,7 @@ def _check_trace(
         rows.insert(1, ("ended", suite.gap))
     if suite.votes.slots:
         rows.insert(1, ("chosen", f"{suite.votes.commands.count:,} commands"))
-    print_text(f"{trace}: {scenario.name}, seed {header.seed}: {verdict}", "")
+    print_text(f"{trace}: {scenario.name}, {choices_of(header)}: {verdict}", "")
     print_table(rows)
     print_violations(violations)
     print_chart(chart, svg)

@@ -103,6 +103,17 @@ RUN = LazyCommand(
         Option(
             ["--seed"], type=options.integer_option, default=0, metavar="N", help="Seed of the run."
         ),
+        Option(
+            ["--strategy"],
+            metavar="NAME",
+            help="Repeat the run that `fuzz` tries for this seed with this strategy.",
+        ),
+        Option(
+            ["--first-seed"],
+            type=options.integer_option,
+            metavar="A",
+            help="With --strategy coverage-guided: where the seeds of `fuzz` began.  [default: 0]",
+        ),
         SETTINGS,
         PROTOCOL,
         _CHECKS,
@@ -196,6 +207,7 @@ REPLAY = LazyCommand(
     "failure no longer occurs.",
     [
         options.file("Failure file, name of a mutant, or token that starts with px1-."),
+        Option(["--as-found"], is_flag=True, help="Repeat the run as it was before shrinking."),
         Option(
             ["--compare"], is_flag=True, help="Show where the nearest passing run goes another way."
         ),

@@ -99,6 +99,9 @@ def print_page(text: str) -> None:
     """Print text that has lines already; at a narrow terminal, long ones are wrapped."""
     width = _console().width
     for line in text.splitlines():
+        if len(line) > width and (command := re.fullmatch(r"(\w[\w ]*?) {2,}(paxos-des .*)", line)):
+            print_command(*command.groups())  # a shell has to read it as one line
+            continue
         label = re.match(r" *(\S+ {2,})?", line)
         indent = " " * (label.end() if label else 0)
         parts = wrap(line, width, subsequent_indent=indent) if len(line) > width else [line]

@@ -3,7 +3,6 @@
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from shlex import quote
 from typing import Any
 
 from paxos_des.cli.console import (
@@ -16,7 +15,7 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import save_with_test, scenario_of
 from paxos_des.explore import explore as search
-from paxos_des.report.failure_text import with_import
+from paxos_des.failure.shell_commands import replay_as_found
 from paxos_des.shrink.shrink import shrink, signature
 
 TELL_EVERY_S = 5
@@ -68,8 +67,7 @@ def explore(
     )
     if file is not None:
         print_text(f"To see how it happens, open {file.with_suffix('.html')} in a browser.")
-        command = f"paxos-des replay {quote(str(file))}{with_import(wanted.protocol)}"
-        print_command("To replay it", command)
+        print_command("To replay it", replay_as_found(failure, file))
     elif found.failure is not None:
         print_text("To save this failure and its page, add --out DIR.")
     elif found.verdict == "violated":

@@ -10,6 +10,7 @@ from _thread import interrupt_main
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from importlib import import_module
+from itertools import count
 from pathlib import Path
 from textwrap import shorten
 from typing import Any
@@ -19,13 +20,14 @@ from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import FailureError, InputError, ScenarioError, short_repr
 from paxos_des.failure import Failure
 from paxos_des.failure.saved_scenario import scenario_with_code, scenario_without_code
+from paxos_des.failure.shell_commands import path_word, plugin_options
 from paxos_des.failure.tokens import failure_of, is_token
 from paxos_des.failure.trust import IMPORTS
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.own_protocol import protocol_name
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module_to_import
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.trace import TraceHeader
 from paxos_des.support.files import short_path, write_text
 from paxos_des.support.first_release import compat
@@ -53,6 +55,25 @@ def scenario_of(name: str | None, settings: Sequence[str], protocol: str | None)
     if protocol is not None:
         scenario = scenario.replace(protocol=protocol)
     return scenario.with_settings(settings)
+
+
+def words_of_scenario(
+    name: str | None, settings: Sequence[str], protocol: str | None, scenario: Scenario
+) -> list[str]:
+    """Return the arguments of which `scenario_of` has made a scenario, for another command."""
+    words = [] if name is None else [path_word(name)]
+    words += [word for one in settings for word in ("--set", one)]
+    words += [] if protocol is None else ["--protocol", protocol]
+    plugins = plugin_options(scenario.protocol)
+    if name is not None and name in _mutants().MUTANTS and plugin_options(name) != plugins:
+        words += plugin_options(name)
+    return [*words, *plugins]
+
+
+def new_folder() -> str:
+    """Return a folder for a printed `fuzz` command, which refuses that of another search."""
+    names = (f"found-{number}" if number > 1 else "found" for number in count(1))
+    return next(name for name in names if not os.path.lexists(name))
 
 
 def _mutants() -> Any:  # noqa: ANN401 - a module
@@ -98,6 +119,14 @@ def scenario_of_trace(path: Path, header: TraceHeader, *, trust: bool) -> Scenar
     """Return the scenario of a saved trace, and import its protocol as that of a failure."""
     where = f"{short_path(path)}, line 1, scenario"
     return scenario_with_code(header.scenario, where, path.resolve().parent, trust=trust)
+
+
+def choices_of(header: TraceHeader) -> str:
+    """Return what has made the choices in a trace: a seed alone repeats it only without others."""
+    overrides = pluralize(len(header.schedule), "override")
+    if header.seed is None:
+        return overrides
+    return f"seed {header.seed} with {overrides}" if header.schedule else f"seed {header.seed}"
 
 
 def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite]:
@@ -172,7 +201,7 @@ def save_with_test(failure: Failure, path: Path) -> Path:
     from paxos_des.report.page.page import save_page  # noqa: PLC0415 - few commands need it
 
     failure.save(path)
-    save_page(failure, path.with_suffix(".html"))
+    save_page(failure, path)
     words = re.sub(r"[^a-z0-9]+", "_", path.stem.lower()).strip("_") or "failure"
     test = path.with_name(f"test_{words}.py")
     if not test.exists():

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from shlex import quote
 from typing import Any
 
 from paxos_des import __version__
@@ -18,15 +17,22 @@ from paxos_des.cli.console import (
     rate,
     tolerated_rows,
 )
-from paxos_des.cli.files import changed_rows, rows_of_changes, save_with_test, scenario_of
+from paxos_des.cli.files import (
+    changed_rows,
+    rows_of_changes,
+    save_with_test,
+    scenario_of,
+    words_of_scenario,
+)
+from paxos_des.failure.shell_commands import file_command, shell_command
 from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
 from paxos_des.fuzz.fuzz import results_folder
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
-from paxos_des.report.failure_text import fixed_faults, options_to_open
+from paxos_des.report.failure_text import fixed_faults
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
-from paxos_des.sim.describe import describe
+from paxos_des.sim.describe import describe, format_duration
 from paxos_des.simulation.untested import why_skipped, why_unknown
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
@@ -72,14 +78,15 @@ def fuzz(  # noqa: PLR0913 - one for each option
             on_progress=on_progress,
             tell=line.tell,
         )
+    words = words_of_scenario(scenario, settings, protocol, wanted)
     if as_json:
-        print_json(_document(report, out))
+        print_json(_document(report, out, words))
     else:
-        _write(report, out)
+        _write(report, out, words)
     return EXIT_CODES[report.verdict]
 
 
-def _write(report: FuzzReport, folder: Path | None) -> None:
+def _write(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> None:
     scenario, seeds = report.scenario, f"seeds {report.seeds.start}:{report.seeds.stop}"
     tried = f"{short_name(scenario.protocol)} · {report.strategy}, {seeds}"
     print_text(f"{scenario.name} · {tried} · {report.verdict}", "")
@@ -87,12 +94,13 @@ def _write(report: FuzzReport, folder: Path | None) -> None:
     for bug in report.bugs:
         print_text("", f"{bug.failure.check} is violated: {bug.failure.message}")
         print_table(_bug(bug, report))
+        print_command("To repeat it as it was found", _command(bug, report, words))
         if folder is not None:
-            file = quote(str(folder / bug.report.file)) + options_to_open(scenario.protocol)
-            page = (folder / bug.report.file).with_suffix(".html")
+            file = folder / bug.report.file
+            page = file.with_suffix(".html")
             if page.is_file():
                 print_text(f"To see how it happens, open {page} in a browser.")
-            print_command("To see it here", f"paxos-des show {file}")
+            print_command("To see it here", file_command("show", file, scenario.protocol))
         token = token_of(bug.failure)
         if token is not None:
             print_command("To share it in one line", f"paxos-des replay {token}")
@@ -101,6 +109,11 @@ def _write(report: FuzzReport, folder: Path | None) -> None:
     if not report.violated:
         print_text("", "What this says about other schedules:")
         print_table([("-", sentence) for sentence in _confidence(report)])
+
+
+def _command(bug: Bug, report: FuzzReport, words: Sequence[str]) -> str:
+    """Return the command that repeats a bug; `words` are the arguments that name the scenario."""
+    return shell_command("run", *words, *report.run_options(bug))
 
 
 def _counts(report: FuzzReport) -> Iterator[Row]:
@@ -114,7 +127,7 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         yield "ended", f"in the last of them: {report.gap}"
     for check, seeds in report.undecided.items():
         runs = f"{pluralize(len(seeds), 'schedule')}, first with seed {seeds[0]}"
-        yield "unknown", f"{check} in {runs}: {why_unknown(check)}"
+        yield "unknown", f"{check} in {runs}: {why_unknown(check)}{report.about_seed(seeds[0])}"
     yield "behaviours", f"{report.behaviours:,} distinct, {report.once:,} seen once"
     scenario = report.scenario
     protocol = scenario.definition
@@ -141,13 +154,17 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     if report.not_reproduced:
         failures = pluralize(len(report.not_reproduced), "failure")
         seed, reason = next(iter(report.not_reproduced.items()))
-        yield "not replayed", f"{failures}, first with seed {seed}: {reason}"
+        yield (
+            "not replayed",
+            f"{failures}, first with seed {seed}: {reason}{report.about_seed(seed)}",
+        )
     if report.difference is not None:
         yield "not reproducible", report.difference
     if report.errors:
         seed, message = report.errors[0]
         runs = pluralize(len(report.errors), "schedule")
-        yield "errors", f"an assertion failed in {runs}, first with seed {seed}: {message}"
+        first = f"first with seed {seed}: {message}{report.about_seed(seed)}"
+        yield "errors", f"an assertion failed in {runs}, {first}"
 
 
 def _skipped(report: FuzzReport) -> Iterator[Row]:
@@ -168,8 +185,11 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
 
 def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
     """Yield how often a failure occurred, and the schedule that reproduces it."""
-    failure = bug.failure
-    yield "found", f"{pluralize(bug.count, 'time')}, first with seed {bug.report.seed}"
+    failure, seed = bug.failure, bug.report.seed
+    note = "" if bug.is_run_of_seed else report.about_seed(seed)
+    yield "found", f"{pluralize(bug.count, 'time')}, first with seed {seed}{note}"
+    if (first := failure.original) is not None:
+        yield "as found", f"at {format_duration(first.time_us)}: {first.message}"
     why = "links are ordered" if failure.scenario.transport == "ordered" else "it may need a clock"
     core = f"; no causal core: {why}" if bug.report.is_minimal else ""
     if failure.core is not None:
@@ -219,11 +239,12 @@ def _confidence(report: FuzzReport) -> Iterator[str]:
         )
 
 
-def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
+def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> dict[str, Any]:
     return {
         "scenario": report.scenario.name,
         "protocol": report.scenario.protocol,
         "strategy": report.strategy,
+        "strategy_options": [] if report.strategy == "random-delays" else report.strategy_options,
         "checks": report.checks,
         "seeds": [report.seeds.start, report.seeds.stop],
         "verdict": report.verdict,
@@ -240,7 +261,9 @@ def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
         "gap": report.gap,
         "behaviours": report.behaviours,
         "behaviours_once": report.once,
-        "failures": [_bug_document(bug, folder) for bug in report.bugs],
+        "failures": [
+            _bug_document(bug, folder, _command(bug, report, words)) for bug in report.bugs
+        ],
         "not_shrunk": report.not_shrunk,
         "not_replayed": [list(one) for one in report.not_reproduced.items()],
         "difference": report.difference,
@@ -258,14 +281,18 @@ def _document(report: FuzzReport, folder: Path | None) -> dict[str, Any]:
     }
 
 
-def _bug_document(bug: Bug, folder: Path | None) -> dict[str, Any]:
+def _bug_document(bug: Bug, folder: Path | None, command: str) -> dict[str, Any]:
     file = None if folder is None else str(folder / bug.report.file)
+    found = bug.as_found
     return {
         "check": bug.failure.check,
         "what": bug.failure.message,
         "signature": bug.report.signature,
         "count": bug.count,
         "first_seed": bug.report.seed,
+        "is_run_of_seed": bug.is_run_of_seed,
+        "as_found": found and {"what": found.message, "at_us": found.time_us},
+        "command": command,
         "before": bug.report.before,
         "after": len(bug.failure.schedule),
         "core": None if bug.failure.core is None else len(bug.failure.core),

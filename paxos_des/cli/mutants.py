@@ -11,9 +11,10 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
 )
+from paxos_des.cli.files import new_folder
+from paxos_des.failure.shell_commands import plugin_options, shell_command
 from paxos_des.mutants import MUTANTS, mutant_named
 from paxos_des.mutants.mutant import GROUPS, Mutant, schedule_path
-from paxos_des.report.failure_text import with_import
 
 
 def mutants(*, name: str | None, as_json: bool) -> int:
@@ -44,14 +45,14 @@ def _write_page(mutant: Mutant) -> None:
     print_table([*_rows(mutant)])
     print_text("")
     print_page(f"{inspect.getsource(mutant.replacement)}\n")
-    plugin = with_import(mutant.name)
+    plugin = plugin_options(mutant.name)
     if schedule_path(mutant.name).is_file():
-        print_command("To see its smallest known failure", f"paxos-des show {mutant.name}{plugin}")
-    print_command(
-        "To search for a failure",
-        f"paxos-des fuzz {mutant.name} --check {mutant.check} --seeds 0:10000 "
-        f"--max-failures 1 --out found{plugin}",
-    )
+        print_command(
+            "To see its smallest known failure", shell_command("show", mutant.name, *plugin)
+        )
+    search = ("--check", mutant.check, "--seeds", "0:10000", "--max-failures", "1")
+    command = shell_command("fuzz", mutant.name, *search, "--out", new_folder(), *plugin)
+    print_command("To search for a failure", command)
 
 
 def _rows(mutant: Mutant) -> Iterator[Row]:

@@ -1,7 +1,6 @@
 """`paxos-des replay`: run a failure again."""
 
 from pathlib import Path
-from shlex import quote
 from typing import Any
 
 from paxos_des import __version__
@@ -17,27 +16,45 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import limited_time, load_failure
 from paxos_des.errors import printable
+from paxos_des.failure import Failure, is_same_bug, shell_commands
+from paxos_des.failure.shell_commands import file_command, replay_as_found
 from paxos_des.failure.verdict import Replayed, replay_failure
 from paxos_des.report.comparison import comparison
-from paxos_des.report.failure_text import options_to_open, variation
+from paxos_des.report.failure_text import variation
 from paxos_des.sim.describe import describe
 
 
-def replay(*, file: Path, compare: bool, bisect: bool, trust: bool, as_json: bool) -> int:
+def replay(
+    *, file: Path, as_found: bool, compare: bool, bisect: bool, trust: bool, as_json: bool
+) -> int:
     del bisect  # `main` changes the exit code, also if this is never called
     failure = load_failure(file, trust=trust)
     with limited_time():
-        replayed = replay_failure(failure)
+        chosen, note = _before_shrinking(failure) if as_found else (failure, None)
+        replayed = replay_failure(chosen)
         is_compared = compare and replayed.verdict == "violated"
-        picture = comparison(replayed.similar or failure) if is_compared else None
+        picture = comparison(replayed.similar or chosen) if is_compared else None
     if as_json:
-        print_json(_document(file, replayed) | {"comparison": picture})
+        more = {"as_found": note, "command": replay_as_found(failure, file)}
+        print_json(_document(file, replayed) | {"comparison": picture, **more})
     else:
-        _write(file, replayed)
+        _write(file, replayed, note)
         if picture is not None:
             print_text("")
             print_diagram(picture)
     return EXIT_CODES[replayed.verdict]
+
+
+def _before_shrinking(failure: Failure) -> tuple[Failure, str]:
+    """Return what `--as-found` replays, and a sentence about it. After a fix, the run as it was
+    found need not use all its overrides, so the verdict is that of the whole file.
+    """
+    found = shell_commands.as_found(failure)
+    if found is None:
+        return failure, "the file keeps no separate run as it was found, so this is its own one"
+    if not is_same_bug(found.replay("nothing").first_violation, found):
+        return failure, "that run no longer has this bug, so this is the result of the whole file"
+    return found, "this is the run before shrinking"
 
 
 def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
@@ -59,10 +76,11 @@ def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
     }
 
 
-def _write(path: Path, replayed: Replayed) -> None:
+def _write(path: Path, replayed: Replayed, note: str | None) -> None:
     failure, run = replayed.failure, replayed.run
     print_text(f"{path}: {variation(failure.scenario)}", "")
     rows: list[Row] = [("result", f"{replayed.verdict}: {replayed.reason}")]
+    rows += [] if note is None else [("as found", note)]
     if run is not None:
         if replayed.similar is not None:
             rows.append(("schedule", "that of the file no longer leads to this bug"))
@@ -73,11 +91,13 @@ def _write(path: Path, replayed: Replayed) -> None:
             rows += [row for row in verdict_rows(run.verdicts) if row[0] not in ("ok", "unknown")]
         rows += [("unused", describe(one)) for one in run.unused_overrides]
     print_table(rows)
-    command = quote(str(path)) + options_to_open(failure.scenario.protocol)
-    refresh = f"paxos-des shrink {command}"
+    protocol = failure.scenario.protocol
+    refresh = file_command("shrink", path, protocol)
     if replayed.similar is not None or (run is not None and run.unused_overrides):
         print_text("")
         print_command("To search for the failure again, and write the file anew", refresh)
     elif replayed.verdict == "violated":
         print_text("")
-        print_command("To see how it happens", f"paxos-des show {command}")
+        print_command("To see how it happens", file_command("show", path, protocol))
+        if note is None and shell_commands.as_found(failure) is not None:
+            print_command("To repeat it as it was found", replay_as_found(failure, path))

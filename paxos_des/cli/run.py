@@ -3,11 +3,12 @@
 import os
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
-from shlex import join
+from typing import NamedTuple
 
 from paxos_des import __version__
+from paxos_des.checks.check import Verdict
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.console import (
     EXIT_CODES,
@@ -20,25 +21,38 @@ from paxos_des.cli.console import (
     tolerated_rows,
     verdict_rows,
 )
-from paxos_des.cli.files import scenario_of
+from paxos_des.cli.files import new_folder, scenario_of, words_of_scenario
 from paxos_des.cli.run_progress import RunProgress
-from paxos_des.cluster.check_selection import checks_of
-from paxos_des.errors import InputError, short_repr
+from paxos_des.cluster.check_selection import checks_of, current_checks
+from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.failure.fresh_process import RunRequest
-from paxos_des.failure.reproducibility import find_difference
-from paxos_des.report.failure_text import with_import
+from paxos_des.failure.reproducibility import Difference, find_difference
+from paxos_des.failure.shell_commands import shell_command
 from paxos_des.scenario.own_protocol import short_name
-from paxos_des.scenario.scenario import pluralize
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import format_duration
 from paxos_des.simulation.result import format_counts, quantiles
 from paxos_des.simulation.run import Run, simulate
 from paxos_des.simulation.untested import why_skipped
 
 
+class _Wanted(NamedTuple):
+    """The arguments of `simulate`, and the verdict that a strategy has found for this run."""
+
+    scenario: Scenario
+    seed: int | None
+    schedule: tuple[Choice, ...] | None
+    checks: tuple[str, ...]
+    verdict: Verdict = "ok"
+
+
 def run(  # noqa: PLR0913 - one for each option
     *,
     scenario: str | None,
     seed: int,
+    strategy: str | None,
+    first_seed: int | None,
     settings: Sequence[str],
     protocol: str | None,
     checks: Sequence[str],
@@ -48,8 +62,11 @@ def run(  # noqa: PLR0913 - one for each option
     svg: Path | None,
     as_json: bool,
 ) -> int:
-    wanted = scenario_of(scenario, settings, protocol)
-    name = wanted.name if scenario is None else scenario
+    given = scenario_of(scenario, settings, protocol)
+    seeds = _seeds(seed, strategy, first_seed)
+    wanted = _Wanted(given, seed, None, current_checks(given, checks) or checks_of(given))
+    if strategy is not None:
+        wanted = _of_strategy(wanted, strategy, seeds)
     with (
         _writable("--trace", trace) as part,
         _writable("--html", html) as page,
@@ -57,10 +74,11 @@ def run(  # noqa: PLR0913 - one for each option
     ):
         began = time.perf_counter()
         done = simulate(
-            wanted,
-            seed=seed,
+            wanted.scenario,
+            seed=wanted.seed,
+            schedule=wanted.schedule,
             record="digest" if part is None else "trace",
-            checks=tuple(checks) or CHECKS,
+            checks=wanted.checks if checks or strategy else CHECKS,
             observe=RunProgress,
         )
         wall_s = time.perf_counter() - began
@@ -70,16 +88,15 @@ def run(  # noqa: PLR0913 - one for each option
             done.timeline(page)
         if picture is not None:
             done.picture(picture)
-    difference = None
-    if twice:
-        used = tuple(checks) or checks_of(wanted)
-        difference = find_difference(RunRequest.of(wanted, seed=seed, checks=used))
+    difference = _difference(done, wanted, twice=twice)
     verdict = done.verdict if difference is None else "unknown"
     if as_json:
-        print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference})
+        more = {} if strategy is None else {"seed": seed, "strategy": strategy}
+        print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference, **more})
     else:
-        print_text(f"{wanted.name} · seed {seed} · {short_name(wanted.protocol)} · {verdict}")
-        print_text(wanted.summary, "")
+        which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
+        print_text(f"{given.name} · {which} · {short_name(given.protocol)} · {verdict}")
+        print_text(done.scenario.summary, "")
         print_table(_rows(done, wall_s))
         if difference is not None:
             print_text("", f"Not reproducible: {difference}")
@@ -89,14 +106,54 @@ def run(  # noqa: PLR0913 - one for each option
         for saved in filter(None, (html, svg)):
             print_text("", f"Saved {saved}: open it in a browser.")
         if done.verdict == "violated":
-            changes = [part for one in settings for part in ("--set", one)]
-            changes += [] if protocol is None else ["--protocol", protocol]
-            changes += [part for one in checks for part in ("--check", one)]
-            seeds = f"--strategy random-delays --seeds {seed}:{seed + 1} --out found"
-            fuzz = f"{join(['paxos-des', 'fuzz', name, *changes])} {seeds}"
+            words = words_of_scenario(scenario, settings, protocol, given)
+            words += [word for one in checks for word in ("--check", one)]
+            words += ["--strategy", strategy or "random-delays"]
+            words += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
             print_text("")
-            print_command("To save and shrink this failure", fuzz + with_import(wanted.protocol))
+            print_command("To save and shrink this failure", shell_command("fuzz", *words))
     return EXIT_CODES[verdict]
+
+
+def _difference(done: Run, wanted: _Wanted, *, twice: bool) -> Difference | str | None:
+    """Return why a run is not reproducible; None if nothing shows that."""
+    if twice:
+        request = RunRequest.of(
+            done.scenario, seed=done.seed, schedule=done.overrides, checks=wanted.checks
+        )
+        if found := find_difference(request):
+            return found
+    if done.verdict == "ok" != wanted.verdict:
+        return f"the verdict is {wanted.verdict} in the search, but its schedule passes"
+    return None
+
+
+def _seeds(seed: int, strategy: str | None, first_seed: int | None) -> range:
+    """Return the seeds of a search that ends with this run."""
+    if strategy != "coverage-guided":
+        if first_seed is not None:
+            message = "--first-seed: it has an effect only with --strategy coverage-guided"
+            raise InputError(message)
+        return range(seed, seed + 1)
+    if seed < (first_seed or 0):
+        raise InputError(mismatch("--seed", f"at least --first-seed {first_seed or 0}", str(seed)))
+    return range(first_seed or 0, seed + 1)
+
+
+def _of_strategy(wanted: _Wanted, strategy: str, seeds: range) -> _Wanted:
+    """Return the run that a search tries for the last of its seeds."""
+    from paxos_des.fuzz.worker import FuzzConfig, Worker  # noqa: PLC0415 - few runs need it
+
+    config = FuzzConfig(
+        scenario=wanted.scenario, strategy=strategy, checks=wanted.checks, first_seed=seeds.start
+    )
+    with closing(Worker(config)) as worker:
+        attempt, schedule = worker.attempt_again(seeds.stop - 1)
+    # A scheduler may delay a node for any time, so other checks could fail falsely.
+    checks = tuple(check for check, one in attempt.verdicts.items() if one != "not checked")
+    if attempt.violation is not None:
+        checks = (attempt.violation.check,)
+    return _Wanted(attempt.scenario, None, schedule, checks or wanted.checks, attempt.verdict)
 
 
 def _rows(done: Run, wall_s: float) -> Iterator[Row]:

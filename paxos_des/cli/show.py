@@ -11,10 +11,17 @@ import msgspec
 
 from paxos_des.checks.check import Violation
 from paxos_des.cli.console import print_diagram, print_json, print_page, print_text
-from paxos_des.cli.files import limited_time, load_failure, scenario_of_trace, suite_without_code
+from paxos_des.cli.files import (
+    choices_of,
+    limited_time,
+    load_failure,
+    scenario_of_trace,
+    suite_without_code,
+)
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import InputError, NotSimulatedError, printable
 from paxos_des.failure import limit_trace
+from paxos_des.failure.shell_commands import replay_as_found
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page, variation
 from paxos_des.report.mermaid import mermaid_of
@@ -76,13 +83,10 @@ def show(
 
 def _save(file: Path, html: Path | None, svg: Path | None, *, trust: bool) -> None:
     with limited_time():
-        run = (
-            _run_of_trace(file, trust=trust)
-            if _is_trace(file)
-            else load_failure(file, trust=trust).replay()
-        )
+        failure = None if _is_trace(file) else load_failure(file, trust=trust)
+        run = _run_of_trace(file, trust=trust) if failure is None else failure.replay()
         if html is not None:
-            run.timeline(html)
+            run.timeline(html, command="" if failure is None else replay_as_found(failure, file))
         if svg is not None:
             run.picture(svg)
 
@@ -158,7 +162,7 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     if suite.gap is not None and not suite.violations:
         raise NotSimulatedError(suite.gap)
     violation = suite.violations[0] if suite.violations else None
-    heading = [f"{path}: {named}, seed {header.seed}"]
+    heading = [f"{path}: {named}, {choices_of(header)}"]
     if violation is not None:
         heading += ["", f"{violation.check} is violated: {violation.message}"]
     return "\n".join(map(printable, heading)) + "\n", violation, read_known_entries(path), scenario

@@ -14,6 +14,8 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import changed_rows, load_failure, save_with_test
 from paxos_des.failure import Failure
+from paxos_des.failure.saved_scenario import protocol_for
+from paxos_des.failure.shell_commands import replay_as_found
 from paxos_des.failure.similar_runs import with_current_code
 from paxos_des.failure.tokens import is_token, token_of
 from paxos_des.report.failure_text import failure_page
@@ -39,16 +41,19 @@ def shrink(
     if out is None:  # the failures of mutants belong to the package: write beside, not over them
         name = failure.check if is_token(file) else file.name
         out = file if file.is_file() else Path(f"{name}.json")
-    test, page = save_with_test(shrunk.failure, out), out.with_suffix(".html")
+    small = shrunk.failure
+    if out.resolve().parent != file.resolve().parent:
+        small = _with_protocol(small, protocol_for(out.resolve().parent, small.scenario.protocol))
+    test, page = save_with_test(small, out), out.with_suffix(".html")
     if shrunk.was_interrupted:
         raise KeyboardInterrupt
-    small = shrunk.failure
     if as_json:
         print_json(
             {
                 "file": str(out),
                 "test": str(test),
                 "html": str(page) if page.is_file() else None,
+                "command": replay_as_found(small, out),
                 "signature": signature(small),
                 "before": shrunk.before,
                 "after": len(small.schedule),
@@ -78,6 +83,12 @@ def shrink(
         print_text("")
         print_command("To share it in one line", f"paxos-des replay {token}")
     return 0
+
+
+def _with_protocol(failure: Failure, name: str) -> Failure:
+    """Return a failure with another name of the same protocol."""
+    original = failure.original and _with_protocol(failure.original, name)
+    return replace(failure, scenario=failure.scenario.replace(protocol=name), original=original)
 
 
 def _with_current_code(failure: Failure) -> Failure | None:

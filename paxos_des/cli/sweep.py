@@ -2,9 +2,9 @@
 
 import warnings
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from math import isnan
 from pathlib import Path
-from shlex import quote
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.cli.console import (
@@ -17,15 +17,16 @@ from paxos_des.cli.console import (
     progress,
 )
 from paxos_des.cli.files import scenario_of
-from paxos_des.errors import InputError
-from paxos_des.report.failure_text import with_import
+from paxos_des.errors import FailureError, InputError
+from paxos_des.failure import check_size
+from paxos_des.failure.shell_commands import file_command, scenario_words, shell_command
 from paxos_des.scenario.parse import read_toml
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.support.first_release import compat
 from paxos_des.sweep.intervals import estimates
-from paxos_des.sweep.plan import DEFAULT, is_old_plan, parse_vary, read_plan
+from paxos_des.sweep.plan import DEFAULT, is_old_plan, parse_vary, points_of, read_plan
 from paxos_des.sweep.provenance import has_closed_loop, provenance
 from paxos_des.sweep.runner import sweep as run_sweep
 from paxos_des.sweep.store import EARLIER, FAILURES, FIGURE, TABLE
@@ -87,11 +88,13 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
     counts = {str(name): int((table["verdict"] == name).sum()) for name in EXIT_CODES}
     failures = [out / FAILURES / name for name in table["failure"].dropna()]
     points = _points(table, varied)
+    command = _first_violated(table, wanted, out) if counts["violated"] else None
     moved = sorted(_earlier(out) - earlier)
     figures = save(plot_service(table, varied, details=True), out / FIGURE) if plot else []
     if as_json:
         document: dict[str, Any] = {"runs": len(table), **counts, "table": str(out / TABLE)}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}
+        document |= {"command": command}
         print_json(document | {"earlier": moved, "points": points.to_dict("records")})
     else:
         print_text(*(str(one.message) for one in left_out))
@@ -105,9 +108,7 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
         print_table([("table", str(out / TABLE)), *(("figure", str(one)) for one in figures)])
         for place in moved:
             print_text(f"The results of the sweep before are now in {place}")
-        if failures:
-            plugins = with_import(wanted["scenario"].protocol)
-            command = f"paxos-des replay {quote(str(failures[0]))}{plugins}"
+        if command is not None:
             print_command("To replay the first failure", command)
     if counts["violated"]:
         return EXIT_CODES["violated"]
@@ -136,6 +137,18 @@ def _arguments(
         message = "--vary: expected each key once, with all its values: KEY=VALUE,VALUE"
         raise InputError(message)
     return {"vary": values, "scenario": scenario_of(scenario or DEFAULT, settings, protocol)}
+
+
+def _first_violated(table: "pd.DataFrame", wanted: dict[str, Any], out: Path) -> str:
+    """Return the command that repeats the first violated run; by its seed if no file can."""
+    points, _ = points_of(wanted["vary"], wanted["scenario"])  # in the order of the table
+    number = list(table["verdict"]).index("violated")
+    row, scenario = table.iloc[number], points[number * len(points) // len(table)].scenario
+    if isinstance(row["failure"], str):
+        with suppress(FailureError):
+            check_size(scenario, "sweep")
+            return file_command("replay", out / FAILURES / row["failure"], scenario.protocol)
+    return shell_command("run", *scenario_words(scenario), "--seed", str(row["seed"]))
 
 
 def _earlier(out: Path) -> set[str]:

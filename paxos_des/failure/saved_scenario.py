@@ -1,5 +1,6 @@
 """Reads the scenario in a failure or a trace. Unlike a scenario file, it may name no other file."""
 
+import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -7,7 +8,7 @@ from typing import Any
 from paxos_des.errors import short_repr
 from paxos_des.failure.trust import admit_code
 from paxos_des.node import Node, Request
-from paxos_des.scenario.own_protocol import class_names
+from paxos_des.scenario.own_protocol import ONLY_GROUP, class_names, file_named, search_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.files import reject_file
 from paxos_des.values.classes import is_of_package
@@ -22,6 +23,41 @@ def scenario_with_code(
     if "default_random" in keys or all(map(is_of_package, scenario.definition.classes)):
         return scenario  # the nodes of this package do not use `Node.random`
     return scenario.replace(default_random="same")  # as it was before the key existed
+
+
+def protocol_for(folder: Path, protocol: str) -> str:
+    """Return a name of a protocol with which a failure in this folder finds the same code.
+
+    Readers search from the failure's folder upwards. So a path that does not lead there is replaced
+    by one from the nearest common folder, which also works in a copy of the project.
+    """
+    names = class_names(protocol)
+    moved = {group: _class_for(folder, name) for group, name in names.items()}
+    if moved == names:
+        return protocol
+    if moved.keys() == {ONLY_GROUP}:
+        return moved[ONLY_GROUP]
+    return ",".join(f"{group}={name}" for group, name in moved.items())
+
+
+def _class_for(folder: Path, name: str) -> str:
+    place, _, kind = name.rpartition(":")
+    if not place.endswith(".py"):
+        return name
+    file, starts = file_named(place).resolve(), (folder, *folder.parents)
+
+    def found_from(path: str, starts: tuple[Path, ...]) -> Path | None:
+        return next(map(Path.resolve, filter(os.path.isfile, (one / path for one in starts))), None)
+
+    if found_from(place, starts) == file:
+        return name
+    common = next((one for one in starts[:-1] if file.is_relative_to(one)), None)
+    if common is not None:
+        path = file.relative_to(common).as_posix()
+        if found_from(path, starts) == found_from(path, (Path.cwd(), *starts)) == file:
+            search_in(common)
+            return f"{path}:{kind}"
+    return f"{file}:{kind}"
 
 
 class NotImported(Node):

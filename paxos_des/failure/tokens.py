@@ -25,7 +25,7 @@ def is_token(name: object) -> bool:
     return str(name).startswith(PREFIX)
 
 
-def token_of(failure: Failure) -> str | None:
+def token_of(failure: Failure, length_max: int = TOKEN_MAX) -> str | None:
     """Return the token of a failure; None if it would be too long."""
     document = replace(failure, message="", time_us=0, found={}, core=None, original=None).to_dict()
     for override in document["schedule"]:
@@ -35,7 +35,7 @@ def token_of(failure: Failure) -> str | None:
     compressor = zlib.compressobj(9, zdict=_dictionary())
     compressed = compressor.compress(msgspec.msgpack.encode(document)) + compressor.flush()
     token = PREFIX + urlsafe_b64encode(compressed).decode().rstrip("=")
-    return token if len(token) <= TOKEN_MAX else None
+    return token if len(token) <= length_max else None
 
 
 def _remove_new_defaults(keys: dict[str, object]) -> None:

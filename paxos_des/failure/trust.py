@@ -37,11 +37,11 @@ def admit_code(protocol: str, where: str, folder: Path | None, *, trust: bool) -
         IMPORTS.info("importing %s", _shown(file))
 
 
-def needs_trust(protocol: str) -> bool:
-    """Return whether a command in this folder needs `--trust` for a failure of the protocol."""
+def needs_trust(protocol: str, folder: Path | None) -> bool:
+    """Return whether a command needs `--trust` for a failure of the protocol in `folder`."""
     for name in class_names(protocol).values():
-        file, start = _locate(name, None)
-        if file is not None and _objection(name, file, start, None) is not None:
+        file, start = _locate(name, folder)
+        if file is not None and _objection(name, file, start, folder) is not None:
             return True
     return False
 

@@ -374,13 +374,18 @@ class _Fuzzer:
             self.bugs[report.signature].count += 1
         else:
             assert failure is not None, f"the new signature {report.signature} has no failure"
-            self.bugs[report.signature] = Bug(failure, report)
+            bug = self.bugs[report.signature] = Bug(failure, report)
+            found = bug.as_found
+            bug.is_run_of_seed = found is not None and self.worker.is_run_of_seed(
+                found, report.seed
+            )
 
     def _shrink(self, finding: Finding, check: str) -> tuple[ShrinkReport, Failure | None]:
         """Repeat a failure, save it, tell it, and shrink it, unless its bug is known."""
         seed, failure = finding.seed, self.worker.repeat(finding)
+        note = self.report.about_seed(seed)
         if isinstance(failure, str):
-            self.tell(f"seed {seed}: {check} was violated, but not again: {failure}")
+            self.tell(f"seed {seed}: {check} was violated, but not again: {failure}{note}")
             return ShrinkReport(seed, check, reason=failure), None
         if not failure.scenario.definition.is_asynchronous and signature(failure) in self.bugs:
             return ShrinkReport(seed, check, signature(failure)), None  # see `signature`
@@ -390,7 +395,7 @@ class _Fuzzer:
             file.parent.mkdir(exist_ok=True)
             failure.save(file)
             at = f" ({file})"
-        self.tell(f"seed {seed}: {check} is violated: {failure.message}{at}")
+        self.tell(f"seed {seed}: {check} is violated: {failure.message}{note}{at}")
         self._notify(is_shrinking=True)
         report, shrunk = shrink_within_budget(failure)
         after = f"the same bug as before, {report.signature}"

@@ -14,12 +14,21 @@ from typing import NamedTuple
 
 from paxos_des.checks.check import Verdict
 from paxos_des.failure import Failure
+from paxos_des.failure.shell_commands import (
+    file_command,
+    is_importable,
+    scenario_words,
+    shell_command,
+)
+from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.strategies.pct import is_schedulable, pct_bound
 from paxos_des.fuzz.variation import varied_keys
 from paxos_des.fuzz.worker import ShrinkReport
 from paxos_des.scenario.scenario import Scenario
 
 CONFIDENCE = 0.95
+ARGUMENT_MAX = 100_000
+"""Characters of one argument that a shell can pass on."""
 
 
 class FuzzProgress(NamedTuple):
@@ -51,11 +60,22 @@ class Bug:
     failure: Failure
     report: ShrinkReport
     count: int = 1
+    is_run_of_seed: bool = False  # whether `simulate` repeats it with `report.seed`
+
+    @property
+    def as_found(self) -> Failure | None:
+        """The failure before shrinking; None if it was too large for the file of an earlier run."""
+        is_unchanged = len(self.failure.schedule) == self.report.before
+        return self.failure.original or (self.failure if is_unchanged else None)
 
 
 @dataclass(kw_only=True)
 class FuzzReport:
-    """The result of a fuzzing run."""
+    """The result of a fuzzing run.
+
+    Its seeds are those of the strategy. Only with `random-delays` do they always give the same runs
+    in `simulate`. To repeat a bug, use `bug.as_found.replay()` or `command`.
+    """
 
     scenario: Scenario
     strategy: str
@@ -96,6 +116,39 @@ class FuzzReport:
     def varied(self) -> list[str]:
         """The keys of the scenario that differ between schedules."""
         return varied_keys(self.scenario, self.strategy)
+
+    def command(self, bug: Bug) -> str | None:
+        """Return a shell command that repeats a bug as it was found. It is None if no command can
+        import the protocol, or if the line would be too long.
+        """
+        protocol, varied = self.scenario.protocol, set(self.varied)
+        if not is_importable(protocol):
+            return None
+        # A command varies the keys that it does not set.
+        fixed = set(varied_keys(self.scenario.with_given_keys(()), self.strategy)) - varied
+        words = scenario_words(self.scenario, fixed)
+        if bug.is_run_of_seed or varied.isdisjoint(word.partition("=")[0] for word in words):
+            return shell_command("run", *words, *self.run_options(bug))
+        token = None if bug.as_found is None else token_of(bug.as_found, ARGUMENT_MAX)
+        return token and file_command("replay", token, protocol)
+
+    def run_options(self, bug: Bug) -> list[str]:
+        """Return the options with which `paxos-des run` repeats a bug, besides the scenario."""
+        checks = (word for check in self.named_checks for word in ("--check", check))
+        strategy = () if bug.is_run_of_seed else self.strategy_options
+        return [*checks, "--seed", str(bug.report.seed), *strategy]
+
+    @property
+    def strategy_options(self) -> tuple[str, ...]:
+        """The options with which `paxos-des run --seed` gives the runs of this search."""
+        first = ("--first-seed", str(self.seeds.start)) if self.learns and self.seeds.start else ()
+        return ("--strategy", self.strategy, *first)
+
+    def about_seed(self, seed: int) -> str:
+        """Return what to add to a sentence that names a seed, so that nobody runs another one."""
+        if self.strategy == "random-delays":
+            return ""
+        return f"; `run --seed {seed}` may differ without {' '.join(self.strategy_options)}"
 
     @property
     def verdict(self) -> Verdict:

@@ -2,6 +2,7 @@
 
 import sys
 import time
+from contextlib import suppress
 from dataclasses import dataclass, fields
 from functools import cached_property
 from typing import Annotated, Any
@@ -22,6 +23,7 @@ from paxos_des.fuzz.unused_functions import UnusedFunctions
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
 from paxos_des.shrink.shrink import Shrunk, shrink, signature
+from paxos_des.sim.choices import Choice
 from paxos_des.simulation.guard.endless_handlers import recognising_loops
 from paxos_des.simulation.guard.guard import quiet_nodes
 from paxos_des.simulation.scheduled_run import ScheduledRun
@@ -159,6 +161,23 @@ class Worker:
             never_ran=self._unused.names,
             doubts=self.watch.sentences,
         )
+
+    def attempt_again(self, seed: int) -> tuple[Attempt | ScheduledRun, tuple[Choice, ...]]:
+        """Return what a search has tried for a seed, and the schedule that it would save."""
+        with quiet_nodes():
+            if done := self.place_in_round(seed):
+                self._try(range(seed - done, seed))
+            attempt = self._strategy.attempt(seed)
+            has_run_away = attempt.violation is not None and is_runaway(attempt.violation.message)
+            return attempt, runaway_schedule(attempt) if has_run_away else attempt.schedule()
+
+    def is_run_of_seed(self, failure: Failure, seed: int) -> bool:
+        """Return whether a seed gives the run of a failure without the strategy."""
+        given, found = self._config.scenario.with_fault_kinds.to_dict(), failure.scenario.to_dict()
+        if all(found.get(key) == given[key] for key in given) and not is_runaway(failure.message):
+            with suppress(AssertionError):  # of a mutant, in another run than that of the failure
+                return self._request(seed).run().digest == failure.digest
+        return False
 
     def place_in_round(self, seed: int) -> int:
         """Return on how many seeds before it the schedule of a seed depends."""

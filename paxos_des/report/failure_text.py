@@ -2,19 +2,17 @@
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from shlex import quote
 from textwrap import wrap
 from typing import Any
 
 from paxos_des.errors import printable, raise_if_from_outside, short_repr
 from paxos_des.failure import Failure
-from paxos_des.failure.trust import needs_trust
+from paxos_des.failure.shell_commands import as_found, file_command, path_word, replay_as_found
 from paxos_des.names import index_of
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.page.page import round_order, tell, value_names
 from paxos_des.report.story.story import Story
 from paxos_des.scenario.own_protocol import short_name
-from paxos_des.scenario.protocols import module_to_import
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.describe import add_unit_space, describe, describe_fault, format_duration
 
@@ -45,6 +43,9 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     if failure.found:
         found = (f"{key} {short_repr(value)}" for key, value in failure.found.items())
         lines += labelled("found", ", ".join(found))
+    if "seed" in failure.found:
+        advice = "the file has only this one" if as_found(failure) is None else "use --as-found"
+        lines += labelled("", f"`run --seed` may give another run; {advice}")
     faults = fixed_faults(failure.scenario)
     if faults:
         lines += ["", f"faults     {len(faults):,} of the scenario", *_first_of(faults)]
@@ -61,15 +62,18 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
             f"core       {events} in this order are enough to violate the check",
             *_first_of([str(event.get("says", event)) for event in failure.core]),
         ]
-    shown = quote(file_name) + options_to_open(failure.scenario.protocol)
-    lines += [
-        "",
-        f"replay     paxos-des replay {shown}",
-        f"shrink     paxos-des shrink {shown}",
-        f"show       paxos-des show {shown}",
-        f"page       paxos-des show {shown} --html {quote(Path(file_name).stem + '.html')}",
-    ]
+    lines += ["", *_commands(failure, file_name)]
     return "".join(f"{printable(line)}\n" for line in lines)
+
+
+def _commands(failure: Failure, file: str) -> Iterator[str]:
+    protocol, page = failure.scenario.protocol, path_word(Path(file).stem + ".html")
+    yield f"replay     {file_command('replay', file, protocol)}"
+    if as_found(failure) is not None:
+        yield f"as found   {replay_as_found(failure, file)}"
+    yield f"shrink     {file_command('shrink', file, protocol)}"
+    yield f"show       {file_command('show', file, protocol)}"
+    yield f"page       {file_command('show', file, protocol, '--html', page)}"
 
 
 def fixed_faults(scenario: Scenario) -> list[str]:
@@ -149,20 +153,6 @@ def _rounds(story: Story) -> list[str]:
         for first, *others, last in rows
     )
     return ["", *(line.rstrip() for line in lines)]
-
-
-def options_to_open(protocol: str) -> str:
-    """Return the options, each after a space, that a command needs for a protocol's failure."""
-    return with_import(protocol) + (" --trust" if needs_trust(protocol) else "")
-
-
-def with_import(protocol: str) -> str:
-    """Return the option, after a space, with which a command imports the protocol's module.
-
-    The text is empty if the protocol is part of this package.
-    """
-    module = module_to_import(protocol)
-    return "" if module is None else f" --plugin {module}"
 
 
 def labelled(label: str, text: str) -> list[str]:

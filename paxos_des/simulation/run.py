@@ -292,15 +292,15 @@ class Run:
             for violation in self._violations
         )
 
-    def timeline(self, path: str | Path) -> None:
+    def timeline(self, path: str | Path, *, command: str = "") -> None:
         """Write a web page that explains the run, for any browser: an HTML file that contains
         everything it needs. The simulation is repeated. If the run is too long, it is a
-        FailureError.
+        FailureError. The page shows `command` as the way to repeat the run.
         """
         from paxos_des.report.page.page import write_page  # noqa: PLC0415 - few runs need it
 
         self._repeat("nothing")
-        write_page(self, path)
+        write_page(self, path, command=command)
 
     def picture(self, path: str | Path | None = None) -> "Picture":
         """Return the whole run as SVG: who is up, who leads, faults, and how long clients wait. A

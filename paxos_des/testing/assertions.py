@@ -64,12 +64,13 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         if failure is None:
             return f"It happens in {self.run!r}; its schedule alone does not reproduce it.\n"
         try:
-            file = failure_folder() / f"{failure.check}-{failure.digest[:10]}.json"
+            found = failure.original or failure  # several runs may shrink to the same one
+            file = failure_folder() / f"{failure.check}-{found.digest[:10]}.json"
             failure.save(file)
         except (OSError, InputError) as error:
             return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
         page = file.with_suffix(".html")
-        is_saved = save_page(failure, page)
+        is_saved = save_page(failure, file)
         more = f"\nTo follow it step by step, open {page} in a browser.\n" if is_saved else ""
         run = failure.replay("trace")
         diagram = diagram_of(run.trace, run.first_violation, view_of(run.scenario).wording)

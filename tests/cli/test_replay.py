@@ -157,7 +157,8 @@ def test_the_name_of_a_file_need_not_be_text(tmp_path: Path) -> None:
     for command_and_options in (("replay",), ("replay", "--json"), ("show",), ("show", "--json")):
         code, printed, complaint = in_process(*command_and_options, str(path))
         assert code == (command_and_options[0] == "replay")
-        assert "\\udcff\\x1b.json" in printed.replace("\\\\", "\\")
+        name = "\\udcff\\x1b.json" if code else "\\xff\\x1b.json'"  # `show` has it only in commands
+        assert name in printed.replace("\\\\", "\\")
         assert complaint == ""
 
 

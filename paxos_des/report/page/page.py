@@ -25,6 +25,7 @@ from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.failure import Failure, limit_trace
+from paxos_des.failure.shell_commands import replay_as_found
 from paxos_des.names import NodeId
 from paxos_des.protocol.history import FORGOTTEN
 from paxos_des.report.charts.drawing import Drawing
@@ -52,35 +53,36 @@ ROWS_WITH_ALTERNATIVES = 3_000
 """Of a longer run, the page has no alternatives."""
 
 
-def write_page(run: Run, path: str | Path, title: str | None = None) -> None:
+def write_page(run: Run, path: str | Path, title: str | None = None, command: str = "") -> None:
     """Write the page of a run to a file. The default title is the scenario with its protocol and
-    seed.
+    seed. `command` repeats the failure that the run shows.
 
     A file that cannot be written and a run that is too long are a FailureError.
     """
-    write_text(Path(path), page_of(run, title))
+    write_text(Path(path), page_of(run, title, command))
 
 
-def save_page(failure: Failure, path: Path) -> bool:
+def save_page(failure: Failure, file: Path) -> bool:
     """Write the page of a failure beside its file; return whether that was possible. A page that
     cannot be made is no reason to lose what was found.
     """
     if "set event_limit=" in failure.message:  # drawing a storm takes longer than finding it
         return False
     try:
-        write_page(failure.replay(), path)
+        command = replay_as_found(failure, file)
+        write_page(failure.replay(), file.with_suffix(".html"), command=command)
     except Exception as error:  # noqa: BLE001 - see above
         raise_if_from_outside(error)
         return False
     return True
 
 
-def page_of(run: Run, title: str | None = None) -> str:
+def page_of(run: Run, title: str | None = None, command: str = "") -> str:
     """Return the page of a run as HTML. The run is simulated again."""
-    return _page_and_still(run, title_of(run) if title is None else title)[0]
+    return _page_and_still(run, title_of(run) if title is None else title, command)[0]
 
 
-def _page_and_still(run: Run, title: str) -> tuple[str, str]:
+def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str]:
     is_collecting = gc.isenabled()
     gc.disable()  # it would look at a million objects that all stay in use
     try:
@@ -96,6 +98,7 @@ def _page_and_still(run: Run, title: str) -> tuple[str, str]:
         "data": encoded,
         "script": "\n".join((here / name).read_text("utf-8") for name in ("page.js", "charts.js")),
         "title": escape(title),
+        "repeat": command and f'<p id="repeat">To repeat it: <code>{escape(command)}</code></p>',
         "still": still_of(story),
     }
     page = (here / "page.html").read_text("utf-8")
