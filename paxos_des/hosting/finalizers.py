@@ -142,6 +142,8 @@ def _watch_new_objects() -> None:
 def _is_of_interest(kind: type) -> bool:
     if kind is _Mark or kind in _FRAMES or issubclass(kind, weakref.ref):
         return True
+    if not hasattr(kind, "__del__"):
+        return False
     finalizer = next((vars(one)["__del__"] for one in kind.__mro__ if "__del__" in vars(one)), None)
     if (
         finalizer is None or type(finalizer) is WrapperDescriptorType

@@ -116,8 +116,9 @@ def _open_files() -> dict[int, int]:
 
 def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[Any]:
     """Select objects by their classes. There can be a million."""
-    kinds = set(filter(is_wanted, set(map(type, objects))))
-    return list(compress(objects, map(kinds.__contains__, map(type, objects))))
+    kinds = list(map(type, objects))
+    wanted = set(filter(is_wanted, set(kinds)))
+    return list(compress(objects, map(wanted.__contains__, kinds)))
 
 
 def _is_handle(kind: type) -> bool:

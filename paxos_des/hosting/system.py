@@ -116,7 +116,7 @@ class System:
     def __exit__(self, error: object, *_: object) -> None:
         self.leave()
         mark()
-        if error or self.has_ended:  # the simulator will drop the traceback, or the node
+        if error:  # the simulator will drop the traceback. The marks hold on to an ended node.
             keep_remains()
         PROCESS.leave()
         (gc.enable if self._was_collecting else gc.disable)()
