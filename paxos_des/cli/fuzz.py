@@ -29,10 +29,9 @@ from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
 from paxos_des.fuzz.fuzz import results_folder
 from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
-from paxos_des.report.failure_text import fixed_faults
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
-from paxos_des.sim.describe import describe, format_duration
+from paxos_des.sim.describe import format_duration
 from paxos_des.simulation.untested import why_skipped, why_unknown
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
@@ -203,13 +202,12 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
         varied |= {f"nemesis.{key}": (old[key], new[key]) for key in old if old[key] != new[key]}
     yield from rows_of_changes("variant", varied)
     yield from changed_rows(failure)
-    faults = fixed_faults(failure.scenario)
+    schedule, faults = failure.words()
     if faults:
         yield "faults", f"{len(faults):,} of the scenario"
         yield from (("", f"- {fault}") for fault in faults[:OVERRIDES_SHOWN])
     yield "schedule", f"{overrides}, {bug.report.before:,} before shrinking{core}{more}"
-    for override in failure.schedule[:OVERRIDES_SHOWN]:
-        yield "", f"- {describe(override)}"
+    yield from (("", f"- {override}") for override in schedule[:OVERRIDES_SHOWN])
     if len(failure.schedule) > OVERRIDES_SHOWN:
         yield "", f"- and {len(failure.schedule) - OVERRIDES_SHOWN:,} more"
 

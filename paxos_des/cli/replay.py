@@ -21,7 +21,7 @@ from paxos_des.failure.shell_commands import file_command, replay_as_found
 from paxos_des.failure.verdict import Replayed, replay_failure
 from paxos_des.report.comparison import comparison
 from paxos_des.report.failure_text import variation
-from paxos_des.sim.describe import describe
+from paxos_des.simulation.narrator import Narrator
 
 
 def replay(
@@ -71,7 +71,9 @@ def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
         "violations": () if run is None else run.violations,
         "digest": None if run is None else run.digest,
         "same_digest": replayed.has_same_digest,
-        "unused_overrides": [{**one.to_dict(), "says": describe(one)} for one in unused],
+        "unused_overrides": [
+            {**one.to_dict(), "says": Narrator(failure.scenario).describe(one)} for one in unused
+        ],
         "version": __version__,
     }
 
@@ -89,7 +91,9 @@ def _write(path: Path, replayed: Replayed, note: str | None) -> None:
             rows.append(("digest", f"{run.digest}, {same} as when the failure was saved"))
         elif replayed.verdict == "unknown":
             rows += [row for row in verdict_rows(run.verdicts) if row[0] not in ("ok", "unknown")]
-        rows += [("unused", describe(one)) for one in run.unused_overrides]
+        rows += [
+            ("unused", Narrator(failure.scenario).describe(one)) for one in run.unused_overrides
+        ]
     print_table(rows)
     protocol = failure.scenario.protocol
     refresh = file_command("shrink", path, protocol)

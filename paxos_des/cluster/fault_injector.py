@@ -88,6 +88,7 @@ class FaultInjector:
         network: Network,
         on_request: Callable[[], object],
     ) -> None:
+        self.on_apply: Callable[[Fault], object] = lambda _: None  # just before a fault begins
         self._on_request = on_request
         self._roles = roles
         self._machines = machines
@@ -132,12 +133,13 @@ class FaultInjector:
 
     def apply(self, fault: Fault) -> bool:
         """Apply a fault now; return whether it had any effect."""
+        self.on_apply(fault)
         self._applied += 1
         match fault.kind:
             case "heal-all":
                 self.heal_all()
             case "heal" | "restart" | "resume" | "release" | "heal-link":
-                for place in self._places(fault):
+                for place in self.places(fault):
                     for kind in ENDS[fault.kind]:
                         self._end((kind, place))
                     if fault.kind == "heal-link":
@@ -216,7 +218,7 @@ class FaultInjector:
             self._holds.pop(hold, None)
         return False
 
-    def _places(self, fault: Fault) -> list[Place]:
+    def places(self, fault: Fault) -> list[Place]:
         """Return the nodes, or the directed links, that a fault affects if it happens now."""
         primary = self.primary
         if RULES[fault.kind].aim == "node":
@@ -235,7 +237,7 @@ class FaultInjector:
         if kind == "partition":
             self._note_whole(fault)
             kind = "cut"
-        holds = [(kind, place) for place in self._places(fault)]
+        holds = [(kind, place) for place in self.places(fault)]
         for hold in holds:
             if kind == "fail" and hold not in self._holds:
                 self._was_failed[hold] = self._machines[hold[1][0]].is_failed
@@ -316,7 +318,7 @@ class FaultInjector:
 
     def _apply_once(self, fault: Fault, number: int) -> bool:
         """Apply a fault that has its effect at once, or at the next write."""
-        harmed = [name for (name,) in self._places(fault) if self._harm(fault, name)]
+        harmed = [name for (name,) in self.places(fault) if self._harm(fault, name)]
         for name in harmed:
             if fault.duration_us is None:
                 continue
@@ -358,14 +360,14 @@ class FaultInjector:
         return True
 
     def _reset(self, fault: Fault) -> None:
-        for one, other in dict.fromkeys(tuple(sorted(link)) for link in self._places(fault)):
+        for one, other in dict.fromkeys(tuple(sorted(link)) for link in self.places(fault)):
             connections = self._machines[one].connections
             assert connections is not None, one
             self.note(one, other, "reset")
             connections.reset(one, other)
 
     def _lose_data(self, fault: Fault) -> None:
-        for (name,) in self._places(fault):
+        for (name,) in self.places(fault):
             self.apply(Fault(0, "crash", (name,), duration_us=fault.duration_us or RESTART_US))
             if fault.kind == "wipe":
                 self._machines[name].wipe()
@@ -376,7 +378,7 @@ class FaultInjector:
     def _repeat(self, fault: Fault) -> bool:
         """Crash nodes or cut links several times, each time for half of the interval."""
         self._note_whole(fault)
-        places = self._places(fault)
+        places = self.places(fault)
         for time in range(fault.count):
             for place in places:
                 kind: FaultKind = "crash" if fault.kind == "crash-loop" else "cut"

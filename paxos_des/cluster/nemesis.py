@@ -365,6 +365,9 @@ class Nemesis:
         answer = self._answer({"step": step}, drawn, NOTHING)
         if answer != drawn:
             fault = None if answer == NOTHING else Fault.from_text(answer, "schedule")
+            if fault is not None and fault.at_us < self._env.now:
+                effective = replace(fault, at_us=self._env.now).to_text()
+                self._chooser.revise(_key({"step": step}), effective, NOTHING)
         if fault is not None:
             was_bounded = self.bounded
             self._done.take(fault)
@@ -425,7 +428,7 @@ class Nemesis:
         def withdraw() -> None:
             actual.remove(aimed)
             self._done.remove(fault)
-            self._chooser.withdraw(key, NOTHING)
+            self._chooser.revise(key, NOTHING, NOTHING)
 
         def withdraw_later() -> None:
             withdraw()

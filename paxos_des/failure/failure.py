@@ -29,7 +29,7 @@ from msgspec import Meta
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import current_checks, known_checks
 from paxos_des.cluster.overrides import check_choice
-from paxos_des.errors import FailureError, ScenarioError, short_repr
+from paxos_des.errors import FailureError, ScenarioError, is_runaway, short_repr
 from paxos_des.failure.saved_scenario import scenario_with_code
 from paxos_des.failure.size_limits import check_lists, check_size, limit_trace
 from paxos_des.names import did_you_mean
@@ -37,8 +37,9 @@ from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hosting_record
 from paxos_des.sim.choices import Choice
-from paxos_des.sim.describe import describe
 from paxos_des.sim.trace import Recording
+from paxos_des.simulation.guard.guard import quiet_nodes
+from paxos_des.simulation.narrator import Observe, Words, narrate
 from paxos_des.simulation.run import Run, require_simulated, simulate
 from paxos_des.support.files import (
     BYTES_MAX,
@@ -168,8 +169,26 @@ class Failure:
         check_size(self.scenario, short_path(path))
         write_text(path, format_json(self.to_dict()))
 
-    def to_dict(self) -> dict[str, Any]:
-        """Return the content of the failure file."""
+    def words(self) -> Words:
+        """Return what each override, and each fault of the scenario, does in a replay. If the
+        schedule no longer fits the code, or the run has no end, return what they ask for.
+        """
+
+        def repeat(observe: Observe) -> bool:
+            run = simulate(
+                self.scenario, schedule=self.schedule, checks=(self.check,), extend=limit_trace,
+                observe=observe,
+            )  # fmt: skip
+            return not run.unused_overrides
+
+        with quiet_nodes():
+            return narrate(
+                self.scenario, self.schedule, None if is_runaway(self.message) else repeat
+            )
+
+    def to_dict(self, *, has_words: bool = True) -> dict[str, Any]:
+        """Return the content of the failure file. The words of its schedule take one replay."""
+        says = self.words().overrides if has_words else ("",) * len(self.schedule)
         core = {} if self.core is None else {"core": list(self.core)}
         original = None if self.original is None else _packed(self.original)
         return {
@@ -179,8 +198,8 @@ class Failure:
             "protocol": self.scenario.protocol,
             "violation": {"check": self.check, "what": self.message, "at_us": self.time_us},
             "schedule": [
-                {**one.to_dict(), "number": number, "says": describe(one)}
-                for one, number in zip(self.schedule, self.numbers, strict=True)
+                {**one.to_dict(), "number": number, "says": said}
+                for one, number, said in zip(self.schedule, self.numbers, says, strict=True)
             ],
             "digest": self.digest,
             "found": self.found,
@@ -260,7 +279,7 @@ def _packed(failure: Failure) -> str | None:
         check_size(failure.scenario, "original", failure.schedule)
     except FailureError:
         return None
-    document = replace(failure, original=None).to_dict()
+    document = replace(failure, original=None).to_dict(has_words=False)
     del document["protocol"], document["scenario"]["protocol"]
     for override in document["schedule"]:
         del override["says"]

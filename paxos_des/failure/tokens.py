@@ -27,7 +27,8 @@ def is_token(name: object) -> bool:
 
 def token_of(failure: Failure, length_max: int = TOKEN_MAX) -> str | None:
     """Return the token of a failure; None if it would be too long."""
-    document = replace(failure, message="", time_us=0, found={}, core=None, original=None).to_dict()
+    bare = replace(failure, message="", time_us=0, found={}, core=None, original=None)
+    document = bare.to_dict(has_words=False)
     for override in document["schedule"]:
         del override["says"]
     _remove_new_defaults(document["scenario"])

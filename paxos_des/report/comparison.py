@@ -8,7 +8,7 @@ from paxos_des.report.ascii_diagram import draw
 from paxos_des.report.timeline import TimelineEvent, timeline
 from paxos_des.report.view import view_of
 from paxos_des.sim.choices import Choice
-from paxos_des.sim.describe import describe, format_duration
+from paxos_des.sim.describe import format_duration
 from paxos_des.simulation.run import simulate
 
 SEEDS = 50
@@ -44,8 +44,8 @@ def _passing(failure: Failure) -> Iterator[tuple[str, list[TimelineEvent]]]:
     """Yield similar runs that pass, each with what makes the difference."""
     schedule = failure.schedule
     changes: list[tuple[str, int | None, tuple[Choice, ...] | None]] = [
-        (f'Without "{describe(one)}"', None, (*schedule[:place], *schedule[place + 1 :]))
-        for place, one in enumerate(schedule)
+        (f'Without "{says}"', None, (*schedule[:place], *schedule[place + 1 :]))
+        for place, says in enumerate(failure.words().overrides)
     ]
     if not schedule:
         changes = [(f"With random choices (seed {seed})", seed, None) for seed in range(SEEDS)]

@@ -14,7 +14,7 @@ from paxos_des.report.page.page import round_order, tell, value_names
 from paxos_des.report.story.story import Story
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.sim.describe import add_unit_space, describe, describe_fault, format_duration
+from paxos_des.sim.describe import add_unit_space, describe_fault, format_duration
 
 WIDTH = 88
 ITEMS_MAX = 9
@@ -46,14 +46,14 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     if "seed" in failure.found:
         advice = "the file has only this one" if as_found(failure) is None else "use --as-found"
         lines += labelled("", f"`run --seed` may give another run; {advice}")
-    faults = fixed_faults(failure.scenario)
+    schedule, faults = failure.words()
     if faults:
         lines += ["", f"faults     {len(faults):,} of the scenario", *_first_of(faults)]
     other = "no other faults" if faults else "no faults"
     lines += [
         "",
         f"schedule   {overrides}; all else by default: median delays, no loss, {other}",
-        *_first_of([describe(override) for override in failure.schedule]),
+        *_first_of(schedule),
     ]
     if failure.core is not None:
         events = pluralize(len(failure.core), "event")
@@ -74,11 +74,6 @@ def _commands(failure: Failure, file: str) -> Iterator[str]:
     yield f"shrink     {file_command('shrink', file, protocol)}"
     yield f"show       {file_command('show', file, protocol)}"
     yield f"page       {file_command('show', file, protocol, '--html', page)}"
-
-
-def fixed_faults(scenario: Scenario) -> list[str]:
-    """Return the faults of a scenario in words. A failure may need them besides its schedule."""
-    return [_fault(one.to_dict()) for one in scenario.faults]
 
 
 def _fault(table: dict[str, Any]) -> str:

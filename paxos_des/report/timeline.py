@@ -9,7 +9,6 @@ from heapq import heappop, heappush
 
 from paxos_des.errors import short_repr
 from paxos_des.names import NodeId
-from paxos_des.report.links import describe_links
 from paxos_des.report.value_text import (
     DATA_MAX,
     Text,
@@ -20,6 +19,8 @@ from paxos_des.report.value_text import (
 )
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import describe_fault, describe_message, format_duration
+from paxos_des.sim.link_words import describe_links
+from paxos_des.simulation.narrator import describe_action
 
 SENDS = ("send", "duplicate")
 _FAULTS = {
@@ -104,7 +105,7 @@ def timeline(
 ) -> Iterator[TimelineEvent]:
     """Yield the events of a trace in order; those of heartbeats only with `has_heartbeats`."""
     last: TimelineEvent | None = None
-    for entry in with_deliveries(entries):
+    for entry, has_primary in _with_leadership(with_deliveries(entries)):
         event = entry["event"]
         if event == "end" or entry.get("reason") == "end":
             continue
@@ -128,9 +129,19 @@ def timeline(
             continue
         if last is not None:
             yield _with_links(last)
-        last = _new_event(entry, wording)
+        last = _new_event(entry, wording, has_primary=has_primary)
     if last is not None:
         yield _with_links(last)
+
+
+def _with_leadership(entries: Iterable[Entry]) -> Iterator[tuple[Entry, bool]]:
+    """Yield each entry, and whether a node that is up takes itself for the primary then."""
+    leading: set[NodeId] = set()
+    for entry in entries:
+        if entry["event"] in ("primary", "crash"):
+            node = entry["node"]
+            (leading.add if entry.get("primary") == node else leading.discard)(node)
+        yield entry, bool(leading)
 
 
 def _is_same_fault(event: TimelineEvent, entry: Entry) -> bool:
@@ -202,7 +213,7 @@ def describe_entry(entry: Entry, wording: Wording) -> str:
     return _new_event(entry, wording).text
 
 
-def _new_event(entry: Entry, wording: Wording) -> TimelineEvent:
+def _new_event(entry: Entry, wording: Wording, *, has_primary: bool = False) -> TimelineEvent:
     event = TimelineEvent([entry], entry["node"], wording)
     match entry["event"]:
         case "deliver" | "drop":
@@ -212,7 +223,7 @@ def _new_event(entry: Entry, wording: Wording) -> TimelineEvent:
             name = timer.get("name", timer) if isinstance(timer, dict) else timer
             event.mark, event.details = "t", [(f"timer {truncate(str(name))}",)]
         case "nemesis":
-            event.mark, event.details = "!", [(_describe_nemesis(entry),)]
+            event.mark, event.details = "!", [(_describe_nemesis(entry, has_primary=has_primary),)]
         case fault if fault in _FAULTS:
             event.mark, event.details = "!", [(_FAULTS[fault],)]
         case "invoke":
@@ -240,10 +251,12 @@ def _add_message(event: TimelineEvent, entry: Entry) -> None:
         event.took_us = entry["time_us"] - entry["sent_us"]
 
 
-def _describe_nemesis(entry: Entry) -> str:
+def _describe_nemesis(entry: Entry, *, has_primary: bool) -> str:
     fault, detail, peer = entry["action"], entry.get("detail"), entry.get("peer")
     if isinstance(detail, dict) and fault in detail:
         fault = describe_fault(detail)
+        if "the primary" in fault and not has_primary:  # the next entries name the node
+            fault = describe_action(detail, "one node")
     elif detail is not None:
         fault = f"{fault} {short_repr(detail)}"
     who = "" if entry["node"] == "nemesis" else "nemesis: "

@@ -287,12 +287,12 @@ class ChoiceSource:
             self.remembered.append(Choice(key, answer))
         return answer
 
-    def withdraw(self, key: ChoiceKey, default: Answer) -> None:
-        """Record that a choice has its default answer after all: the drawn one had no effect."""
+    def revise(self, key: ChoiceKey, answer: Answer, default: Answer) -> None:
+        """Record another answer for a choice: the one that says what has really happened."""
         for place in reversed(range(len(self.remembered))):
             if self.remembered[place].key == key:
-                kept = [Choice(key, default)] if self._remember == "decisions" else []
-                self.remembered[place : place + 1] = kept
+                is_kept = self._remember == "decisions" or answer != default
+                self.remembered[place : place + 1] = [Choice(key, answer)] if is_kept else []
                 return
 
     def name_next(

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from paxos_des.sim.choices import Choice, Kind
+from paxos_des.sim.choices import Choice, ChoiceKey, Kind
 
 _UNITS = ((1_000_000, "s"), (1_000, "ms"))
 _WRITTEN = re.compile(r"(-?\d+(?:\.\d+)?) ?(us|µs|ms|s|m)", re.ASCII)
@@ -31,8 +31,10 @@ def add_unit_space(written: object) -> str:
     return f"{matched[1]} {_NAMES.get(matched[2], matched[2])}" if matched else text
 
 
-def describe_fault(table: Mapping[str, Any]) -> str:
-    """Return what a fault does: "crash node-1 for 30 ms"."""
+def describe_fault(table: Mapping[str, Any], primary: str = "the primary", cut: str = "") -> str:
+    """Return what a fault does: "crash node-1 for 30 ms". `primary` stands for that target, and
+    `cut` for a partition with a name.
+    """
     action = next((key for key in table if key in _TEMPLATES), None)
     if action is None:
         return msgspec.json.encode(dict(table)).decode()
@@ -50,7 +52,7 @@ def describe_fault(table: Mapping[str, Any]) -> str:
         template = "heal the link {aim}"
     elif action == "partition" and not isinstance(aim, str):
         template = "separate {aim}"
-    said = template.format_map({**words, "aim": _aim(action, aim, table)})
+    said = cut or template.format_map({**words, "aim": _aim(action, aim, table, primary)})
     if table.get("when") in ("before-durable", "after-durable"):
         said += f" just {table['when'].partition('-')[0]} its next record is durable"
     if table.get("when") == "after-send":
@@ -105,37 +107,39 @@ _PARTITIONS = {
 """What each partition of `protocol.partitions` does."""
 
 
-def _aim(action: str, aim: object, table: Mapping[str, Any]) -> str:
-    if isinstance(aim, str):
-        return "the primary" if aim == "primary" else aim
+def _aim(action: str, aim: object, table: Mapping[str, Any], primary: str) -> str:
+    def name_of(node: object) -> str:
+        return primary if node == "primary" else str(node)
+
     if not isinstance(aim, list | tuple):
-        return str(aim)
+        return name_of(aim)
     if action == "partition":
         return " from ".join(
-            ", ".join(map(str, group)) if isinstance(group, list | tuple) else str(group)
+            ", ".join(map(name_of, group)) if isinstance(group, list | tuple) else str(group)
             for group in aim
         )
-    ends = ["the primary" if end == "primary" else str(end) for end in aim]
+    ends = list(map(name_of, aim))
     if table.get("ways") == "both" or action == "reset":
         return f"between {' and '.join(ends)}"
     return f"from {' to '.join(ends)}"
 
 
-def describe(decision: Choice) -> str:  # noqa: C901 - one case for each kind
-    """Return a sentence: "lose the Accept of slot 4, ballot (2, 1) from node-1 to node-2"."""
+def describe(decision: Choice) -> str:
+    """Return a sentence: "lose the Accept of slot 4, ballot (2, 1) from node-1 to node-2".
+
+    It says what the override asks for. `Run.words` says what it does in a run.
+    """
     key, answer = decision.key, decision.answer
     what: dict[str, Any] = msgspec.json.decode(key.what)
-    node, again = key.place[0], "" if key.copy == 1 else f" (the {_ordinal(key.copy)} time)"
+    node, again = key.place[0], _again(key)
     match key.kind:
         case "timer":
             sentence = f"let {node}'s timer {_timer(what)} fire after {_time(answer)}{again}"
         case "delivery":
             picked = _pooled(_table(str(answer)) or answer)
             sentence = f"let {node}'s pump deliver {picked}{_after(what)}{again}"
-        case "nemesis":
-            sentence = _fault(what, str(answer))
-        case "fault":
-            sentence = _free_fault(what, str(answer))
+        case "nemesis" | "fault":
+            sentence = _fault(key, what, str(answer))
         case "random":
             sentence = f"let {node}'s random numbers have seed {answer}"
         case "operation":
@@ -154,9 +158,23 @@ def describe(decision: Choice) -> str:  # noqa: C901 - one case for each kind
             template = _ON_LINKS[key.kind]
             if answer is False:
                 template = f"do not {template}"
-            message = f"the {describe_message(what)} from {node} to {key.place[1]}{again}"
+            message = describe_sent(key)
             sentence = template.format(message=message, answer=answer, took=_time(answer))
     return sentence
+
+
+def describe_sent(key: ChoiceKey) -> str:
+    """Return the message that a choice on a link is about: "the Vote from node-1 to node-2"."""
+    message = describe_message(msgspec.json.decode(key.what))
+    return f"the {message} from {key.place[0]} to {key.place[1]}{_again(key)}"
+
+
+def describe_timer(key: ChoiceKey) -> str:
+    return f"{key.place[0]}'s timer {_timer(msgspec.json.decode(key.what))}{_again(key)}"
+
+
+def _again(key: ChoiceKey) -> str:
+    return "" if key.copy == 1 else f" (the {_ordinal(key.copy)} time)"
 
 
 _ON_LINKS: dict[Kind, str] = {
@@ -216,26 +234,31 @@ def _timer(what: dict[str, Any]) -> str:
     return name if slot is None else f"{name} of slot {slot}"
 
 
-def _fault(what: dict[str, Any], answer: str) -> str:
-    if "kind" in what:
+def _fault(key: ChoiceKey, what: dict[str, Any], answer: str) -> str:
+    table = _table(answer)
+    if key.kind == "nemesis" and "kind" in what:
         return f"switch {what['kind']} {answer} for the nemesis"
-    if "bounded" in what:
+    if key.kind == "nemesis" and "bounded" in what:
         return f"let the nemesis be {answer}"
-    step = f"(step {what.get('step')})"
-    table = _table(answer)
-    if table is None:
-        return f"let the nemesis do {answer} {step}"
-    return f"let the nemesis, at {add_unit_space(table.get('at'))}, {describe_fault(table)} {step}"
+    if table is not None:
+        return describe_injection(key, add_unit_space(table.get("at")), describe_fault(table))
+    if key.kind == "nemesis":
+        return f"let the nemesis do {answer} (step {what.get('step')})"
+    if answer != "nothing":
+        return f"let {answer} happen"
+    return f"let {_life(what)} go on" if "life" in what else "let no fault happen"
 
 
-def _free_fault(what: dict[str, Any], answer: str) -> str:
-    table = _table(answer)
-    life = f"{what.get('node')}'s life {what['life']}" if "life" in what else None
-    if table is None:
-        nothing = "let no fault happen" if life is None else f"let {life} go on"
-        return nothing if answer == "nothing" else f"let {answer} happen"
-    end = "" if life is None else f" (the end of {life})"
-    return f"at {add_unit_space(table.get('at'))}, {describe_fault(table)}{end}"
+def describe_injection(key: ChoiceKey, at: str, action: str) -> str:
+    """Return the sentence of an override that injects a fault, given its time and its action."""
+    what = msgspec.json.decode(key.what)
+    if key.kind == "nemesis":
+        return f"let the nemesis, at {at}, {action} (step {what.get('step')})"
+    return f"at {at}, {action}" + (f" (the end of {_life(what)})" if "life" in what else "")
+
+
+def _life(what: dict[str, Any]) -> str:
+    return f"{what.get('node')}'s life {what['life']}"
 
 
 def _table(answer: str) -> dict[str, Any] | None:

@@ -18,6 +18,7 @@ from paxos_des.errors import (
     InputError,
     NotReproducibleError,
     NotSimulatedError,
+    is_runaway,
     mismatch,
 )
 from paxos_des.names import did_you_mean
@@ -25,7 +26,6 @@ from paxos_des.protocol.history import LeaderHistory
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
-from paxos_des.sim.describe import describe
 from paxos_des.sim.events import (
     CrashEvent,
     FailEvent,
@@ -35,6 +35,7 @@ from paxos_des.sim.events import (
     ResumeEvent,
 )
 from paxos_des.sim.trace import Recording, Trace
+from paxos_des.simulation.narrator import Words, narrate
 from paxos_des.simulation.result import (
     ClientRecord,
     HistoryRecorder,
@@ -231,9 +232,8 @@ class Run:
         if self.seed is not None:
             given.append(f"seed={self.seed}")
         if self.overrides:
-            items = "".join(
-                f"    # {describe(one)}\n    {one.to_dict()},\n" for one in self.overrides
-            )
+            pairs = zip(self.words.overrides, self.overrides, strict=True)
+            items = "".join(f"    # {says}\n    {one.to_dict()},\n" for says, one in pairs)
             given.append(f"schedule=[\n{items}]")
         elif self.seed is None:
             given.append("schedule=[]")
@@ -242,11 +242,24 @@ class Run:
         if self.stop_at is not None:
             given.append(f"stop_at={self.stop_at}")
         # Our own extensions only watch or limit a run, and the code has to work without them.
-        if self.extend is not None and not str(getattr(self.extend, "__module__", "")).startswith(
-            "paxos_des."
-        ):
+        if self._is_extended_by_user:
             given.append(f"extend={getattr(self.extend, '__name__', self.extend)}")
         return f"simulate({', '.join(given)})"
+
+    @cached_property
+    def words(self) -> Words:
+        """What each override, and each fault of the scenario, does in this run. The simulation is
+        repeated, unless that would call a function of yours again or has no end.
+        """
+        is_endless = any(is_runaway(one.message) for one in self._violations)
+        repeat = partial(self._repeat, "nothing", "nothing")
+        is_safe = not (is_endless or self._is_extended_by_user)
+        return narrate(self.scenario, self.overrides, repeat if is_safe else None)
+
+    @property
+    def _is_extended_by_user(self) -> bool:
+        module = str(getattr(self.extend, "__module__", ""))
+        return self.extend is not None and not module.startswith("paxos_des.")
 
     @cached_property
     def trace(self) -> RunTrace:

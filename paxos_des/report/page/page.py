@@ -38,7 +38,6 @@ from paxos_des.report.story.story import Story
 from paxos_des.report.timeline import TimelineEvent, signs_of
 from paxos_des.report.value_text import Text, ValueText, as_json, command_of, format_value
 from paxos_des.report.view import view_of
-from paxos_des.sim.describe import describe
 from paxos_des.simulation.run import Run, simulate
 from paxos_des.support.files import write_text
 
@@ -190,7 +189,7 @@ class _Encoder:
         if _outcome(story.run) != _outcome(run):
             runs[0]["head"] = self.text((_NOT_REPRODUCIBLE,))
         for number, one in others.items():
-            runs.append(self._run(one, story, describe(run.overrides[number])))
+            runs.append(self._run(one, story, story.says[number]))
         return {
             "title": title,
             "round": [view.round_name, view.round_help],

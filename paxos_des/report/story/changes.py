@@ -4,13 +4,13 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from paxos_des.names import group_of
-from paxos_des.report.links import join_names
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.recorder import AttributeChange
 from paxos_des.report.timeline import TimelineEvent
 from paxos_des.report.value_text import describe_data, message_type
 from paxos_des.report.wording import Entry
 from paxos_des.sim.describe import format_duration
+from paxos_des.sim.link_words import join_names
 
 LINES_MAX = 12
 _CAUSES = ("deliver", "timer", "restart", "recover", "resume", "heal", "durable")

@@ -28,6 +28,7 @@ from paxos_des.sim.events import (
     TraceEvent,
 )
 from paxos_des.sim.machine import Machine, State
+from paxos_des.simulation.narrator import Narrator
 
 Line = tuple[str, Any]
 """Words, and the value that follows them; None if none does."""
@@ -87,6 +88,8 @@ class Recorder:
         if self._has_all_checks:
             self._suite = make_check_suite(cluster.scenario, CHECKS, trace)
         cluster.choices.on_used = lambda key: self.used.setdefault(key, trace.events - 1)
+        self.narrator = Narrator(cluster.scenario)
+        self.narrator.watch(cluster)
         self._machines = cluster.machines
         for name, machine in cluster.machines.items():
             machine.trace_each_delivery()

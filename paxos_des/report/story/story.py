@@ -16,7 +16,6 @@ from paxos_des.checks.values import describe_value
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.failure import fault_of
 from paxos_des.names import NodeId
-from paxos_des.report.links import join_names
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.story.changes import steps_of_changes
 from paxos_des.report.story.reader import OF_NEMESIS, Reader, Step, StepKind, as_value
@@ -27,7 +26,8 @@ from paxos_des.report.wording import Entry, Wording
 from paxos_des.runtime.commands import Slot
 from paxos_des.scenario.faults import Fault
 from paxos_des.sim.choices import Choice
-from paxos_des.sim.describe import describe, format_duration
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.link_words import join_names
 from paxos_des.simulation.run import Run
 
 AFTER = 2
@@ -75,6 +75,7 @@ class Story:
         self.states = self._states(recorder)
         evidence = [] if violation is None else self._rows_of(violation)
         self.focus = self._focus(violation, evidence)  # the slot that the page shows first
+        self.says = recorder.narrator.words(run.overrides).overrides
         self._add_overrides(recorder)
         end_us = run.stats.simulated_us
         if until_us is not None and violation is None:
@@ -146,11 +147,14 @@ class Story:
             event = recorder.used.get(override.key)
             if event is None:
                 continue
-            text, fault = describe(override), fault_of(override)
+            text, fault = self.says[number], fault_of(override)
             if fault is None:
                 row = self._row_of_override(override, event)
             else:
-                row, text = self._place_fault(fault, event, text)
+                at_us = recorder.narrator.time_of(override, fault)
+                row, text = self._place_fault(
+                    msgspec.structs.replace(fault, at_us=at_us), event, text
+                )
             what = msgspec.json.decode(override.key.what)
             slot = what.get("slot") if isinstance(what, dict) and self.slots else None
             kind: StepKind = "override" if override.key.kind in _NO_FAULTS else "fault"
@@ -166,7 +170,7 @@ class Story:
             if row.at_us > fault.at_us:
                 break
             if row.mark == "!" and action not in OF_NEMESIS and fault.when == "now":
-                if action == "partition":
+                if action == "partition" and fault.shape in ("", "primary-alone"):
                     text += "".join(f": {links}" for (links,) in row.details[1:])
                 if action is not None or fault.nodes == (row.node,):
                     told = number, "fault"
