@@ -4,7 +4,7 @@ from paxos_des.names import NodeId
 from paxos_des.protocol.progress import LearningProgress
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.environment import DeterministicEnvironment
-from paxos_des.sim.events import CompleteEvent
+from paxos_des.sim.events import CompleteEvent, LearnEvent
 from paxos_des.sim.trace import Trace
 
 
@@ -14,6 +14,9 @@ class StopCondition:
     `answered`: every command is answered. `learned`: also, every leader that is up and not failed
     has learned everything. `horizon`: the run does not end early. Without `has_answers`, `learned`
     does not wait for answers.
+
+    A run of a user's nodes without requests, nemesis and grace period would end as it begins. So
+    the condition cannot be met before a fault adds a request or, with `learned`, a node learns.
     """
 
     def __init__(
@@ -31,9 +34,13 @@ class StopCondition:
         self._unanswered = scenario.total_requests
         self._awaits_answers = scenario.stop_when != "horizon"
         self._may_end = scenario.nemesis is None
+        has_work = self._unanswered or self._settle_us or scenario.nemesis is not None
+        self._is_idle = bool(scenario.definition.kinds) and not has_work
         self._lacks: LearningProgress | None = None
         self._excused: set[NodeId] = set()
         if scenario.stop_when == "learned":
+            if self._is_idle:
+                trace.observe(LearnEvent, self._on_learn)
             self._lacks = scenario.definition.progress(scenario, trace, self.check)
             if not (self._lacks.awaits_answers and has_answers):
                 self._unanswered, self._awaits_answers = 0, False
@@ -51,7 +58,7 @@ class StopCondition:
         """End the run if nothing is missing."""
         if self.is_met or self._stop_when == "horizon" or not self._may_end:
             return
-        if self._unanswered > 0:
+        if self._unanswered > 0 or self._is_idle:
             return
         if self._lacks is not None and not self._excused.issuperset(self._lacks.who()):
             return
@@ -66,6 +73,7 @@ class StopCondition:
     def await_request(self) -> None:
         """Wait for the answer to one more request, which a fault has added."""
         self._unanswered += self._awaits_answers
+        self._is_idle = False
 
     def await_nemesis(self, until_us: int) -> None:
         """Check again when the nemesis has undone all faults; it must exist already."""
@@ -78,6 +86,9 @@ class StopCondition:
     def break_cycles(self) -> None:
         """Break reference cycles: see `Cluster.break_cycles`."""
         self._lacks = None
+
+    def _on_learn(self, _: LearnEvent) -> None:
+        self._is_idle = False
 
     def _on_complete(self, _: CompleteEvent) -> None:
         self._unanswered -= 1

@@ -1,6 +1,8 @@
 """What ends a run: everything that was to be learned is learned, in whatever way."""
 
-from paxos_des import Scenario, simulate
+import pytest
+
+from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.stop_condition import StopCondition
 from paxos_des.paxos.types import Command, Slot
 from paxos_des.runtime.events import InstallEvent, SnapshotEvent
@@ -91,3 +93,48 @@ def test_without_answers_none_is_waited_for() -> None:
 
     assert goals[False].is_met
     assert not goals[True].is_met
+
+
+class Late(Node):
+    """Answers requests, and learns a value after half a second."""
+
+    def on_start(self):
+        self.set_timer("learn", 0.5)
+
+    def on_timer(self, _name):
+        self.learned(0, self.value())
+
+    def on_request(self, request):
+        self.reply(request)
+
+    def value(self):
+        return "same"
+
+
+class Disagrees(Late):
+    def value(self):
+        return self.name
+
+
+def test_a_run_without_requests_finds_a_late_bug():
+    good, bad = (simulate(Scenario(protocol=one, requests=0)) for one in (Late, Disagrees))
+
+    assert (good.verdicts["agreement"], bad.verdicts["agreement"]) == ("ok", "violated")
+
+
+@pytest.mark.filterwarnings("ignore:.*no effect")
+@pytest.mark.parametrize(
+    ("keys", "end_us"),
+    [
+        ({}, 2_000_000),
+        ({"faults": [{"at": "1ms", "crash": "node-0"}]}, 2_000_000),
+        ({"stop_when": "learned"}, 500_000),
+        ({"grace_period": "1s"}, 1_000_000),
+        ({"nemesis": {"kinds": ["cut"], "until": "700ms"}}, 700_000),
+        ({"faults": [{"at": "1s", "request": "client-0"}]}, 1_002_000),
+    ],
+)
+def test_a_run_without_requests_does_not_end_as_it_begins(keys, end_us):
+    run = simulate(Scenario(protocol=Late, requests=0, delay="1ms", horizon="2s", **keys))
+
+    assert run.stats.simulated_us == end_us
