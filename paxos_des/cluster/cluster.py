@@ -22,7 +22,7 @@ from paxos_des.scenario.faults import TRUE_RATE_PPM
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.choices import ChoiceSource, SeededRandom
 from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.delays import Constant, Delay
 from paxos_des.sim.disk import DiskFaultModel
@@ -137,6 +137,8 @@ class Cluster:
         self.scenario = scenario
         self.trace = trace
         self.env = DeterministicEnvironment() if env is None else env
+        if scenario.default_seed is not None:
+            choices.defaults = SeededRandom(-1 - scenario.default_seed)  # other bits than a seed's
         parts = self.env, trace, choices, prepared.plan
         self._connections = None
         if scenario.transport == "ordered":

@@ -51,6 +51,11 @@ class CommonKeys:
     """Whether `Node.random` differs between nodes and lives where no seed or schedule decides it.
     Failures that were saved without this key replay with `same`.
     """
+    default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
+    """In a run without a seed, times that have no override are drawn with this number, and so is
+    `Node.random`. Without it, delays are the median, and timers fire at their earliest time. It
+    adds no loss and no fault. Failures with a deadline have one.
+    """
     handler_cpu_limit_us: Duration = 3_000_000
     """CPU time after which a handler of your own protocol counts as endless."""
     event_limit: Annotated[int, Meta(ge=1, le=10**15)] = 100_000

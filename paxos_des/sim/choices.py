@@ -192,8 +192,11 @@ def _hash(text: str) -> int:
 class ChoiceSource:
     """Makes every choice of one run, and records the choices in `remember`.
 
-    Without a seed, every choice has its default answer. A schedule overrides single choices.
+    Without a seed, every choice has its default answer. A schedule overrides single choices. With
+    `defaults`, the default of a time is not the median or the lowest one, but drawn.
     """
+
+    defaults: SeededRandom | None = None  # see the key `default_seed`
 
     def __init__(
         self,
@@ -336,33 +339,47 @@ class ChoiceSource:
 
         A schedule may let it fire at any other time, even if the range has one time only.
         """
-        drawn, keyed = low_us, self.keyed_places
-        if high_us != low_us and self.random is not None:
+        drawn = default_us = low_us
+        random, defaults, keyed = self.random, self.defaults, self.keyed_places
+        if high_us != low_us and (random is not None or defaults is not None):
             stream = stream_id("timer", (node,), canonical_json(name))
-            drawn += self.random.bits(stream, self.count(stream)) * (high_us - low_us + 1) >> 64
+            number, size = self.count(stream), high_us - low_us + 1
+            if defaults is not None:
+                drawn = default_us = low_us + (defaults.bits(stream, number) * size >> 64)
+            if random is not None:
+                drawn = low_us + (random.bits(stream, number) * size >> 64)
         if keyed is not None and (node,) not in keyed:
             return drawn
-        return int(self.answer("timer", (node,), self.name_next((node,), name), drawn, low_us))
+        return int(self.answer("timer", (node,), self.name_next((node,), name), drawn, default_us))
 
     def random_timer_us(
         self, node: NodeId, name: object, default_us: int, sample: Callable[[int], int] | None
     ) -> int:
         """Do the same for any distribution: `sample` returns a time for 64 random bits."""
         drawn = default_us
-        if self.random is not None and sample is not None:
+        if sample is not None:
             stream = stream_id("timer", (node,), canonical_json(name))
-            drawn = sample(self.random.bits(stream, self.count(stream)))
+            drawn, default_us = self.draw(sample, stream, self.count(stream), default_us)
         if not self.has_keys((node,)):
             return drawn
         return int(self.answer("timer", (node,), self.name_next((node,), name), drawn, default_us))
 
     def random_seed(self, node: NodeId, life: int) -> int:
         """Choose the seed of a node's random numbers, for one of its lives; the default is 0."""
-        drawn = 0
-        if self.random is not None:
-            drawn = self.random.bits(stream_id("random", (node,)), life) >> 11
+        drawn, default = self.draw(lambda bits: bits >> 11, stream_id("random", (node,)), life, 0)
         name = self.name_next((node,), {"life": life})
-        return int(self.answer("random", (node,), name, drawn, 0))
+        return int(self.answer("random", (node,), name, drawn, default))
+
+    def draw(
+        self, sample: Callable[[int], int], stream: int, number: int, usual: int
+    ) -> tuple[int, int]:
+        """Return the answer to a choice about a number if it has no override, and its default.
+
+        `sample` returns an answer for 64 random bits. Without `defaults`, the default is `usual`.
+        """
+        default = usual if self.defaults is None else sample(self.defaults.bits(stream, number))
+        drawn = default if self.random is None else sample(self.random.bits(stream, number))
+        return drawn, default
 
 
 _Number = tuple[tuple[NodeId, ...], str, int]

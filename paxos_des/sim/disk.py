@@ -297,13 +297,12 @@ class Disk:
 
     def _choose_delay(self, number: int, batch: WriteBatch) -> int:
         """Choose how long an fsync takes."""
-        choices, place, delay_us = self._choices, self._place, self._default_us
-        if choices.random is not None:
-            delay_us = self._delays.sample(choices.random.bits(self._stream, number))
+        choices, place, sample = self._choices, self._place, self._delays.sample
+        delay_us, default_us = choices.draw(sample, self._stream, number, self._default_us)
         if not choices.has_keys(place):
             return delay_us
         name = choices.name_next(place, batch, batch_name)
-        return int(choices.answer("fsync", place, name, delay_us, self._default_us))
+        return int(choices.answer("fsync", place, name, delay_us, default_us))
 
     def _choose_kept(self, number: int, kept_max: int) -> int:
         """Choose how many of the bytes that were on their way a crash keeps; by default, none."""

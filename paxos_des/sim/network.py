@@ -88,12 +88,16 @@ class LinkClass:
         self._ahead: dict[int, list[list[int]]] = {}
         self._last_seed: int | None = None
 
-    def first_outcomes(self, random: SeededRandom | None) -> list[list[int]]:
+    def first_outcomes(
+        self, random: SeededRandom | None, defaults: SeededRandom | None = None
+    ) -> list[list[int]]:
         """Return the first outcomes on each link. The caller may change them.
 
         Fuzzing runs seed after seed. Then they are drawn for several seeds in one pass, because
         drawing few numbers at a time took a tenth of a short run.
         """
+        if random is None and defaults is not None:
+            return self._default_outcomes(defaults.block(self.streams, 0, FIRST_BLOCK))
         if random is None or self.is_constant:
             return [[self.default_us] * FIRST_BLOCK for _ in self.places]
         seed, is_next = random.seed, random.seed - 1 == self._last_seed
@@ -108,10 +112,11 @@ class LinkClass:
         self._ahead = dict(zip(seeds, drawn, strict=True))
         return self._ahead.pop(seed)
 
-    def next_outcomes(
-        self, random: SeededRandom | None, link: int, start: int, size: int
-    ) -> list[int]:
+    def next_outcomes(self, choices: ChoiceSource, link: int, start: int, size: int) -> list[int]:
         """Return the outcomes of `size` messages on one link, from number `start` on."""
+        random = choices.random
+        if random is None and choices.defaults is not None:
+            return self._default_outcomes(choices.defaults.block(self.streams[link], start, size))
         if random is None or self.is_constant:
             return [self.default_us] * size
         return self._outcomes(random.block(self.streams[link], start, size))
@@ -124,6 +129,11 @@ class LinkClass:
         if self.drop_below:
             np.putmask(outcomes, bits[..., 1, :] < self.drop_below, LOST)
         listed: list[Any] = outcomes[..., ::-1].tolist()
+        return listed
+
+    def _default_outcomes(self, bits: NDArray[np.uint64]) -> list[Any]:
+        """Do the same without losses and duplicates."""
+        listed: list[Any] = self.delays.sample_many(bits[..., 0, ::-1]).tolist()
         return listed
 
 
@@ -140,9 +150,11 @@ class NetworkPlan:
             for index, (source, target) in enumerate(kind.places):
                 self.links.setdefault(source, {})[target] = kind, index
 
-    def first_outcomes(self, random: SeededRandom | None) -> dict[NodeId, dict[NodeId, list[int]]]:
+    def first_outcomes(
+        self, random: SeededRandom | None, defaults: SeededRandom | None = None
+    ) -> dict[NodeId, dict[NodeId, list[int]]]:
         """Return what becomes of the first messages on each link, the first one last."""
-        drawn = {kind: kind.first_outcomes(random) for kind in self.classes}
+        drawn = {kind: kind.first_outcomes(random, defaults) for kind in self.classes}
         return {
             source: {target: drawn[kind][index] for target, (kind, index) in links.items()}
             for source, links in self.links.items()
@@ -249,7 +261,7 @@ class Network:
         self._receive: dict[NodeId, Callable[[SendEvent], None]] = {}
         self.sent_by_type: defaultdict[type, int] = defaultdict(int)
         # By source and target, what becomes of the next messages, the next one last.
-        self._outcomes = plan.first_outcomes(choices.random)
+        self._outcomes = plan.first_outcomes(choices.random, choices.defaults)
         self.links: dict[tuple[NodeId, NodeId], Link] = {}
         self.send = self._sender()
         keyed = choices.keyed_places
@@ -331,8 +343,7 @@ class Network:
             link.drawn = link.spare_end
             return link.outcomes
         size = min(3 * link.drawn + SECOND_BLOCK, LARGEST_BLOCK)
-        random = self.choices.random
-        link.outcomes += link.kind.next_outcomes(random, link.index, link.drawn, size)
+        link.outcomes += link.kind.next_outcomes(self.choices, link.index, link.drawn, size)
         link.drawn += size
         return link.outcomes
 
@@ -379,11 +390,12 @@ class Network:
         delays_us.append(self._schedule(link, second, delay_us))
 
     def _choose_delay(self, link: Link, kind: Kind, number: int, name: Name) -> int:
-        choices, place, default_us = self.choices, link.place, link.kind.default_us
-        delay_us = default_us
-        if choices.random is not None:
-            delay_us = link.kind.delays.sample(choices.random.bits(stream_id(kind, place), number))
-        return int(choices.answer(kind, place, name, delay_us, default_us))
+        return int(self.choices.answer(kind, link.place, name, *self._draw(link, kind, number)))
+
+    def _draw(self, link: Link, kind: Kind, number: int) -> tuple[int, int]:
+        """Return the delay of a message if it has no override, and its default."""
+        sample, stream = link.kind.delays.sample, stream_id(kind, link.place)
+        return self.choices.draw(sample, stream, number, link.kind.default_us)
 
     def _schedule(
         self, link: Link, envelope: SendEvent, delay_us: int, *, is_late: bool = False

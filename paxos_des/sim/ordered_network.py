@@ -122,13 +122,11 @@ class OrderedNetwork(Network):
         choices, place, kind = self.choices, link.place, link.kind
         name = choices.name_next(place, envelope.message, message_identity)
         is_lost = choices.happens("drop", place, number, kind.drop_below, name)
-        drawn_us = kind.default_us
-        if choices.random is not None:
-            drawn_us = kind.delays.sample(choices.random.bits(stream_id("delay", place), number))
-            if is_lost:
-                bits = choices.random.bits(stream_id("drop", place, "again"), number)
-                drawn_us += self._further_losses_us(bits, kind.drop_below)
-        delay_us = choices.answer("delay", place, name, drawn_us, kind.default_us)
+        drawn_us, default_us = self._draw(link, "delay", number)
+        if is_lost and choices.random is not None:
+            bits = choices.random.bits(stream_id("drop", place, "again"), number)
+            drawn_us += self._further_losses_us(bits, kind.drop_below)
+        delay_us = choices.answer("delay", place, name, drawn_us, default_us)
         delay_us += is_lost * self._retry_us
         return _Transfer(link, envelope, delay_us, is_resent=is_lost, is_late=False)
 

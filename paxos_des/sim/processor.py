@@ -100,10 +100,7 @@ class Processor(Backlog):
         if type(cost) is Constant:
             return cost.delay_us
         choices, place = self._machine.choices, (self._machine.name,)
-        drawn_us = default_us = median_us(cost)
-        if choices.random is not None:
-            stream = stream_id("cost", place, work)
-            bits = choices.random.bits(stream, choices.count(stream))
-            drawn_us = quantile_function(cost).sample(bits)
+        sample, stream = quantile_function(cost).sample, stream_id("cost", place, work)
+        drawn_us, default_us = choices.draw(sample, stream, choices.count(stream), median_us(cost))
         name = choices.name_next(place, {"work": work})
         return int(choices.answer("cost", place, name, drawn_us, default_us))
