@@ -138,7 +138,7 @@ class Cluster:
         self.trace = trace
         self.env = DeterministicEnvironment() if env is None else env
         if scenario.default_seed is not None:
-            choices.defaults = SeededRandom(-1 - scenario.default_seed)  # other bits than a seed's
+            choices.defaults = SeededRandom(scenario.default_seed)
         parts = self.env, trace, choices, prepared.plan
         self._connections = None
         if scenario.transport == "ordered":

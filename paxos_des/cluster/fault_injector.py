@@ -166,6 +166,11 @@ class FaultInjector:
         self._applied += 1
         return partial(self._release, (self._applied, self._hold(fault, self._applied)))
 
+    @property
+    def holds(self) -> list[Hold]:
+        """The faults that last now, by kind and place."""
+        return [hold for hold, by in self._holds.items() if set(by.values()) != {_BRIEF}]
+
     def heal_all(self) -> None:
         """Undo all faults, restart all nodes, and cancel what is still to come of faults."""
         self._healings += 1

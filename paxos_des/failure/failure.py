@@ -8,7 +8,7 @@
 `original` is the failure before shrinking: the same JSON, compressed with zlib, in Base64.
 
 A replay uses no random choices. Everything has its default (median delays, no loss, no faults),
-except for the overrides in `schedule`. Only the violated check is run, so that the replay ends
+except for the overrides in `schedule`. Version 3 has a scenario with a `default_seed`. Only the violated check is run, so that the replay ends
 where the original run ended, even if checks are added later.
 
 Failure files may come from strangers. The only other file that is opened is the protocol's code,
@@ -18,7 +18,7 @@ under the rule of `trust`, and the size of what they ask for is limited.
 import re
 import zlib
 from base64 import b64decode, b64encode
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any
@@ -27,7 +27,8 @@ import msgspec
 from msgspec import Meta
 
 from paxos_des.checks.check import Violation
-from paxos_des.cluster.check_selection import current_checks, known_checks
+from paxos_des.cluster.check_selection import current_checks, is_final_check, known_checks
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import FailureError, ScenarioError, is_runaway, short_repr
 from paxos_des.failure.saved_scenario import scenario_with_code
@@ -36,7 +37,8 @@ from paxos_des.names import did_you_mean
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hosting_record
-from paxos_des.sim.choices import Choice
+from paxos_des.sim.choices import ANSWER_MAX, Choice
+from paxos_des.sim.delays import Constant
 from paxos_des.sim.trace import Recording
 from paxos_des.simulation.guard.guard import quiet_nodes
 from paxos_des.simulation.narrator import Observe, Words, narrate
@@ -103,7 +105,8 @@ class Failure:
     ) -> "Failure | None":
         """Run a schedule, and return the failure; None if the check is not violated.
 
-        Overrides that the run did not use are left out.
+        Overrides that the run did not use are left out. If the check has a deadline, the failure's
+        scenario gets a `default_seed`: see `with_default_seed`.
         """
         (check,) = current_checks(scenario, (check,))
         run = replay(scenario, schedule, check)
@@ -117,24 +120,29 @@ class Failure:
             if override not in unused
         ]
         assert run.digest is not None, "a replay has a digest"
-        return cls(
+        found = (found or {}) | hosting_record(scenario.definition.hosted_packages)
+        if run._is_mistimed and not allows_any_timing(scenario):
+            found |= _ANY_TIMES
+        failure = cls(
             scenario=scenario,
             check=check,
             message=violation.message,
             time_us=violation.time_us,
             schedule=tuple(override for override, _ in used),
             digest=run.digest,
-            found=(found or {}) | hosting_record(scenario.definition.hosted_packages),
+            found=found,
             numbers=tuple(number for _, number in used),
         )
+        return with_default_seed(failure) if is_final_check(scenario, check) else failure
 
     def replay(self, record: Recording = "digest") -> Run:
         """Run the schedule again with the violated check.
 
         If the protocol has changed, some overrides may fit no choice any more. Then they are used
-        for the choices with the same numbers: see `ChoiceKey`.
+        for the choices with the same numbers: see `ChoiceKey`. No override moves a timer out of the
+        range that the node asks for now, unless one did so when the failure was found.
         """
-        run = replay(self.scenario, self.schedule, self.check, record)
+        run = self.simulate(self.scenario, self.schedule, record=record)
         unused = set(run.unused_overrides)
         if run.first_violation is not None or not unused:
             return run
@@ -142,9 +150,34 @@ class Failure:
             _numbered(one, number) if one in unused and number else one
             for one, number in zip(self.schedule, self.numbers, strict=True)
         )
-        numbered = replay(self.scenario, schedule, self.check, record)
+        numbered = self.simulate(self.scenario, schedule, record=record)
         is_better = len(numbered.unused_overrides) < len(unused)
         return numbered if is_better or numbered.first_violation is not None else run
+
+    def simulate(
+        self,
+        scenario: Scenario,
+        schedule: tuple[Choice, ...],
+        *,
+        seed: int | None = None,
+        checks: Collection[str] | None = None,
+        record: Recording = "digest",
+    ) -> Run:
+        """Simulate a variant of the failure, as `replay` does; by default with its check alone."""
+        has_any_times = (
+            allows_any_timing(self.scenario)
+            or _ANY_TIMES.items() <= self.found.items()
+            or self.found.get("strategy") == "explore"  # earlier versions did not note it
+        )
+        run = simulate(
+            scenario,
+            seed=seed,
+            schedule=schedule,
+            record=record,
+            checks=(self.check,) if checks is None else checks,
+            extend=limit_trace if has_any_times else _keep_ranges,
+        )
+        return require_simulated(run)
 
     @property
     def scenario_changes(self) -> dict[str, tuple[Any, Any]]:
@@ -191,9 +224,10 @@ class Failure:
         says = self.words().overrides if has_words else ("",) * len(self.schedule)
         core = {} if self.core is None else {"core": list(self.core)}
         original = None if self.original is None else _packed(self.original)
+        has_seed = self.scenario.default_seed is not None
         return {
             "format": FAILURE_FORMAT,
-            "version": 1 if original is None else FAILURE_VERSION,
+            "version": FAILURE_VERSION if has_seed else 1 if original is None else 2,
             "scenario": self.scenario.to_dict(),
             "protocol": self.scenario.protocol,
             "violation": {"check": self.check, "what": self.message, "at_us": self.time_us},
@@ -252,6 +286,50 @@ class Failure:
             numbers=tuple(item.get("number", 0) for item in found.schedule),
             original=_unpacked(found.original, scenario.protocol, f"{where}, original"),
         )
+
+
+_ANY_TIMES = {"timers": "at any time"}
+"""In `found`, it says that an override has moved a timer out of its range."""
+
+
+def _keep_ranges(cluster: Cluster) -> None:
+    limit_trace(cluster)
+    cluster.choices.keeps_ranges = True
+
+
+def allows_any_timing(scenario: Scenario) -> bool:
+    """Return whether the protocol is known to pass with timers and delays of any length. None does
+    in a failure of progress, which has a `default_seed`.
+    """
+    return (
+        scenario.definition.is_asynchronous
+        and scenario.definition.tolerated_drift(scenario) is None
+        and scenario.default_seed is None
+    )
+
+
+def with_default_seed(failure: Failure) -> Failure:
+    """Return the same run in a scenario with a `default_seed`, with overrides for all its times.
+
+    A run leaves its schedule when the code changes, or an override is removed. With the median and
+    the earliest times, all timers would then fire together, and no election might ever end.
+    """
+    if failure.scenario.default_seed is not None:
+        return failure
+    seed = failure.found.get("seed")  # with it, many times may be the same without an override
+    seed = seed if type(seed) is int and 0 <= seed < ANSWER_MAX else 0
+    scenario, other = (failure.scenario.replace(default_seed=one) for one in (seed, seed + 1))
+    decisions = failure.replay("nothing").decisions
+    needed = {*failure.schedule, *replay(other, decisions, failure.check, "nothing").schedule}
+    schedule = tuple(one for one in decisions if one in needed or _has_range(one, scenario))
+    return Failure.of(scenario, schedule, failure.check, failure.found) or failure
+
+
+def _has_range(choice: Choice, scenario: Scenario) -> bool:
+    """Return whether another `default_seed` may draw another delay for a message or an fsync."""
+    if choice.key.kind in ("delay", "duplicate-delay"):
+        return not isinstance(scenario.link_model(*choice.key.place).delay, Constant)
+    return choice.key.kind == "fsync" and not isinstance(scenario.fsync, Constant)
 
 
 class _Violation(msgspec.Struct):

@@ -13,9 +13,8 @@ from msgspec.structs import replace
 from paxos_des.cluster.cluster import assumptions_of
 from paxos_des.cluster.nemesis import FaultBudget
 from paxos_des.errors import NotSimulatedError
-from paxos_des.failure.failure import Failure
+from paxos_des.failure.failure import Failure, allows_any_timing
 from paxos_des.failure.size_limits import fault_of
-from paxos_des.names import NodeId
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, ChoiceSource
@@ -25,15 +24,9 @@ from paxos_des.simulation import Simulation
 
 
 class WatchedChoices(ChoiceSource):
-    """Notes whether an override has moved a timer out of the range that its node asked for."""
+    """Knows the time of each choice."""
 
-    is_mistimed = False
     now_us: Callable[[], int]  # whoever starts the run sets it
-
-    def timer_us(self, node: NodeId, name: object, low_us: int, high_us: int) -> int:
-        time_us = super().timer_us(node, name, low_us, high_us)
-        self.is_mistimed |= not low_us <= time_us <= high_us
-        return time_us
 
 
 def could_be_drawn(scenario: Scenario, overrides: Iterable[Choice]) -> bool:
@@ -67,20 +60,12 @@ def keeps_bound(scenario: Scenario, nemesis: NemesisConfig, schedule: Iterable[C
     return budget.is_kept
 
 
-def allows_any_timing(scenario: Scenario) -> bool:
-    """Return whether the protocol is known to be safe in impossible runs, too."""
-    return (
-        scenario.definition.is_asynchronous
-        and scenario.definition.tolerated_drift(scenario) is None
-    )
-
-
 def is_possible(failure: Failure) -> bool:
     """Return whether the run of a failure is one that its protocol has to survive."""
     scenario = failure.scenario
     if allows_any_timing(scenario):
         return True
-    choices = WatchedChoices(None, failure.schedule)
+    choices = ChoiceSource(None, failure.schedule)
     simulation = Simulation(scenario, choices, Trace("nothing"), (failure.check,))
     with suppress(NotSimulatedError):  # a gap after the violation
         simulation.run()

@@ -101,6 +101,10 @@ class Paxos(ProtocolDefinition):
             roles[role] = partial(make_acceptor, kind=kind) if issubclass(kind, Acceptor) else kind
         return self.replace(name, conversion="added", **roles)
 
+    @property
+    def control(self) -> str | None:
+        return None if self is MULTI_PAXOS or self.client is not None else MULTI_PAXOS.name
+
     # Nodes and links.
 
     @cached_property

@@ -108,6 +108,11 @@ class ProtocolDefinition:
         """Return a variant in which these classes replace roles; None if they are no roles."""
         return None
 
+    @property
+    def control(self) -> str | None:
+        """The correct protocol of which this one is a variant, if there is one."""
+        return None
+
     # Nodes and links.
 
     @property

@@ -26,5 +26,7 @@ class Reductions(NamedTuple):
     """Numeric keys that only these reductions may change."""
     simple: tuple[dict[str, Any], ...] = ()
     """Settings that are simple; those that depend on each other are in one item."""
+    sizes: tuple[str, ...] = ()
+    """Keys that count nodes. In a failure of progress, the protocol's other keys stay."""
     count_of: Callable[["Scenario", NodeId], str] = lambda _, __: "nodes"
     """The key that counts a node and others like it."""

@@ -19,9 +19,9 @@ from paxos_des.failure import fault_of
 from paxos_des.failure.possible_runs import WatchedChoices, range_of
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.shrink.cuts import COSTLY, PATIENCE, with_end
+from paxos_des.shrink.cuts import COSTLY, PATIENCE
 from paxos_des.shrink.oracle import FailingSchedule, Oracle
-from paxos_des.shrink.scenario_passes import Schedule
+from paxos_des.shrink.scenario_passes import Schedule, with_end
 from paxos_des.shrink.timed_script import TIMED_KINDS
 from paxos_des.sim.choices import Answer, Choice, ChoiceKey, Random, category_of
 

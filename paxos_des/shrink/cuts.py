@@ -11,7 +11,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.ddmin import kind_of, without
 from paxos_des.shrink.oracle import FailingSchedule, Oracle
-from paxos_des.shrink.scenario_passes import as_schedule_faults
+from paxos_des.shrink.scenario_passes import as_schedule_faults, with_end
 from paxos_des.sim.choices import Choice
 
 PATIENCE = 30
@@ -50,17 +50,6 @@ def cut_run(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     return (
         oracle.still_fails(with_end(failing.scenario, failing.at_us), failing.schedule) or failing
     )
-
-
-def with_end(scenario: Scenario, at_us: int) -> Scenario:
-    """Return a scenario that ends a fifth after a time, at one with two digits, or sooner."""
-    end_us = at_us + at_us // 5
-    step_us = 10 ** max(len(str(end_us)) - 2, 0)
-    horizon_us = (end_us // step_us + 1) * step_us
-    with suppress(InputError):
-        if horizon_us < scenario.horizon_us:
-            return scenario.replace(horizon_us=horizon_us)
-    return scenario
 
 
 def cut_workload(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:

@@ -87,7 +87,7 @@ def ddmin(oracle: Oracle, failing: FailingSchedule, order: Order) -> FailingSche
     def remove(failing: FailingSchedule, part: Sequence[Choice]) -> FailingSchedule | None:
         return oracle.still_fails(failing.scenario, without(failing.schedule, part))
 
-    return _remove_parts(failing, overrides, remove)
+    return remove_parts(failing, overrides, remove)
 
 
 def remove_faults(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
@@ -95,7 +95,7 @@ def remove_faults(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
 
     Often one crash of many matters.
     """
-    return _remove_parts(
+    return remove_parts(
         failing,
         lambda failing: failing.scenario.faults[::-1],
         lambda failing, part: oracle.first_failing(
@@ -109,7 +109,7 @@ def without(schedule: Schedule, removed: Iterable[Choice]) -> Schedule:
     return tuple(override for override in schedule if override not in removed)
 
 
-def _remove_parts(
+def remove_parts(
     failing: FailingSchedule,
     items_of: Callable[[FailingSchedule], Sequence[T]],
     remove: Callable[[FailingSchedule, Sequence[T]], FailingSchedule | None],

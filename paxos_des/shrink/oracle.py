@@ -27,18 +27,14 @@ from paxos_des.errors import (
     short_repr,
 )
 from paxos_des.failure import Failure, is_same_bug
-from paxos_des.failure.failure import cause_of
-from paxos_des.failure.possible_runs import (
-    WatchedChoices,
-    allows_any_timing,
-    could_be_drawn,
-    keeps_bound,
-)
+from paxos_des.failure.failure import allows_any_timing, cause_of
+from paxos_des.failure.fairness import Continuation, Fairness, FaultWatch, continuations
+from paxos_des.failure.possible_runs import WatchedChoices, could_be_drawn, keeps_bound
 from paxos_des.failure.size_limits import ENTRIES_MAX
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.shrink.choice_passes import complexity
-from paxos_des.shrink.scenario_passes import Schedule, changed_numbers, size_of
+from paxos_des.shrink.scenario_passes import Schedule, changed_numbers, size_of, with_end
 from paxos_des.shrink.timed_script import ScriptedRun
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
@@ -81,6 +77,7 @@ class FailingSchedule:
     schedule: Schedule
     at_us: int
     events: int
+    last_fault_us: int = 0  # known only in a failure of progress
 
 
 def measure(failing: FailingSchedule) -> tuple[Any, ...]:
@@ -137,7 +134,10 @@ class Oracle:
         self._known: dict[tuple[Scenario, Schedule], FailingSchedule | None] = {}
         self._valid_faults: dict[Scenario, set[Choice]] = {}
         self._checked = set(failure.schedule)
-        self.is_strict = False
+        self.is_strict = self._is_hasty = False
+        self.fairness: Fairness | None = None
+        self._watch: FaultWatch | None = None  # of the latest run, in a failure of progress
+        self._verdicts: dict[tuple[Scenario, Schedule, Continuation | None], bool] = {}
         choices = WatchedChoices(None, failure.schedule)
         violation, events = self._simulate(scenario, choices, ENTRIES_MAX)
         if violation is None or not is_same_bug(violation, failure):
@@ -153,6 +153,11 @@ class Oracle:
         if seconds_max is not None:  # a last run with a digest needs time, too
             self.ends_at_s = began_s + seconds_max - 2 * (time.process_time() - began_s)
 
+    def begin(self) -> None:
+        """Find out what a failure of progress may rely on. That takes some runs."""
+        if self._watch is not None:
+            self.fairness = Fairness(self.failure, self._watch, self._fails)
+
     def run_pass(
         self, name: str, shrink_pass: ShrinkPass, failing: FailingSchedule, events_max: float = inf
     ) -> FailingSchedule:
@@ -161,11 +166,24 @@ class Oracle:
         self._pass.calls += 1
         self._stalls_at, self._latest = self.events + events_max, failing
         try:
-            return shrink_pass(failing)
+            return self._run_hastily(shrink_pass, failing) or shrink_pass(failing)
         except _PassStalledError:
             return self._latest
         finally:
             self._stalls_at = inf
+
+    def _run_hastily(self, shrink_pass: ShrinkPass, failing: FailingSchedule) -> FailingSchedule | None:
+        """In a failure of progress, try other continuations only for the result of a pass, as they
+        take most of the time. Return None if that result does not count.
+        """
+        if self.fairness is None:
+            return None
+        self._is_hasty = True
+        try:
+            found = shrink_pass(failing)
+        finally:
+            self._is_hasty = False
+        return failing if found == failing else self.still_fails(found.scenario, found.schedule)
 
     def still_fails(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
         """Return a schedule without unused overrides; None if it does not violate the check."""
@@ -174,7 +192,11 @@ class Oracle:
             self._known[scenario, schedule] = self._run(scenario, schedule)
         failing = self._known[scenario, schedule]
         if failing is not None:
-            self._known[scenario, failing.schedule] = failing
+            self._known[failing.scenario, failing.schedule] = failing
+            if self._is_hasty:
+                return failing
+            if self.fairness is not None and not self._is_dead(failing):
+                return None
             self._latest = smaller_of(self._latest, failing)
             if smaller_of(self.best, failing) is not self.best:
                 self._pass.shrinks += 1
@@ -221,9 +243,30 @@ class Oracle:
         result = self._try(scenario, choices, self._events_max)
         if result is None or result[1] > self._events_max:
             return None
-        return FailingSchedule(scenario, _used(schedule, choices), *result)
+        used, watch = _used(schedule, choices), self._watch
+        if self.fairness is not None and watch is not None:
+            scenario = with_end(scenario, result[0])  # the same run, but later ones end sooner
+            if not self.fairness.confirms(scenario, used, watch):
+                return None
+        return FailingSchedule(scenario, used, *result, watch.last_us if watch else 0)
+
+    def _is_dead(self, failing: FailingSchedule) -> bool:
+        scenario, check = failing.scenario, self.failure.check
+        ways = continuations(scenario, check, failing.at_us, failing.last_fault_us)
+        return all(self._fails(scenario, failing.schedule, way) for way in ways)
+
+    def _fails(self, scenario: Scenario, schedule: Schedule, way: Continuation | None) -> bool:
+        """Return whether a run has the bug. It is no candidate for the result."""
+        key = self._scenarios.setdefault(scenario, scenario), schedule, way
+        if key not in self._verdicts:
+            choices = WatchedChoices(None, schedule)
+            choices.keeps_ranges = self.is_strict
+            self._verdicts[key] = bool(self._try(key[0], choices, self._events_max, way=way))
+        return self._verdicts[key]
 
     def _is_allowed(self, scenario: Scenario, schedule: Schedule) -> bool:
+        if self.fairness is not None and not self.fairness.allows(scenario, schedule):
+            return False
         valid = self._valid_faults.setdefault(scenario, set())
         try:
             for override in schedule:
@@ -246,6 +289,7 @@ class Oracle:
         choices: WatchedChoices,
         events_max: int,
         scripted: ScriptedRun | None = None,
+        way: Continuation | None = None,
     ) -> tuple[int, int] | None:
         """Return the time of the violation and the number of events, if a run has the bug."""
         if self.runs >= self._runs_max or self.events >= self._all_events_max:
@@ -256,7 +300,7 @@ class Oracle:
         self.runs += 1
         self._pass.runs += 1
         try:
-            violation, events = self._simulate(scenario, choices, events_max, scripted)
+            violation, events = self._simulate(scenario, choices, events_max, scripted, way)
         except BudgetExhaustedError:
             raise
         except Exception as error:  # noqa: BLE001 - an exception in the protocol is another failure
@@ -280,6 +324,7 @@ class Oracle:
         choices: WatchedChoices,
         events_max: int,
         scripted: ScriptedRun | None = None,
+        way: Continuation | None = None,
     ) -> tuple[Violation | None, int]:
         checks = (self.failure.check,)
         simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=scripted)
@@ -287,6 +332,11 @@ class Oracle:
             scripted.connect(simulation.cluster, self._require_time)
         env, slice_us, slices, events = simulation.env, 1_000, 0, 0
         choices.now_us = lambda: env.now
+        if scenario.default_seed is not None:
+            self._watch = FaultWatch()
+            self._watch.observe(simulation.cluster)
+        if way is not None:
+            way.extend(simulation.cluster)
         try:
             with simulation.repeatable_finalizers(), suppress(NotSimulatedError):  # ends the run
                 simulation.start()
@@ -303,6 +353,8 @@ class Oracle:
             if events > events_max and self.is_final:
                 return None, events
             simulation.finish()
+            if self._watch is not None:
+                self._watch.finish(simulation.cluster)
             return next(iter(simulation.suite.violations), None), events
         finally:
             simulation.break_cycles()
@@ -311,7 +363,10 @@ class Oracle:
 def _bound_of(failure: Failure, used: Schedule) -> NemesisConfig | None:
     """Return the nemesis whose bound a failure keeps, if its protocol may rely on that."""
     scenario, nemesis = failure.scenario, (failure.original or failure).scenario.nemesis
-    if nemesis is None or nemesis.bounded != "yes" or scenario.definition.is_asynchronous:
+    if nemesis is None:
+        return None
+    is_needed = nemesis.bounded == "yes" and not scenario.definition.is_asynchronous
+    if not is_needed and scenario.default_seed is None:  # any protocol needs it for progress
         return None
     return nemesis if keeps_bound(scenario, nemesis, used) else None
 

@@ -192,6 +192,17 @@ def ended_after(scenario: Scenario, at_us: int) -> Scenario:
     return next((smaller for smaller, _ in each_change(scenario, (), changes)), scenario)
 
 
+def with_end(scenario: Scenario, at_us: int) -> Scenario:
+    """Return a scenario that ends a fifth after a time, at one with two digits, or sooner."""
+    end_us = at_us + at_us // 5
+    step_us = 10 ** max(len(str(end_us)) - 2, 0)
+    horizon_us = (end_us // step_us + 1) * step_us
+    with suppress(InputError):
+        if horizon_us < scenario.horizon_us:
+            return scenario.replace(horizon_us=horizon_us)
+    return scenario
+
+
 def size_of(scenario: Scenario) -> tuple[Any, ...]:
     """Return the size of a scenario, in numbers that can be compared."""
     differences = [
@@ -350,6 +361,7 @@ _OTHER_PASSES = (
     "requests",
     "failed_nodes",
     "horizon_us",
+    "default_seed",
     "liveness_deadline_us",
     "event_limit",
     "handler_cpu_limit_us",

@@ -5,9 +5,9 @@ from operator import attrgetter
 
 from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.shrink.cuts import COSTLY, PATIENCE, with_end
+from paxos_des.shrink.cuts import COSTLY, PATIENCE
 from paxos_des.shrink.oracle import FailingSchedule, Oracle
-from paxos_des.shrink.scenario_passes import Schedule
+from paxos_des.shrink.scenario_passes import Schedule, with_end
 from paxos_des.shrink.timed_script import TIMED_KINDS, ScriptedRun, TimedStep, can_be_scripted
 from paxos_des.sim.choices import Random
 

@@ -37,7 +37,9 @@ import msgspec
 from paxos_des.cluster.fault_injector import NOTHING
 from paxos_des.errors import InputError, is_runaway, raise_if_from_outside
 from paxos_des.failure import Failure
-from paxos_des.failure.failure import cause_of
+from paxos_des.failure.failure import cause_of, with_default_seed
+from paxos_des.failure.fairness import is_about_progress
+from paxos_des.failure.similar_runs import with_current_code
 from paxos_des.shrink.alignment import Aligner
 from paxos_des.shrink.causal_core import Core, causal_core
 from paxos_des.shrink.choice_passes import simpler
@@ -63,6 +65,7 @@ from paxos_des.shrink.scenario_passes import (
     with_simpler_faults,
 )
 from paxos_des.shrink.script_cuts import ScriptCutter
+from paxos_des.shrink.stall_cuts import StallCutter
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.guard.endless_handlers import recognising_loops
@@ -130,6 +133,8 @@ def shrink(
     user presses Ctrl-C, the best result so far is returned. If the schedule does not violate the
     check, it is an InputError.
     """
+    if failure.scenario.default_seed is None and is_about_progress(failure):
+        failure = _with_random_times(failure)
     shrinker = _Shrinker(Oracle(failure, runs_max, seconds_max, events_max))
     is_minimal = was_interrupted = False
     guesses = is_runaway(failure.message)
@@ -162,6 +167,16 @@ def shrink(
         was_interrupted=was_interrupted,
         statistics=shrinker.oracle.statistics,
     )
+
+
+def _with_random_times(failure: Failure) -> Failure:
+    """Return a failure of progress with a `default_seed`. If it was shrunk without one, it may fail
+    without its bug, so shrinking starts again from the one that was found.
+    """
+    for start in filter(None, (failure.original, failure)):
+        if current := with_current_code(start, 0):
+            return with_default_seed(replace(current, original=None))
+    return failure
 
 
 def signature(failure: Failure) -> str:
@@ -221,6 +236,10 @@ class _Shrinker:
 
     def shrink(self) -> None:
         oracle, run = self.oracle, self.oracle.run_pass
+        oracle.begin()
+        if oracle.fairness is not None:
+            self._shrink_stall()
+            return
         found = oracle.best
         first = run("end of the run", self._shorten_run, found)
         if self._may_change_timing or oracle.is_final:
@@ -242,6 +261,26 @@ class _Shrinker:
             run("simpler faults", self._simplify_faults, oracle.best)
             if self._may_change_timing:
                 run("numbers", self._change_numbers, oracle.best)
+
+    def _shrink_stall(self) -> None:
+        """Shrink a failure of progress. Each run that fails lasts for the whole deadline."""
+        oracle, cutter = self.oracle, StallCutter(self.oracle)
+        before, failing = None, oracle.best
+        while oracle.best != before:
+            before = oracle.best
+            for name, cut in (
+                ("times", cutter.remove_times),
+                ("nemesis", partial(replace_nemesis, oracle)),
+                ("late faults", cutter.remove_late_faults),
+                ("losses", cutter.remove_losses),
+                ("faults", cutter.remove_faults),
+                ("workload", cutter.remove_requests),
+                ("waits", cutter.remove_waits),
+            ):
+                failing = oracle.run_pass(name, cut, failing)
+            if len(failing.schedule) > 2 * READABLE:
+                failing = oracle.run_pass("aligned cuts", self._aligner.shrink, failing)
+        self._run_passes(oracle.best, ORDERS[0])
 
     def _cut(self, failing: FailingSchedule) -> FailingSchedule:
         oracle = self.oracle

@@ -197,6 +197,8 @@ class ChoiceSource:
     """
 
     defaults: SeededRandom | None = None  # see the key `default_seed`
+    keeps_ranges = False  # an override stays unused if it would move a timer out of its range
+    is_mistimed = False  # an override has done so
 
     def __init__(
         self,
@@ -350,7 +352,11 @@ class ChoiceSource:
                 drawn = low_us + (random.bits(stream, number) * size >> 64)
         if keyed is not None and (node,) not in keyed:
             return drawn
-        return int(self.answer("timer", (node,), self.name_next((node,), name), drawn, default_us))
+        among = range(low_us, high_us + 1) if self.keeps_ranges else None
+        key = self.name_next((node,), name)
+        time_us = int(self.answer("timer", (node,), key, drawn, default_us, among))
+        self.is_mistimed |= not low_us <= time_us <= high_us
+        return time_us
 
     def random_timer_us(
         self, node: NodeId, name: object, default_us: int, sample: Callable[[int], int] | None

@@ -296,6 +296,16 @@ class Network:
             link.choose_singly()
             link.occupy_sender = occupy
 
+    def draw_anew(self, *, singly: bool = False) -> None:
+        """Discard the outcomes that were drawn ahead; with `singly`, draw none ahead any more."""
+        for source, targets in self.plan.links.items():
+            for target in targets:
+                link = self.link(source, target)
+                link.drawn -= len(link.outcomes)
+                link.outcomes.clear()
+                link.spare_end = 0
+                link.chooses_singly |= singly
+
     def _sender(self) -> Send:
         """Return the function that sends messages. It is the path of every message, so its
         variables are looked up once.

@@ -219,6 +219,7 @@ class Run:
         self.tolerated: dict[str, int] = collector.tolerated
         self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
         self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)
+        self._is_mistimed = choices.is_mistimed
         self.finished = cluster.stop_condition.is_met
         self.stats: Stats = collector.stats(cluster)
         self.nemesis: NemesisRecord | None = nemesis_record(cluster)

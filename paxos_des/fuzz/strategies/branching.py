@@ -75,13 +75,7 @@ class Branching:
 def use_random(cluster: Cluster, random: SeededRandom, *, singly: bool = False) -> None:
     """Draw further choices from another source; with `singly`, never ahead of a message."""
     cluster.choices.random = random
-    for source, targets in cluster.network.plan.links.items():
-        for target in targets:
-            link = cluster.network.link(source, target)
-            link.drawn -= len(link.outcomes)
-            link.outcomes.clear()
-            link.spare_end = 0
-            link.chooses_singly |= singly
+    cluster.network.draw_anew(singly=singly)
 
 
 def _observe_patterns(cluster: Cluster, reached: dict[Pattern, int]) -> None:

@@ -55,6 +55,8 @@ def _count_of(scenario: Scenario, name: NodeId) -> str:
     return "acceptors" if name in settings_of(scenario).member_names else "standby_acceptors"
 
 
+_SIZES = ("leaders", "acceptors", "standby_acceptors", "failed_acceptors", "failed_leaders")
+
 REDUCTIONS = Reductions(
     passes=(
         fewer_nodes("leaders", "leader_names", 1),
@@ -65,14 +67,7 @@ REDUCTIONS = Reductions(
     ),
     shortening=(_earlier_reconfigurations, _fewer_reconfigurations),
     size=_size,
-    numbers=(
-        "leaders",
-        "acceptors",
-        "standby_acceptors",
-        "failed_acceptors",
-        "failed_leaders",
-        "batch_wait_us",
-    ),
+    numbers=(*_SIZES, "batch_wait_us"),
     simple=(
         {"reads": "log"},
         {"snapshot_interval": "never"},
@@ -82,5 +77,6 @@ REDUCTIONS = Reductions(
         {"failed_acceptors": 0},
         {"failed_leaders": 0},
     ),
+    sizes=_SIZES,
     count_of=_count_of,
 )

@@ -1,0 +1,194 @@
+"""Which other runs count for a failure of progress: only those that a correct protocol would pass.
+
+Any protocol misses a deadline if its timers fire together for ever, if a fault never ends, or if it
+has no heartbeats. The assumptions of a protocol are not known, but the run that was found kept
+them. So another run counts only if
+
+- it also fails if it continues with other random times once the deadline has begun, so it has
+  reached a dead state (Killian et al., *Life, Death, and the Critical Transition*, NSDI 2007);
+- its scenario has at most fewer nodes, requests and faults, and does not fail without any fault;
+- each fault is no worse than one that was found, and the last one ends no later;
+- the faults that never end are among those that were found;
+- the correct protocol passes it, if the protocol is a variant of one.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from math import inf
+from types import CodeType
+from typing import NamedTuple
+
+from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.fault_injector import Hold
+from paxos_des.errors import InputError
+from paxos_des.failure.failure import Failure
+from paxos_des.failure.size_limits import fault_of
+from paxos_des.names import group_of, invariant_name
+from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice, SeededRandom
+from paxos_des.sim.events import CONTINUES, STOPS, NemesisEvent, TraceEvent
+
+Schedule = tuple[Choice, ...]
+
+CONTINUATIONS = 2
+"""A run has to fail in so many other continuations."""
+_FREE_KEYS = (
+    "clients", "requests", "nodes", "failed_nodes", "faults", "nemesis", "random_failures",
+    "disks", "clocks", "horizon_us", "stop_when", "default_seed",
+)  # fmt: skip
+"""Progress may rely on any other key. `Reductions.sizes` adds those of a protocol."""
+
+
+def is_about_progress(failure: Failure) -> bool:
+    """Return whether a failure says that something has not happened in time.
+
+    Besides checks with a deadline, that may be an invariant that reads a clock, unless it is
+    violated while the nemesis is at work.
+    """
+    scenario, nemesis = failure.scenario, (failure.original or failure).scenario.nemesis
+    if is_final_check(scenario, failure.check) or scenario.default_seed is not None:
+        return True
+    invariants = (one for kind in scenario.definition.classes for one in kind.invariants)
+    return (nemesis is None or failure.time_us >= nemesis.until_us) and any(
+        invariant_name(one) == failure.check and _reads_clock(getattr(one, "__code__", None))
+        for one in invariants
+    )
+
+
+def _reads_clock(code: object) -> bool:
+    return isinstance(code, CodeType) and (
+        not {"now", "wall_clock"}.isdisjoint(code.co_names)
+        or any(map(_reads_clock, code.co_consts))
+    )
+
+
+class Continuation(NamedTuple):
+    """From a time on, a run draws its default times with another seed."""
+
+    from_us: int
+    seed: int
+
+    def extend(self, cluster: Cluster) -> None:
+        def begin(_: None) -> None:
+            cluster.choices.defaults = SeededRandom(self.seed)
+            cluster.network.draw_anew()
+
+        cluster.env.call_at(self.from_us, begin, None)
+
+
+Fails = Callable[[Scenario, Schedule, Continuation | None], bool]
+"""Tells whether a run without a seed has the bug."""
+
+
+def continuations(
+    scenario: Scenario, check: str, violated_us: int, last_fault_us: int
+) -> Iterator[Continuation]:
+    """Yield other ways in which a run may go on after its last fault, or the stalled request."""
+    deadline_us = scenario.liveness_deadline_us if check == "liveness" else None
+    from_us = last_fault_us if deadline_us is None else violated_us - deadline_us
+    for number in range(1, CONTINUATIONS + 1):
+        yield Continuation(from_us, -number)  # no `default_seed` is negative
+
+
+class FaultWatch:
+    """When the last fault of a run has begun or ended, and which faults are left at its end."""
+
+    last_us = 0
+    left: frozenset[Hold] = frozenset()
+
+    def observe(self, cluster: Cluster) -> None:
+        for kind in (*STOPS, *CONTINUES, NemesisEvent):
+            cluster.trace.observe(kind, self._note)
+
+    def _note(self, event: TraceEvent) -> None:
+        self.last_us = event.time_us
+
+    def finish(self, cluster: Cluster) -> None:
+        injector = cluster.fault_injector
+        failed = (("fail", (name,)) for name, one in cluster.machines.items() if one.is_failed)
+        self.left = frozenset((*failed, *(() if injector is None else injector.holds)))
+
+
+class Fairness:
+    """The rules for one failure, whose faults were `watched`."""
+
+    def __init__(self, failure: Failure, watched: FaultWatch, fails: Fails) -> None:
+        scenario, found = failure.scenario, failure.original or failure
+        self._scenario, self._watched, self._fails = scenario, watched, fails
+        free = (*_FREE_KEYS, *scenario.definition.reductions.sizes)
+        self._kept = [key for key in scenario.fields if key not in free]
+        self._faults = _faults_of(failure.schedule)
+        nemesis = found.scenario.nemesis
+        self._from_us = min(
+            (0 if nemesis is None else nemesis.from_us, *(one.at_us for one in self._faults))
+        )
+        self._longest_us = 0 if nemesis is None else nemesis.lasts_us[1]
+        self._needs_faults = not self._fails_without_faults(scenario)
+        self._control = scenario.definition.control
+        if self._fails_with_control(scenario, failure.schedule):
+            self._control = None  # the scenario is too hard for it, too
+
+    def allows(self, scenario: Scenario, schedule: Schedule) -> bool:
+        """Return whether a run is worth trying."""
+        known = self._scenario
+        return (
+            all(getattr(scenario, key) == getattr(known, key) for key in self._kept)
+            and set(scenario.faults) <= set(known.faults)
+            and all(map(self._is_no_worse, _faults_of(schedule)))
+        )
+
+    def confirms(self, scenario: Scenario, schedule: Schedule, watched: FaultWatch) -> bool:
+        """Return whether a run that has failed counts, if its `continuations` fail too."""
+        return (
+            watched.last_us <= self._watched.last_us
+            and self._may_be_left(scenario, watched.left)
+            and not (self._needs_faults and self._fails_without_faults(scenario, schedule))
+            and not self._fails_with_control(scenario, schedule)
+        )
+
+    def _is_no_worse(self, fault: Fault) -> bool:
+        if fault.kind == "heal-all":  # as the nemesis does
+            return True
+        return fault.at_us >= self._from_us and any(
+            fault.kind == one.kind
+            and (fault.duration_us or inf) <= max(one.duration_us or inf, self._longest_us)
+            and abs(fault.amount_us) <= abs(one.amount_us)
+            and abs(fault.rate_ppm - TRUE_RATE_PPM) <= abs(one.rate_ppm - TRUE_RATE_PPM)
+            for one in self._faults
+        )
+
+    def _may_be_left(self, scenario: Scenario, left: frozenset[Hold]) -> bool:
+        """A part of the faults on links may be worse than all: a node that cannot hear the others
+        disturbs them, and one that is cut off does not. A smaller group may not spare a node.
+        """
+        found, groups = self._watched.left, self._scenario.groups
+        if not left <= found or (left != found and any(len(place) > 1 for _, place in left)):
+            return False
+        harmed = {group_of(name) for _, place in left for name in place}
+        return all(scenario.groups.get(group) == groups.get(group) for group in harmed)
+
+    def _fails_without_faults(self, scenario: Scenario, schedule: Schedule = ()) -> bool:
+        """Return whether a scenario fails by itself, with the requests of a schedule."""
+        operations = tuple(one for one in schedule if one.key.kind == "operation")
+        return self._fails(without_faults(scenario), operations, None)
+
+    def _fails_with_control(self, scenario: Scenario, schedule: Schedule) -> bool:
+        with suppress(InputError):
+            control = self._control and scenario.replace(protocol=self._control)
+            return isinstance(control, Scenario) and self._fails(control, schedule, None)
+        return False
+
+
+def without_faults(scenario: Scenario) -> Scenario:
+    """Return a scenario in which all nodes are up all the time."""
+    faults = [one for one in scenario.faults if one.kind == "request"]
+    if scenario.failed_names:
+        faults.insert(0, Fault(0, "heal-all"))
+    disks = "on" if scenario.has_disks else scenario.disks
+    return scenario.replace(faults=tuple(faults), nemesis=None, random_failures=(), disks=disks)
+
+
+def _faults_of(schedule: Iterable[Choice]) -> list[Fault]:
+    return list(filter(None, map(fault_of, schedule)))

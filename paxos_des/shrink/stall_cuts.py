@@ -1,0 +1,92 @@
+"""The first passes for a failure of progress.
+
+A run that misses a deadline is long, and one that meets it ends early. So these passes try large
+cuts, and try each with several values of `default_seed`: without an early fault, the rest of the
+run has other times, and may miss the moment that the bug needs.
+"""
+
+from contextlib import suppress
+
+from paxos_des.errors import InputError
+from paxos_des.failure import fault_of
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.shrink.alignment import without_period
+from paxos_des.shrink.ddmin import remove_parts, without
+from paxos_des.shrink.oracle import FailingSchedule, Oracle
+from paxos_des.shrink.scenario_passes import Schedule
+
+TRIES = 4
+"""Values of `default_seed` with which a cut is tried."""
+_DRAWN = ("delay", "duplicate-delay", "timer", "fsync", "cost", "random")
+"""Kinds of choice that `default_seed` decides if they have no override."""
+
+
+class StallCutter:
+    """Its methods are passes."""
+
+    def __init__(self, oracle: Oracle) -> None:
+        self._oracle = oracle
+
+    def remove_times(self, failing: FailingSchedule) -> FailingSchedule:
+        """Leave all times to `default_seed`."""
+        left = tuple(one for one in failing.schedule if one.key.kind not in _DRAWN)
+        return self._with_any_seed(failing.scenario, left, 2 * TRIES) or failing
+
+    def remove_losses(self, failing: FailingSchedule) -> FailingSchedule:
+        """Remove all losses and duplicates."""
+        left = tuple(one for one in failing.schedule if one.key.kind not in ("drop", "duplicate"))
+        return self._with_any_seed(failing.scenario, left) or failing
+
+    def remove_late_faults(self, failing: FailingSchedule) -> FailingSchedule:
+        """Keep only the first 0, 1, 2, 4 … faults."""
+        faults = [one for one in failing.schedule if fault_of(one)]
+        for count in (0, *(1 << power for power in range((len(faults) - 1).bit_length()))):
+            left = without(failing.schedule, faults[count:])
+            if found := self._with_any_seed(failing.scenario, left, 1):
+                return found
+        return failing
+
+    def remove_faults(self, failing: FailingSchedule) -> FailingSchedule:
+        """Remove faults and other overrides that are no times, the late ones first."""
+        return remove_parts(
+            failing,
+            lambda it: [one for one in reversed(it.schedule) if one.key.kind not in _DRAWN],
+            lambda it, part: self._with_any_seed(it.scenario, without(it.schedule, part)),
+        )
+
+    def remove_requests(self, failing: FailingSchedule) -> FailingSchedule:
+        """Try one request of one client, then 1, 2, 4 … of each client."""
+        scenario = failing.scenario
+        counts = (scenario.clients << power for power in range(scenario.requests.bit_length()))
+        fewer = ({"requests": count} for count in counts if count < scenario.requests)
+        for keys in ({"clients": 1, "requests": 1}, *fewer) if scenario.requests > 1 else ():
+            with suppress(InputError):
+                if found := self._with_any_seed(scenario.replace(**keys), failing.schedule):
+                    return found
+        return failing
+
+    def remove_waits(self, failing: FailingSchedule) -> FailingSchedule:
+        """Shorten the time before each fault, so that fewer requests are needed to fill it."""
+        for place in range(len(_starts_us(failing.schedule))):
+            starts_us = (0, *_starts_us(failing.schedule))
+            if place + 1 >= len(starts_us):
+                break
+            start_us, wait_us = starts_us[place], starts_us[place + 1] - starts_us[place]
+            for length_us in (wait_us * 7 // 8, wait_us // 2):
+                schedule = without_period(failing.schedule, start_us + wait_us - length_us, length_us)
+                if found := self._with_any_seed(failing.scenario, schedule):
+                    failing = found
+                    break
+        return failing
+
+    def _with_any_seed(
+        self, scenario: Scenario, schedule: Schedule, tries: int = TRIES
+    ) -> FailingSchedule | None:
+        seeds = dict.fromkeys((scenario.default_seed, *range(tries - 1)))
+        return self._oracle.first_failing(
+            (scenario.replace(default_seed=seed), schedule) for seed in seeds
+        )
+
+
+def _starts_us(schedule: Schedule) -> list[int]:
+    return sorted(fault.at_us for fault in map(fault_of, schedule) if fault is not None)
