@@ -2,8 +2,8 @@
 
 from collections import namedtuple
 
-from experiments.raft.raft import AppendEntries, Raft
-from experiments.time_to_failure.caspaxos import CasPaxos, Conflict
+from experiments.raft.raft import Raft
+from experiments.time_to_failure.caspaxos import CasPaxos
 from experiments.time_to_failure.chain import Chain, Forward
 from paxos_des import Node
 from paxos_des.paxos.leader import Leader
@@ -78,13 +78,6 @@ class NoRetryTimer(CasPaxos):
         self.cancel_timer("retry")
 
 
-class GivesUpOnConflict(CasPaxos):
-    def on_message(self, sender, message):
-        super().on_message(sender, message)
-        if isinstance(message, Conflict) and self.phase is None:
-            self.cancel_timer("retry")
-
-
 class NoResend(Chain):
     def on_timer(self, _):
         pass
@@ -95,6 +88,60 @@ class NoResendAfterRestart(Chain):
         self.pass_on = lambda: None
         self.on_start()
         del self.pass_on
+
+
+class IgnoresResends(Chain):
+    """A node does not acknowledge a write again, although its first answer may have been lost."""
+
+    def on_message(self, sender, message):
+        if isinstance(message, Forward) and message.start + len(message.writes) <= self.committed:
+            return
+        super().on_message(sender, message)
+
+
+class VotesOnlyOnce(Raft):
+    """A new term does not clear the vote."""
+
+    def save_vote(self, term, candidate):
+        super().save_vote(term, candidate or self.voted_for)
+
+
+class NeverStepsDown(Raft):
+    """A leader ignores the answers that tell it of a later term, and all candidates."""
+
+    def on_message(self, sender, message):
+        if self.role != "leader" or message.term <= self.current_term:
+            super().on_message(sender, message)
+
+
+class SilentAboutGaps(Raft):
+    """A follower does not tell the leader that it lacks entries."""
+
+    def on_append_entries(self, sender, message):
+        if message.prev_log_index < len(self.log):
+            super().on_append_entries(sender, message)
+        else:
+            self.set_timer("election", *self.election_timeout)
+
+
+class BusyAfterConflict(CasPaxos):
+    """A proposer that was rejected never tries again, and blocks its queue."""
+
+    def on_timer(self, name):
+        if self.phase is not None:
+            super().on_timer(name)
+
+
+class NoElectionAfterRestart(Election):
+    def on_restart(self):
+        self.on_start()
+        self.on_timer = lambda _: None
+
+
+class NeverTakesOver(Leader):
+    def on_timer(self, timer):
+        if self.is_primary or "heartbeat" not in timer.name:
+            super().on_timer(timer)
 
 
 class MuteSuccessor(Leader):

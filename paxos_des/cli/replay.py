@@ -20,7 +20,7 @@ from paxos_des.failure import Failure, is_same_bug, shell_commands
 from paxos_des.failure.shell_commands import file_command, replay_as_found
 from paxos_des.failure.verdict import Replayed, replay_failure
 from paxos_des.report.comparison import comparison
-from paxos_des.report.failure_text import variation
+from paxos_des.report.failure_text import ITEMS_MAX, variation
 from paxos_des.simulation.narrator import Narrator
 
 
@@ -91,13 +91,13 @@ def _write(path: Path, replayed: Replayed, note: str | None) -> None:
             rows.append(("digest", f"{run.digest}, {same} as when the failure was saved"))
         elif replayed.verdict == "unknown":
             rows += [row for row in verdict_rows(run.verdicts) if row[0] not in ("ok", "unknown")]
-        rows += [
-            ("unused", Narrator(failure.scenario).describe(one)) for one in run.unused_overrides
-        ]
+        describe = Narrator(failure.scenario).describe
+        rows += [("unused", describe(one)) for one in run.unused_overrides[:ITEMS_MAX]]
     print_table(rows)
     protocol = failure.scenario.protocol
     refresh = file_command("shrink", path, protocol)
-    if replayed.similar is not None or (run is not None and run.unused_overrides):
+    is_unfit = replayed.verdict == "unknown" and run is not None and run.unused_overrides
+    if replayed.similar is not None or is_unfit:
         print_text("")
         print_command("To search for the failure again, and write the file anew", refresh)
     elif replayed.verdict == "violated":

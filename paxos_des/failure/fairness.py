@@ -14,10 +14,12 @@ them. So another run counts only if
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from functools import partial
 from math import inf
 from types import CodeType
 from typing import NamedTuple
 
+from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.fault_injector import Hold
@@ -29,6 +31,7 @@ from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, SeededRandom
 from paxos_des.sim.events import CONTINUES, STOPS, NemesisEvent, TraceEvent
+from paxos_des.simulation.run import Run, simulate
 
 Schedule = tuple[Choice, ...]
 
@@ -41,18 +44,17 @@ _FREE_KEYS = (
 """Progress may rely on any other key. `Reductions.sizes` adds those of a protocol."""
 
 
-def is_about_progress(failure: Failure) -> bool:
-    """Return whether a failure says that something has not happened in time.
+def is_stall(scenario: Scenario, violation: Violation | Failure) -> bool:
+    """Return whether a violation says that something has not happened in time.
 
     Besides checks with a deadline, that may be an invariant that reads a clock, unless it is
     violated while the nemesis is at work.
     """
-    scenario, nemesis = failure.scenario, (failure.original or failure).scenario.nemesis
-    if is_final_check(scenario, failure.check) or scenario.default_seed is not None:
+    if is_final_check(scenario, violation.check, violation.message):
         return True
     invariants = (one for kind in scenario.definition.classes for one in kind.invariants)
-    return (nemesis is None or failure.time_us >= nemesis.until_us) and any(
-        invariant_name(one) == failure.check and _reads_clock(getattr(one, "__code__", None))
+    return (scenario.nemesis is None or violation.time_us >= scenario.nemesis.until_us) and any(
+        invariant_name(one) == violation.check and _reads_clock(getattr(one, "__code__", None))
         for one in invariants
     )
 
@@ -90,6 +92,15 @@ def continuations(
     from_us = last_fault_us if deadline_us is None else violated_us - deadline_us
     for number in range(1, CONTINUATIONS + 1):
         yield Continuation(from_us, -number)  # no `default_seed` is negative
+
+
+def is_dead(run: Run, violation: Violation) -> bool:
+    """Return whether the `continuations` of a run without a seed violate the same check."""
+    again = partial(simulate, run.scenario, schedule=run.overrides, checks=(violation.check,))
+    watch = FaultWatch()
+    again(extend=watch.observe, record="nothing")
+    ways = continuations(run.scenario, violation.check, violation.time_us, watch.last_us)
+    return all(again(extend=way.extend, record="nothing").first_violation for way in ways)
 
 
 class FaultWatch:
@@ -160,7 +171,9 @@ class Fairness:
         )
 
     def _may_be_left(self, scenario: Scenario, left: frozenset[Hold]) -> bool:
-        """A part of the faults on links may be worse than all: a node that cannot hear the others
+        """Return whether these faults may last for ever.
+
+        A part of the faults on links may be worse than all: a node that cannot hear the others
         disturbs them, and one that is cut off does not. A smaller group may not spare a node.
         """
         found, groups = self._watched.left, self._scenario.groups

@@ -19,6 +19,7 @@ from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.delays import ALL, Delay, quantile_function
+from paxos_des.sim.events import CrashEvent, HealEvent, RestartEvent
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation import Simulation
 
@@ -58,6 +59,25 @@ def keeps_bound(scenario: Scenario, nemesis: NemesisConfig, schedule: Iterable[C
         # A fault may begin in the microsecond in which another one ends.
         budget.take(replace(fault, duration_us=fault.duration_us and fault.duration_us - 1))
     return budget.is_kept
+
+
+class BoundWatch:
+    """Tells whether enough nodes of a run were up at all times. `keeps_bound` cannot know that for
+    a fault of the primary.
+    """
+
+    is_kept = True
+
+    def __init__(self, scenario: Scenario, trace: Trace) -> None:
+        self._sets = [one for one in scenario.definition.voter_sets(scenario) if one.is_spared]
+        self._down = set(scenario.failed_names)
+        trace.observe(CrashEvent, self._on_crash)
+        trace.observe(RestartEvent, lambda event: self._down.discard(event.node))
+        trace.observe(HealEvent, lambda event: self._down.discard(event.node))
+
+    def _on_crash(self, event: CrashEvent) -> None:
+        self._down.add(event.node)
+        self.is_kept &= all(one.can_progress(set(one.members) - self._down) for one in self._sets)
 
 
 def is_possible(failure: Failure) -> bool:

@@ -50,9 +50,10 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     if faults:
         lines += ["", f"faults     {len(faults):,} of the scenario", *_first_of(faults)]
     other = "no other faults" if faults else "no faults"
+    times = "median delays" if failure.scenario.default_seed is None else "random times"
     lines += [
         "",
-        f"schedule   {overrides}; all else by default: median delays, no loss, {other}",
+        f"schedule   {overrides}; all else by default: {times}, no loss, {other}",
         *_first_of(schedule),
     ]
     if failure.core is not None:

@@ -29,7 +29,7 @@ from paxos_des.errors import (
 from paxos_des.failure import Failure, is_same_bug
 from paxos_des.failure.failure import allows_any_timing, cause_of
 from paxos_des.failure.fairness import Continuation, Fairness, FaultWatch, continuations
-from paxos_des.failure.possible_runs import WatchedChoices, could_be_drawn, keeps_bound
+from paxos_des.failure.possible_runs import BoundWatch, WatchedChoices, could_be_drawn, keeps_bound
 from paxos_des.failure.size_limits import ENTRIES_MAX
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
@@ -136,6 +136,7 @@ class Oracle:
         self._checked = set(failure.schedule)
         self.is_strict = self._is_hasty = False
         self.fairness: Fairness | None = None
+        self._keeps_bound = self._needs_bound = False  # the latest run does; all runs have to
         self._watch: FaultWatch | None = None  # of the latest run, in a failure of progress
         self._verdicts: dict[tuple[Scenario, Schedule, Continuation | None], bool] = {}
         choices = WatchedChoices(None, failure.schedule)
@@ -149,6 +150,7 @@ class Oracle:
         self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
         used = _used(failure.schedule, choices)
         self._bound = _bound_of(failure, used)
+        self._needs_bound = self._bound is not None and self._keeps_bound
         self.best = self._latest = FailingSchedule(scenario, used, violation.time_us, events)
         if seconds_max is not None:  # a last run with a digest needs time, too
             self.ends_at_s = began_s + seconds_max - 2 * (time.process_time() - began_s)
@@ -172,7 +174,9 @@ class Oracle:
         finally:
             self._stalls_at = inf
 
-    def _run_hastily(self, shrink_pass: ShrinkPass, failing: FailingSchedule) -> FailingSchedule | None:
+    def _run_hastily(
+        self, shrink_pass: ShrinkPass, failing: FailingSchedule
+    ) -> FailingSchedule | None:
         """In a failure of progress, try other continuations only for the result of a pass, as they
         take most of the time. Return None if that result does not count.
         """
@@ -242,6 +246,8 @@ class Oracle:
         choices = WatchedChoices(None, schedule)
         result = self._try(scenario, choices, self._events_max)
         if result is None or result[1] > self._events_max:
+            return None
+        if self._needs_bound and not self._keeps_bound:
             return None
         used, watch = _used(schedule, choices), self._watch
         if self.fairness is not None and watch is not None:
@@ -335,6 +341,7 @@ class Oracle:
         if scenario.default_seed is not None:
             self._watch = FaultWatch()
             self._watch.observe(simulation.cluster)
+        bound = BoundWatch(scenario, simulation.trace)
         if way is not None:
             way.extend(simulation.cluster)
         try:
@@ -353,6 +360,7 @@ class Oracle:
             if events > events_max and self.is_final:
                 return None, events
             simulation.finish()
+            self._keeps_bound = bound.is_kept
             if self._watch is not None:
                 self._watch.finish(simulation.cluster)
             return next(iter(simulation.suite.violations), None), events

@@ -37,8 +37,9 @@ import msgspec
 from paxos_des.cluster.fault_injector import NOTHING
 from paxos_des.errors import InputError, is_runaway, raise_if_from_outside
 from paxos_des.failure import Failure
+from paxos_des.failure.answers import with_unanswered_noted
 from paxos_des.failure.failure import cause_of, with_default_seed
-from paxos_des.failure.fairness import is_about_progress
+from paxos_des.failure.fairness import is_stall
 from paxos_des.failure.similar_runs import with_current_code
 from paxos_des.shrink.alignment import Aligner
 from paxos_des.shrink.causal_core import Core, causal_core
@@ -133,7 +134,8 @@ def shrink(
     user presses Ctrl-C, the best result so far is returned. If the schedule does not violate the
     check, it is an InputError.
     """
-    if failure.scenario.default_seed is None and is_about_progress(failure):
+    found = failure.original or failure
+    if failure.scenario.default_seed is None and is_stall(found.scenario, found):
         failure = _with_random_times(failure)
     shrinker = _Shrinker(Oracle(failure, runs_max, seconds_max, events_max))
     is_minimal = was_interrupted = False
@@ -159,8 +161,11 @@ def shrink(
             core = shrinker.smallest_core(small)
         small = replace(small, core=tuple(event.to_dict() for event in core) or None)
     is_same = (small.scenario, small.schedule) == (failure.scenario, failure.schedule)
+    small = replace(small, original=failure.original or (None if is_same else failure))
+    if not (was_interrupted or guesses or small.check == "liveness"):
+        small = with_unanswered_noted(small)
     return Shrunk(
-        failure=replace(small, original=failure.original or (None if is_same else failure)),
+        failure=small,
         runs=shrinker.oracle.runs,
         is_minimal=is_minimal,
         before=len(failure.schedule),

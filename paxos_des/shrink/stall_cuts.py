@@ -73,7 +73,9 @@ class StallCutter:
                 break
             start_us, wait_us = starts_us[place], starts_us[place + 1] - starts_us[place]
             for length_us in (wait_us * 7 // 8, wait_us // 2):
-                schedule = without_period(failing.schedule, start_us + wait_us - length_us, length_us)
+                schedule = without_period(
+                    failing.schedule, start_us + wait_us - length_us, length_us
+                )
                 if found := self._with_any_seed(failing.scenario, schedule):
                     failing = found
                     break

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.errors import InputError, is_runaway, mismatch, short_repr
+from paxos_des.failure.fairness import is_dead, is_stall
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.run import Run
@@ -131,13 +132,26 @@ def _draw_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario], tally: Ta
         # What is left of the first division is divided again: a schedule may have 1,000 overrides.
         for groups in (is_kept[:GROUPS], is_kept[GROUPS:]):
             schedule = tuple(one for index, one in enumerate(schedule) if groups[index % GROUPS])
-        return _simulate(scenario, None, schedule)
+        return _run_of_part(scenario, seed, schedule)
     run: Run = DrawnRun(scenario, seed, (), "digest", CHECKS, None)
     if form == 1:
         run = agreement_run(run)
     if run.first_violation is None:
         reject()
     return SmallestRun(run)
+
+
+def _run_of_part(scenario: Scenario, seed: int, schedule: tuple[Choice, ...]) -> "DrawnRun":
+    """Return the run with a part of the overrides of a seed. If it makes no progress, that must not
+    be because its timers fire together, or by bad luck: see `fairness`.
+    """
+    run = _simulate(scenario, None, schedule)
+    if not any(is_stall(scenario, one) for one in run._violations):
+        return run
+    run = _simulate(scenario.replace(default_seed=seed), None, schedule)
+    if not all(is_dead(run, one) for one in run._violations if is_stall(scenario, one)):
+        reject()
+    return run
 
 
 @lru_cache(maxsize=4)  # while it shrinks, Hypothesis often changes choices that have no effect

@@ -1,0 +1,100 @@
+"""Find a bug, shrink it, put the correct twin in its place, and replay."""
+
+import sys
+from dataclasses import replace
+from functools import cache
+from typing import NamedTuple
+
+import stalls
+from shell import ROOT
+
+from experiments import one_screen_paxos, primary_backup
+from experiments.time_to_failure.run import BUGS, FILES, scenario_of
+from paxos_des import Scenario
+from paxos_des.failure.verdict import replay_failure
+from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.mutants import MUTANTS
+from paxos_des.mutants.paxos_2009 import with_bugs
+from paxos_des.mutants.paxos_2009.checks import LearnedInTime
+from paxos_des.paxos.leader import Leader
+from paxos_des.scenario.protocols import register
+
+FAILOVER = {
+    "acceptors": 3, "requests": 4, "max_in_flight": 1, "heartbeat_interval": "50ms",
+    "heartbeat_timeout": "150ms", "request_timeout": "100ms", "liveness_deadline": "2s",
+    "horizon": "5s", "faults": [{"at": "3ms", "crash": "leader-1"}],
+}  # fmt: skip
+
+
+class Bug(NamedTuple):
+    scenario: Scenario
+    twin: object
+    check: str | None = None
+
+
+@cache
+def _twin_of_2009(*, has_deadline):
+    twin = with_bugs()
+    if has_deadline:
+        twin = twin.replace(f"{twin.name}-in-time", checks=(*twin.checks, LearnedInTime))
+    register(twin)
+    return twin.name
+
+
+def mutant(name):
+    found = MUTANTS[name]
+    twin = "multi-paxos"
+    if found.group == "paxos-2009":
+        twin = _twin_of_2009(has_deadline=found.check == LearnedInTime.name)
+    return Bug(found.scenario, twin, found.check)
+
+
+def stall(kind):
+    if issubclass(kind, Leader):
+        return Bug(Scenario(protocol=kind, **FAILOVER), "multi-paxos", "liveness")
+    scenario = Scenario.named("own").replace(protocol=kind, liveness_deadline="10s")
+    return Bug(scenario, kind.__base__, "liveness")
+
+
+STALLS = [
+    kind
+    for kind in vars(stalls).values()
+    if isinstance(kind, type) and kind.__module__ == "stalls" and kind.__base__.__name__ != "Node"
+]
+MISTAKES = [
+    *(name for group in FILES for name in BUGS[group]),
+    "BuggyPaxos", "FastRegister", "HastyCoordinator", "ImpatientParticipant",
+]  # fmt: skip
+
+
+def mistake(name):
+    """Return a mistake of one of the example protocols."""
+    own = Scenario.named("own")
+    for module in (one_screen_paxos, primary_backup):
+        if kind := getattr(module, name, None):
+            return Bug(own.replace(protocol=kind), kind.__base__)
+    for group, twin in zip(FILES, ("Raft", "CasPaxos", "Chain"), strict=True):
+        if name in BUGS[group]:
+            scenario = scenario_of(group, name)
+            return Bug(scenario, scenario.protocol.replace(f":{name}", f":{twin}"))
+    return two_phase_commit(name)
+
+
+def find(bug, first_seed=0, seeds=200_000):
+    """Return the first failure of a search, shrunk."""
+    checks = {} if bug.check is None else {"checks": (bug.check,)}
+    report = fuzz(bug.scenario, range(first_seed, first_seed + seeds), max_failures=1, **checks)
+    assert report.bugs, "the bug is not found"
+    return report.bugs[0].failure
+
+
+def fixed(failure, twin):
+    """Return a failure as it is after its protocol has changed."""
+    original = failure.original and fixed(failure.original, twin)
+    return replace(failure, scenario=failure.scenario.replace(protocol=twin), original=original)
+
+
+def assert_needs_its_bug(failure, twin):
+    with_bug, with_twin = replay_failure(failure), replay_failure(fixed(failure, twin))
+    assert with_bug.verdict == "violated", with_bug.reason
+    assert with_twin.verdict == "ok", with_twin.reason
