@@ -1,6 +1,5 @@
 """Find a bug, shrink it, put the correct twin in its place, and replay."""
 
-import sys
 from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
@@ -10,6 +9,7 @@ from shell import ROOT
 
 from experiments import one_screen_paxos, primary_backup
 from experiments.time_to_failure.run import BUGS, FILES, scenario_of
+from experiments.two_phase_commit import protocol as two_phase
 from paxos_des import Scenario
 from paxos_des.failure.verdict import replay_failure
 from paxos_des.fuzz.fuzz import fuzz
@@ -63,7 +63,7 @@ STALLS = [
 ]
 MISTAKES = [
     *(name for group in FILES for name in BUGS[group]),
-    "BuggyPaxos", "FastRegister", "HastyCoordinator", "ImpatientParticipant",
+    "Revised", "BuggyPaxos", "FastRegister", "HastyCoordinator", "ImpatientParticipant",
 ]  # fmt: skip
 
 
@@ -77,7 +77,14 @@ def mistake(name):
         if name in BUGS[group]:
             scenario = scenario_of(group, name)
             return Bug(scenario, scenario.protocol.replace(f":{name}", f":{twin}"))
-    return two_phase_commit(name)
+    if name == "Revised":
+        folder = ROOT / "experiments" / "raft"
+        return Bug(own.replace(protocol=f"{folder}/exercise.py:Revised"), f"{folder}/raft.py:Raft")
+    twin = {"coordinator": two_phase.Coordinator, "participant": two_phase.Participant}
+    kind = getattr(two_phase, name)
+    roles = {role: kind if issubclass(kind, one) else one for role, one in twin.items()}
+    crashes = Scenario.load(ROOT / "experiments" / "two_phase_commit" / "coordinator-crashes.toml")
+    return Bug(crashes.replace(protocol=roles, faults=(), requests=20), twin)
 
 
 def find(bug, first_seed=0, seeds=200_000):

@@ -124,12 +124,13 @@ class SilentAboutGaps(Raft):
             self.set_timer("election", *self.election_timeout)
 
 
-class BusyAfterConflict(CasPaxos):
-    """A proposer that was rejected never tries again, and blocks its queue."""
+class LeavesItsQueue(CasPaxos):
+    """After an answer, a proposer does not begin with the next request that waits."""
 
-    def on_timer(self, name):
-        if self.phase is not None:
-            super().on_timer(name)
+    def finish(self):
+        waiting, self.queue = self.queue[1:], self.queue[:1]
+        super().finish()
+        self.queue = waiting
 
 
 class NoElectionAfterRestart(Election):

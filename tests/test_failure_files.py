@@ -159,9 +159,9 @@ KEY = ("schedule", 2, "key")
 REFUSED: tuple[tuple[str, Edit], ...] = (
     ("format: expected 'paxos-des-failure', got 'paxos-des-trace'",
      put("format", value="paxos-des-trace")),
-    ("version: expected 1 to 2, got 3 (written by a later version", put("version", value=3)),
-    ("version: expected 1 to 2, got 0", put("version", value=0)),
-    ("version: expected 1 to 2, got True", put("version", value=True)),
+    ("version: expected 1 to 3, got 4 (written by a later version", put("version", value=4)),
+    ("version: expected 1 to 3, got 0", put("version", value=0)),
+    ("version: expected 1 to 3, got True", put("version", value=True)),
     *((f"missing required field {key}", without(key))
       for key in ("scenario", "protocol", "violation", "schedule", "digest")),
     ("did you mean 'accept-below-promise'?", unregistered),

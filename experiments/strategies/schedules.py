@@ -8,6 +8,7 @@ python -m experiments.strategies.schedules ignores-accepted-values majority-of-e
 """
 
 import argparse
+import dataclasses
 import sys
 import time
 from collections.abc import Iterator, Sequence
@@ -134,7 +135,7 @@ def make_schedule(name: str, *, replace: bool = False) -> str:
         if is_valid and measure(old) <= measure(found):
             return f"{name}: kept the old file, {_describe(old)}"
     path.parent.mkdir(exist_ok=True)
-    found.save(path)
+    dataclasses.replace(found, original=None).save(path)
     return f"{name}: {_describe(found)}"
 
 

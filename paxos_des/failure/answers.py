@@ -46,7 +46,8 @@ def with_unanswered_noted(failure: Failure) -> Failure:
 def calm_runs(failure: Failure, checks: tuple[str, ...] | None = None) -> Iterator[Run]:
     """Yield runs of the scenario in which a failure was found, without its faults."""
     found = failure.original or failure
-    scenario = without_faults(found.scenario)
+    # Only with an original is it known that the check could judge beside the failed nodes.
+    scenario = without_faults(found.scenario, heals=failure.original is not None)
     requests = min(scenario.requests, REQUESTS_PER_CLIENT * scenario.clients)
     scenario = scenario.replace(requests=requests, horizon_us=max(scenario.horizon_us, 10**7))
     operations = tuple(one for one in found.schedule if one.key.kind == "operation")

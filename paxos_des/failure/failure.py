@@ -21,6 +21,7 @@ import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -165,20 +166,25 @@ class Failure:
         record: Recording = "digest",
     ) -> Run:
         """Simulate a variant of the failure, as `replay` does; by default with its check alone."""
-        has_any_times = (
-            allows_any_timing(self.scenario)
-            or _ANY_TIMES.items() <= self.found.items()
-            or self.found.get("strategy") == "explore"  # earlier versions did not note it
+        checks = (self.check,) if checks is None else checks
+        start = partial(
+            simulate, scenario, seed=seed, schedule=schedule, record=record, checks=checks
         )
-        run = simulate(
-            scenario,
-            seed=seed,
-            schedule=schedule,
-            record=record,
-            checks=(self.check,) if checks is None else checks,
-            extend=limit_trace if has_any_times else _keep_ranges,
-        )
+        run = start(extend=limit_trace)
+        if run._is_mistimed and not self._has_any_times():
+            run = start(extend=_keep_ranges)
         return require_simulated(run)
+
+    def _has_any_times(self) -> bool:
+        """Return whether the failure may move timers out of their ranges. Earlier versions did not
+        note that in `found`.
+        """
+        if allows_any_timing(self.scenario) or _ANY_TIMES.items() <= self.found.items():
+            return True
+        run = replay(self.scenario, self.schedule, self.check)
+        return self.found.get("strategy") == "explore" or (
+            run._is_mistimed and run.digest == self.digest
+        )
 
     @property
     def scenario_changes(self) -> dict[str, tuple[Any, Any]]:

@@ -194,10 +194,10 @@ class Fairness:
         return False
 
 
-def without_faults(scenario: Scenario) -> Scenario:
-    """Return a scenario in which all nodes are up all the time."""
+def without_faults(scenario: Scenario, *, heals: bool = True) -> Scenario:
+    """Return a scenario without faults. With `heals`, no node is failed from the start, either."""
     faults = [one for one in scenario.faults if one.kind == "request"]
-    if scenario.failed_names:
+    if heals and scenario.failed_names:
         faults.insert(0, Fault(0, "heal-all"))
     disks = "on" if scenario.has_disks else scenario.disks
     return scenario.replace(faults=tuple(faults), nemesis=None, random_failures=(), disks=disks)

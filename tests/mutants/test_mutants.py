@@ -115,12 +115,11 @@ def test_every_schedule_replays_to_its_digest_and_violates_its_check(
 
 
 def test_the_correct_protocol_passes_every_schedule(failures: dict[str, Failure]) -> None:
-    """Except for liveness: a primary that stays down stops any protocol without heartbeats."""
     for name, failure in failures.items():
         scenario = failure.scenario.replace(protocol=MULTI_PAXOS.name)
         run = simulate(scenario, schedule=failure.schedule, record="nothing", checks=CHECKS)
 
-        assert {one.check for one in run.violations} <= {failure.check} & {"liveness"}, name
+        assert not run.violations, name
 
 
 @pytest.mark.slow

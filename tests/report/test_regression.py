@@ -39,16 +39,11 @@ def test_it_passes_when_the_check_is_no_longer_violated(tmp_path: Path) -> None:
     run_test(FIXED, tmp_path / "wéird 'name\".json")
 
 
-def test_it_fails_if_the_schedule_no_longer_fits_and_says_what_to_do(tmp_path: Path) -> None:
-    scenario = duel_failure().scenario.replace(protocol="multi-paxos")
-    path = tmp_path / "agreement.json"
+def test_it_passes_if_only_the_bug_sent_messages_that_the_schedule_names(tmp_path: Path) -> None:
+    fixed = replace(duel_failure(), scenario=DUEL.replace(protocol="multi-paxos"))
+    assert len(fixed.replay().unused_overrides) == 12
 
-    with pytest.raises(AssertionError) as failed:
-        run_test(replace(duel_failure(), scenario=scenario), path)
-
-    said = str(failed.value)
-    assert "the schedule no longer fits the code: the run did not use 12 of 37 overrides" in said
-    assert said.endswith(f"To search for the failure again: paxos-des shrink {path}")
+    run_test(fixed, tmp_path / "agreement.json")
 
 
 def test_it_imports_the_module_that_registers_the_protocol() -> None:
