@@ -7,7 +7,7 @@ NEEDS := pyproject.toml constraints.txt
 AXE := .cache/axe-core/4.14.1.stamp
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test suite lint slow platforms deep browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
+.PHONY: help demo test suite lint slow platforms deep fixes browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
 	@sed -n 's/^\([a-z-]*\):.*  ## /  make \1\t/p' Makefile
@@ -48,6 +48,10 @@ platforms: .cache/lowest/made.stamp  ## run the tests with the lowest versions, 
 deep: .venv/slow.stamp  ## run the tests that take minutes each
 	@echo "deep: pytest -m deep, on two cores"
 	@$(BIN)/python -m pytest -q -m deep -n 2
+
+fixes: .venv/dev.stamp  ## find each known bug, shrink it, and replay it with the bug fixed
+	@echo "fixes: pytest, on two cores"
+	@$(BIN)/python -m pytest -q -m '' -n 2 tests/fuzz/test_fixes.py
 
 browser: .venv/browser.stamp $(AXE)  ## test the run pages in Chromium, which has to be installed
 	@echo "browser: pytest -m browser, on two cores"

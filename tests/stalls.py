@@ -140,9 +140,9 @@ class NoElectionAfterRestart(Election):
 
 
 class NeverTakesOver(Leader):
-    def on_timer(self, timer):
-        if self.is_primary or "heartbeat" not in timer.name:
-            super().on_timer(timer)
+    def follow(self, primary):
+        if primary != self.name or primary == self.initial_primary:
+            super().follow(primary)
 
 
 class MuteSuccessor(Leader):

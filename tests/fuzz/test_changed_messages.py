@@ -105,7 +105,8 @@ def replay_after(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_fix_that_only_stops_answering_does_not_pass(replay_after):
+def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch):
+    monkeypatch.setattr("paxos_des.cli.shrink.SEARCH_EVENTS", 1_000)
     replay = replay_after("Store", STALE_READS, *QUIET, "--set", "requests=9")
     no_reads = {**STALE_READS, "self.reply(request, self.value)": "pass"}
 
@@ -116,6 +117,7 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after):
     assert replay({**no_reads, "self.reply(request)": "pass"}, "shrink")[0] == 3
 
 
+@pytest.mark.slow
 def test_an_override_does_not_undo_a_fix_of_a_timeout(replay_after):
     replay = replay_after("Lease", {}, *IDLE)
 
