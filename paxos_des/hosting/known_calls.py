@@ -14,8 +14,8 @@ from types import BuiltinFunctionType
 from typing import Any
 
 from paxos_des.hosting.gaps import RUNNING, gap, is_import_restricted
+from paxos_des.hosting.process_settings import SETTINGS
 from paxos_des.hosting.real_objects import REAL_OBJECTS, is_c_library
-from paxos_des.hosting.settings import SETTINGS
 
 _KNOWN_MODULES = re.compile(
     r"_(abc|ast|asyncio|bisect|blake2|bz2|codecs\w*|collections|contextvars|crypt|csv|datetime"
@@ -26,7 +26,7 @@ _KNOWN_MODULES = re.compile(
     r"|pyexpat|select|sys|unicodedata|zlib"
     r"|_ctypes|_io|_sqlite3"
 )
-"""Their functions only compute, change what `settings` restores, or raise audit events."""
+"""Their functions only compute, change what `process_settings` restores, or raise audit events."""
 _KNOWN_FUNCTIONS = {
     os.name: r"W[A-Z]+|get\w*(id|groups?|grouplist|login|pgrp|terminal_size)|fspath|strerror"
     r"|cpu_count|uname|sysconf|confstr|isatty|device_encoding|major|minor|makedev|putenv|unsetenv"

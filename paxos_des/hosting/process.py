@@ -19,7 +19,7 @@ from paxos_des.hosting.finalizers import (
 )
 from paxos_des.hosting.gaps import RUNNING, Abandoned
 from paxos_des.hosting.known_calls import watch_real_calls
-from paxos_des.hosting.settings import SETTINGS, Values
+from paxos_des.hosting.process_settings import SETTINGS, Values
 from paxos_des.hosting.standard_library import FUNCTIONS
 
 FREE_EVERY = 32

@@ -26,7 +26,7 @@ from paxos_des.hosting.file_system import TEMPORARY, FileSystem
 from paxos_des.hosting.gaps import RUNNING, gap_function, outside_node, running_system
 from paxos_des.hosting.known_calls import SOURCE_READERS, is_for_imports, unknown_functions
 from paxos_des.hosting.polling import Poll, Selector, select_simulated
-from paxos_des.hosting.settings import SETTINGS
+from paxos_des.hosting.process_settings import SETTINGS
 from paxos_des.hosting.sockets import Socket
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.hosting.switches import Functions, Table, names_of

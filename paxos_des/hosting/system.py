@@ -20,7 +20,7 @@ from paxos_des.hosting.gaps import RUNNING
 from paxos_des.hosting.module_copies import ModuleCopies
 from paxos_des.hosting.polling import FIRST_DESCRIPTOR
 from paxos_des.hosting.process import ONE_AT_A_TIME, PROCESS, quiet_finalizers, without_effect
-from paxos_des.hosting.settings import Values, loggers, own_context
+from paxos_des.hosting.process_settings import Values, loggers, own_context
 from paxos_des.hosting.sockets import SocketTable
 from paxos_des.hosting.standard_library import CLASSES, FUNCTIONS, NodeRandom
 from paxos_des.hosting.time_functions import ProgramClock
