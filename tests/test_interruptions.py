@@ -1,6 +1,6 @@
 """An exception from outside is no finding: it reaches the caller, whatever code it interrupts."""
 
-import _signal
+import _thread
 import asyncio
 import bdb
 import os
@@ -60,7 +60,7 @@ def arm():
         if isinstance(handler, BaseException):
             handler = partial(raises, handler)
         signal.signal(signal.SIGUSR1, handler)
-        Trigger.left, Trigger.action = after, partial(_signal.raise_signal, signal.SIGUSR1)
+        Trigger.left, Trigger.action = after, partial(_thread.interrupt_main, signal.SIGUSR1)
         return handler
 
     yield arm
