@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -332,7 +333,10 @@ def test_a_scenario_with_any_damage_runs_or_is_refused(
     nemesis = ["--set", 'nemesis={every="2ms",until="15ms",bounded="no"}']
     if name != "duel":
         bounded += ["--set", "liveness_deadline=none", *nemesis]
-    assert_judged_or_refused(in_process("run", str(file), *bounded))
+    code, printed, complaint = in_process("run", str(file), *bounded)
+    if code != 2:  # the short horizon leaves settings idle; a refusal stays one sentence
+        complaint = re.sub(r"(?m)^paxos-des: .* (has|have) no effect.*\n", "", complaint)
+    assert_judged_or_refused((code, printed, complaint))
 
 
 BAD_DECISIONS: list[tuple[str, Any, Any, Any, Any]] = [
