@@ -89,11 +89,10 @@ def _general_rules(it: Scenario) -> list[KeyNeed]:
     asks = bool(it.total_requests) or "request" in kinds or _has_asked
     is_own, servers = bool(it.definition.kinds), it.roles.servers
     has_model = any(one.model for one in it.definition.classes)
-    judges_more = not is_own or any(getattr(one, "eventually", ()) for one in it.definition.classes)
     return [
         (_OF_CLIENTS, "no client sends a request", asks),
         (("clients",), "no client sends a request", not it.clients or asks),
-        (("liveness_deadline",), "no client sends a request", judges_more or asks),
+        (("liveness_deadline",), "no client sends a request", not is_own or asks),
         (("interarrival_min", "interarrival_max"), 'it needs arrivals = "open"',
          it.arrivals == "open"),
         (("request_timeout_max",), 'it needs client_retries = "on"', it.client_retries == "on"),
@@ -109,6 +108,7 @@ def _general_rules(it: Scenario) -> list[KeyNeed]:
         (("handler_cpu_limit", "event_limit", "default_random"),
          "it needs a protocol of your own", bool(homes_of(it.protocol))),
         (("default_random",), "no node used self.random", _has_drawn),
+        (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),
         (("state_machine",), "the protocol has its own model and operations",
          not (has_model and it.definition.operations) or bool(it.operations.weights)),
         (("disks",), f"{NOTHING_STORED}, and no node crashes",

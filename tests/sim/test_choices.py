@@ -5,6 +5,7 @@ from itertools import permutations
 import numpy as np
 import pytest
 
+from paxos_des import Scenario, simulate
 from paxos_des.sim import choices
 from paxos_des.sim.choices import (
     Choice,
@@ -16,6 +17,7 @@ from paxos_des.sim.choices import (
     probability_threshold,
     stream_id,
 )
+from paxos_des.simulation.untested import UntestedWarning
 
 DELAYS = stream_id("delay", ("a", "b"))
 DROPS = stream_id("drop", ("a", "b"))
@@ -158,3 +160,13 @@ def test_many_choices_at_once_are_those_that_single_ones_would_be():
 
     assert one.choices(range(1_000), 24) == [other.choice(range(1_000)) for _ in range(24)]
     assert one.getrandbits64() == other.getrandbits64()
+
+
+def test_a_default_seed_draws_the_times_of_that_seed_and_no_loss() -> None:
+    calm = Scenario.named("duel").replace(drop=0, duplicate=0, fsync="uniform 1us 1ms", disks="on")
+    drawn = simulate(calm.replace(default_seed=7, drop=0.5), schedule=[])
+
+    assert drawn.digest == simulate(calm, seed=7).digest != simulate(calm, schedule=[]).digest
+    assert drawn.schedule == ()  # it is the same run if each choice is made singly
+    with pytest.warns(UntestedWarning, match="default_seed has no effect: the run has a seed"):
+        simulate(calm.replace(default_seed=7), seed=1)
