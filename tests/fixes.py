@@ -10,7 +10,7 @@ from shell import ROOT
 from experiments import one_screen_paxos, primary_backup
 from experiments.time_to_failure.run import BUGS, FILES, scenario_of
 from experiments.two_phase_commit import protocol as two_phase
-from paxos_des import Scenario
+from paxos_des import Node, Scenario
 from paxos_des.failure.verdict import replay_failure
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.mutants import MUTANTS
@@ -59,7 +59,7 @@ def stall(kind):
 STALLS = [
     kind
     for kind in vars(stalls).values()
-    if isinstance(kind, type) and kind.__module__ == "stalls" and kind.__base__.__name__ != "Node"
+    if getattr(kind, "__module__", "") == "stalls" and Node in kind.__mro__[2:]
 ]
 MISTAKES = [
     *(name for group in FILES for name in BUGS[group]),
