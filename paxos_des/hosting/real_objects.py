@@ -19,6 +19,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import compress
+from types import MemberDescriptorType
 from typing import Any
 
 from paxos_des.hosting.aliases import attributes_of
@@ -122,7 +123,9 @@ def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[
 
 
 def _is_handle(kind: type) -> bool:
-    return kind.__name__ in _HANDLES.get(str(getattr(kind, "__module__", "")), ())
+    names = [(str(getattr(one, "__module__", "")), one.__name__) for one in kind.__mro__]
+    is_simulated = any(module.startswith("paxos_des.") for module, _ in names)
+    return not is_simulated and any(name in _HANDLES.get(module, ()) for module, name in names)
 
 
 def _is_writable(file: Any, numbers: dict[int, int]) -> bool:
@@ -136,12 +139,24 @@ def _is_writable(file: Any, numbers: dict[int, int]) -> bool:
 def _store(owner: object, name: str, value: object) -> None:
     if issubclass(type(owner), type):
         type.__setattr__(owner, name, value)
+    elif name in _slots(owner):
+        object.__setattr__(owner, name, value)
     else:
         attributes_of(owner)[name] = value
 
 
+def _slots(owner: object) -> dict[str, Any]:
+    found = {}
+    for kind in type(owner).__mro__:
+        for name, slot in vars(kind).items() if "__slots__" in vars(kind) else ():
+            if type(slot) is MemberDescriptorType:
+                with suppress(AttributeError):  # it is empty
+                    found[name] = slot.__get__(owner)
+    return found
+
+
 def _attributes(owner: Any) -> Any:
-    return vars(owner) if issubclass(type(owner), type) else attributes_of(owner)
+    return vars(owner) if issubclass(type(owner), type) else attributes_of(owner) | _slots(owner)
 
 
 class _RealObjects:
@@ -151,7 +166,7 @@ class _RealObjects:
         self.opened = 0  # counts the files that were opened for writing
         self._searched: object = None  # what was open at the last search
         self._files: list[weakref.ref[Any]] = []
-        self._handles: list[tuple[weakref.ref[Any], str]] = []  # each an owner and an attribute
+        self._handles: list[tuple[Callable[[], Any], str]] = []  # owners and attributes
         self._undo = ExitStack()
 
     def protect(self) -> None:
@@ -179,6 +194,8 @@ class _RealObjects:
 
     def release(self) -> None:
         self._undo.close()
+        if self._searched is None:
+            self._handles = []
 
     @staticmethod
     def _put_back(owner: object, name: str, handle: _Handle) -> None:
@@ -194,8 +211,14 @@ class _RealObjects:
             for owner in owners:
                 for name, value in list(_attributes(owner).items()):
                     if _is_handle(type(value)):
-                        with suppress(TypeError):  # it has no weak references
-                            self._handles.append((weakref.ref(owner), name))
+                        self._handles.append((self._refer_to(owner), name))
+
+    def _refer_to(self, owner: object) -> Callable[[], Any]:
+        try:
+            return weakref.ref(owner)
+        except TypeError:  # it has no weak references, so the next run has to search again
+            self._searched = None
+            return lambda: owner
 
 
 REAL_OBJECTS = _RealObjects()
