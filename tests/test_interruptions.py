@@ -3,6 +3,7 @@
 import _thread
 import asyncio
 import bdb
+import gc
 import os
 import signal
 import subprocess
@@ -22,6 +23,7 @@ from paxos_des.explore.exploration import explore
 from paxos_des.failure import Failure
 from paxos_des.failure.verdict import replay_failure
 from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.hosting.process_settings import SETTINGS
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.scenario.user_code import hash_of
 from paxos_des.shrink.shrink import shrink
@@ -67,6 +69,7 @@ def arm():
     Trigger.left = -1
     signal.signal(signal.SIGUSR1, before)
     assert time.time is clock
+    assert gc.isenabled()
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
 
@@ -248,6 +251,47 @@ def test_a_signal_while_the_guard_is_set_up_leaves_nothing_replaced(arm, monkeyp
         with pytest.raises(TimeoutError):
             simulate(scenario_of(Plain))
         assert sys.stdout is stream
+
+
+def pull_before(monkeypatch, step):
+    real = getattr(SETTINGS, step)
+    monkeypatch.setattr(SETTINGS, step, lambda *arguments: (Trigger.pull(), real(*arguments))[1])
+
+
+@pytest.mark.parametrize("step", ["save", "restore"])
+def test_a_signal_while_the_process_is_changed_leaves_it_as_it_was(arm, monkeypatch, step):
+    class Changes(Program):
+        packages = ()
+
+        def main(self):
+            os.environ["SET_BY_A_NODE"] = "yes"
+
+    pull_before(monkeypatch, step)
+    arm(TimeoutError())
+    with pytest.raises(TimeoutError):
+        simulate(Scenario(protocol=Changes, requests=0, horizon="1ms"))
+    assert "SET_BY_A_NODE" not in os.environ
+
+
+@pytest.mark.parametrize("step", ["save", "restore"])
+def test_a_signal_in_a_late_cleanup_leaves_the_process_as_it_was(arm, monkeypatch, step):
+    live, lost = LiveCluster(Scenario(protocol=Hosted, nodes=1, requests=0)), []
+    live.advance(1)
+    pull_before(monkeypatch, step)
+    monkeypatch.setattr(sys, "unraisablehook", lambda one: lost.append(one.exc_type))
+    arm(TimeoutError())
+    del live
+    gc.collect()
+    assert lost == [TimeoutError]  # as from any `__del__`
+
+
+def test_a_handler_has_the_real_clock_while_ended_nodes_are_freed(arm, monkeypatch):
+    monkeypatch.setattr("paxos_des.hosting.process.FREE_EVERY", 0)
+    monkeypatch.setattr("paxos_des.hosting.process.free_remains", Trigger.pull)
+    seen = []
+    arm(lambda *_: seen.append(time.time()))
+    assert simulate(scenario_of(Hosted)).verdict == "ok"
+    assert len(seen) == 1
 
 
 class Fails(Plain):

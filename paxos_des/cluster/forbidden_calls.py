@@ -12,15 +12,14 @@ import time
 import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from contextvars import ContextVar
 from functools import wraps
 from types import ModuleType
 from typing import Any
 
 from paxos_des.scenario.user_code import user_modules
+from paxos_des.support.signals import IN_SIGNAL_HANDLER
 
 DIFFERS = "gives another result in each run"
-IN_SIGNAL_HANDLER = ContextVar("in_signal_handler", default=False)
 _RANDOM = "self.random, which the seed of the run determines"
 _CLOCK = "self.now, the simulated time in seconds"
 _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (

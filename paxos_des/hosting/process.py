@@ -4,7 +4,7 @@ import atexit
 import gc
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, NoReturn
 
@@ -21,6 +21,7 @@ from paxos_des.hosting.gaps import RUNNING, Abandoned
 from paxos_des.hosting.known_calls import watch_real_calls
 from paxos_des.hosting.process_settings import SETTINGS, Values
 from paxos_des.hosting.standard_library import FUNCTIONS
+from paxos_des.support.signals import Signals
 
 FREE_EVERY = 32
 """After so many lives have left objects with finalizers, a full collection frees them."""
@@ -60,22 +61,30 @@ class _Process:
 PROCESS = _Process()
 
 
-@contextmanager
-def whole_run() -> Iterator[None]:
-    """Pause the garbage collector, and keep the replaced functions of the standard library between
-    events. Changing them all for each event would take a seventh of the time.
-    """
-    was_collecting = gc.isenabled()
-    gc.disable()
-    try:
+class _WholeRun:
+    def __enter__(self) -> None:
+        self._was_collecting = gc.isenabled()
+        gc.disable()
         with ONE_AT_A_TIME:
             PROCESS.enter({})
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            with ONE_AT_A_TIME:
+                PROCESS.leave()
+        finally:
+            if self._was_collecting:
+                gc.enable()
+
+
+@contextmanager
+def whole_run(stop: Callable[[], object] = bool) -> Iterator[None]:
+    """Pause the garbage collector, and keep the replaced functions of the standard library between
+    events. Changing them all for each event would take a seventh of the time. For `stop`, see
+    `Signals`.
+    """
+    with Signals(stop), _WholeRun():
         yield
-    finally:
-        with ONE_AT_A_TIME:
-            PROCESS.leave()
-        if was_collecting:
-            gc.enable()
 
 
 class _NoSystem:

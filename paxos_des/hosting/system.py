@@ -24,6 +24,7 @@ from paxos_des.hosting.process_settings import Values, loggers, own_context
 from paxos_des.hosting.sockets import SocketTable
 from paxos_des.hosting.standard_library import CLASSES, FUNCTIONS, NodeRandom
 from paxos_des.hosting.time_functions import ProgramClock
+from paxos_des.support.signals import Signals
 
 if TYPE_CHECKING:
     from paxos_des.hosting.program import Program
@@ -142,7 +143,7 @@ class System:
         """Let the library clean up without any effect, after a crash or at the end of the run."""
         if not self.has_ended and RUNNING.system is None and not sys.is_finalizing():
             self.has_ended = self.remains.has_ended = True
-            with self, quiet_finalizers():
+            with Signals(), self, quiet_finalizers():  # it may be long after the run
                 self.context.run(self.loop.end_tasks)
                 self.modules.clear()
                 for handler in self.log_handlers:  # all nodes share the loggers

@@ -154,7 +154,7 @@ class Simulation:
             return nullcontext()
         from paxos_des.hosting.process import whole_run  # noqa: PLC0415 - few runs need it
 
-        return whole_run()
+        return whole_run(self.env.stop)
 
     def guarded(self) -> AbstractContextManager[None]:
         """Return the context for anything that runs code of the protocol: see `Guard`."""

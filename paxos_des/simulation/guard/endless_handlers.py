@@ -9,7 +9,8 @@ from typing import Literal, NamedTuple
 
 from paxos_des.errors import describe_call
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.simulation.guard.frames import loop_line, package_of, users_frames
+from paxos_des.simulation.guard.frames import loop_line, users_frames
+from paxos_des.support.signals import package_of
 
 SAMPLES_MIN = 5
 """One long pause, such as a garbage collection, is no endless loop."""

@@ -12,6 +12,7 @@ from paxos_des.names import NodeId
 from paxos_des.sim import network, processes, trace
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.node_process import NodeProcess
+from paxos_des.support.signals import package_of
 
 _PACKAGE = f"{Path(__file__).parents[2]}{os.sep}"
 HANDLER_CALLERS: list[CodeType] = []
@@ -36,10 +37,6 @@ def handler_stack(frame: FrameType | None) -> list[FrameType]:
         frames.append(frame)
         frame = frame.f_back
     return frames[:depth][::-1]
-
-
-def package_of(frame: FrameType) -> str:
-    return str(frame.f_globals.get("__name__")).partition(".")[0]
 
 
 def users_frames(frames: Sequence[FrameType]) -> list[FrameType]:

@@ -11,7 +11,7 @@ from contextvars import ContextVar
 from threading import get_ident
 
 from paxos_des.cluster.cluster import Cluster, prepare
-from paxos_des.cluster.forbidden_calls import IN_SIGNAL_HANDLER, forbidden_calls
+from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import RunawayError, describe_call
 from paxos_des.names import NodeId
 from paxos_des.sim.describe import format_duration
@@ -25,10 +25,10 @@ from paxos_des.simulation.guard.frames import (
     users_frames,
 )
 from paxos_des.simulation.guard.node_output import NodeOutput
-from paxos_des.simulation.guard.signals import Signals
 from paxos_des.simulation.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.simulation.guard.unwinding import Unwinding
 from paxos_des.simulation.guard.watchdog import WATCHDOG, raise_in
+from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals
 
 STALLED_S = 0.25
 """The CPU time of one event after which the stack of a hosted library is sampled."""

@@ -8,7 +8,8 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import Any, TextIO
 
-from paxos_des.simulation.guard.frames import handler_stack, is_adding_event, package_of
+from paxos_des.simulation.guard.frames import handler_stack, is_adding_event
+from paxos_des.support.signals import package_of
 
 Label = Callable[[], str | None]
 """Returns the label of the node that runs: empty if none does, None if its output is not wanted."""

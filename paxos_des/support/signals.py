@@ -7,15 +7,13 @@ clocks, and the node could catch its exception, or fail because of it.
 import _signal  # type: ignore[import-not-found] # `signal` takes ten times as long, for its enums
 import sys
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable
+from contextvars import ContextVar
 from functools import partial
 from traceback import walk_stack
 from types import FrameType
 
-from paxos_des.cluster.forbidden_calls import IN_SIGNAL_HANDLER
-from paxos_des.simulation.guard.frames import package_of
-
+IN_SIGNAL_HANDLER = ContextVar("in_signal_handler", default=False)
 _NUMBERS: tuple[int, ...] = tuple(_signal.valid_signals())
 _SWITCHES = frozenset(("__enter__", "__exit__", "enter", "leave"))
 """Methods of this package that replace functions and streams. They must not be left half done."""
@@ -26,7 +24,7 @@ class Signals:
     `stop` is called when there is one.
     """
 
-    def __init__(self, stop: Callable[[], object]) -> None:
+    def __init__(self, stop: Callable[[], object] = bool) -> None:
         self.error: BaseException | None = None
         self._stop = stop
         self._replaced: list[tuple[int, object, object]] = []
@@ -67,8 +65,7 @@ class Signals:
         )
         token = IN_SIGNAL_HANDLER.set(True)
         try:
-            with nullcontext() if must_wait else _outside_of_library():
-                handler(number, frame)
+            _call_outside_of_library(partial(handler, number, frame), is_switching=must_wait)
         except BaseException as error:
             if not self._replaced or (not must_wait and _is_at_prompt(stack)):
                 raise
@@ -80,21 +77,26 @@ class Signals:
             IN_SIGNAL_HANDLER.reset(token)
 
 
+def package_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
 def _is_at_prompt(stack: list[FrameType]) -> bool:
     """Return whether a debugger waits for a command. There, Ctrl-C only ends that command."""
     return any(one.f_code.co_name == "interaction" and package_of(one) == "pdb" for one in stack)
 
 
-@contextmanager
-def _outside_of_library() -> Iterator[None]:
-    """Use real clocks and files for a time, if a hosted library runs."""
+def _call_outside_of_library(call: Callable[[], object], *, is_switching: bool) -> None:
+    """Use real clocks and files for a call, if a hosted library runs."""
     gaps = sys.modules.get("paxos_des.hosting.gaps")  # few runs import it
     system = getattr(getattr(gaps, "RUNNING", None), "system", None)
-    if system is None:
-        yield
-        return
-    system.leave()
-    try:
-        yield
-    finally:
-        system.enter()
+    if gaps is None or system is None:
+        call()
+    elif is_switching:
+        gaps.outside_node(call)
+    else:
+        system.leave()
+        try:
+            call()
+        finally:
+            system.enter()
