@@ -162,6 +162,7 @@ def _free_keys(scale: Scale) -> Strategies:
         "retransmit_timeout_us": time(50, 10, 10_000),
         "request_timeout_us": time(100, 10, 10_000),
         "retry_jitter": _mostly(0, 0.1, 1),
+        "default_seed": _mostly(None, 0, 5),
         "gap_timeout_us": time(50, 10, 10_000),
         "catch_up_interval_us": time(50, 10, 10_000),
         "catch_up_batch": _mostly(500, 1, 2, 10**6),

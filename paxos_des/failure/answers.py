@@ -11,7 +11,7 @@ from itertools import chain
 
 from paxos_des.errors import InputError, NotSimulatedError
 from paxos_des.failure.failure import Failure
-from paxos_des.failure.fairness import without_faults
+from paxos_des.failure.fairness import calm_scenario
 from paxos_des.simulation.run import Run
 
 SEEDS = 3
@@ -47,7 +47,7 @@ def calm_runs(failure: Failure, checks: tuple[str, ...] | None = None) -> Iterat
     """Yield runs of the scenario in which a failure was found, without its faults."""
     found = failure.original or failure
     # Only with an original is it known that the check could judge beside the failed nodes.
-    scenario = without_faults(found.scenario, heals=failure.original is not None)
+    scenario = calm_scenario(found.scenario, heals=failure.original is not None)
     requests = min(scenario.requests, REQUESTS_PER_CLIENT * scenario.clients)
     scenario = scenario.replace(requests=requests, horizon_us=max(scenario.horizon_us, 10**7))
     operations = tuple(one for one in found.schedule if one.key.kind == "operation")

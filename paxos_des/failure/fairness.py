@@ -185,7 +185,7 @@ class Fairness:
     def _fails_without_faults(self, scenario: Scenario, schedule: Schedule = ()) -> bool:
         """Return whether a scenario fails by itself, with the requests of a schedule."""
         operations = tuple(one for one in schedule if one.key.kind == "operation")
-        return self._fails(without_faults(scenario), operations, None)
+        return self._fails(calm_scenario(scenario), operations, None)
 
     def _fails_with_control(self, scenario: Scenario, schedule: Schedule) -> bool:
         with suppress(InputError):
@@ -194,7 +194,7 @@ class Fairness:
         return False
 
 
-def without_faults(scenario: Scenario, *, heals: bool = True) -> Scenario:
+def calm_scenario(scenario: Scenario, *, heals: bool = True) -> Scenario:
     """Return a scenario without faults. With `heals`, no node is failed from the start, either."""
     faults = [one for one in scenario.faults if one.kind == "request"]
     if heals and scenario.failed_names:
