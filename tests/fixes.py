@@ -17,6 +17,7 @@ from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.paxos_2009 import with_bugs
 from paxos_des.mutants.paxos_2009.checks import LearnedInTime
 from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.scenario.protocols import register
 
 FAILOVER = {
@@ -41,9 +42,18 @@ def _twin_of_2009(*, has_deadline):
     return twin.name
 
 
+@cache
+def _twin_with_links(acceptors_talk):
+    if acceptors_talk == MULTI_PAXOS.acceptors_talk:
+        return MULTI_PAXOS.name
+    twin = MULTI_PAXOS.replace(f"correct-{acceptors_talk}", acceptors_talk=acceptors_talk)
+    register(twin)
+    return twin.name
+
+
 def mutant(name):
     found = MUTANTS[name]
-    twin = "multi-paxos"
+    twin = _twin_with_links(found.protocol.acceptors_talk)
     if found.group == "paxos-2009":
         twin = _twin_of_2009(has_deadline=found.check == LearnedInTime.name)
     return Bug(found.scenario, twin, found.check)

@@ -1,55 +1,51 @@
 """Tells a fix from code that only stops answering, which violates no safety check either.
 
-A correct protocol may wait for ever under the faults of a failure. So each kind of operation only
-has to be answered in some run, if need be in one without faults.
+A correct protocol may wait for ever under the faults of a failure, for example if it never resends.
+So it is only asked for answers in runs without loss, and only for those that it gave with the bug.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 
-from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.failure.failure import Failure
 from paxos_des.failure.fairness import calm_scenario
+from paxos_des.failure.size_limits import fault_of
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.simulation.run import Run
 
 SEEDS = 3
-"""Number of runs without faults."""
-REQUESTS_PER_CLIENT = 30
+"""An answer has to come in one of so many runs."""
+REQUESTS_PER_CLIENT = 10
 """They have at most so many requests."""
-_NEVER_ANSWERED = "never answered"
-"""In `found`, the kinds of operation that had no answer with the bug, either."""
+RESTART_US, REQUEST_US, END_US = 3_000_000, 5_000_000, 15_000_000
+"""When a cluster is idle and nodes restart, when clients ask again, and when such a run ends."""
+_CRASHES = ("crash", "crash-loop", "power-loss")
+_NO_ANSWER = "no answer to"
+"""In `found`, what had no answer with the bug, either."""
+_MOST, _AFTER_RESTART = "most requests", "requests after a restart"
 
 
-def unanswered_kinds(failure: Failure, run: Run) -> list[str]:
-    """Return the kinds of operation that clients send in a run of the failure, and that get no
-    answer in any run, although they did with the bug.
-    """
-    excused = failure.found.get(_NEVER_ANSWERED)
-    kinds = _kinds(run, "invoke") - set(map(str, excused) if type(excused) is list else ())
-    return _never_answered(kinds, chain((run,), calm_runs(failure)))
+def unanswered(failure: Failure) -> list[str]:
+    """Return in words what gets no answer any more."""
+    excused = failure.found.get(_NO_ANSWER)
+    return _unanswered(failure, excused if type(excused) is list else [])
 
 
 def with_unanswered_noted(failure: Failure) -> Failure:
-    """Return a failure that notes which kinds of operation its protocol does not answer anyway."""
+    """Return a failure that notes what its protocol does not answer, although it raises nothing."""
     with suppress(InputError, NotSimulatedError):
-        calm = calm_runs(failure, checks=())
-        first = next(calm)
-        if first.first_violation is None:  # after an exception, nothing is answered
-            kinds = _kinds(first, "invoke") | _kinds(failure.replay("nothing"), "invoke")
-            if never := _never_answered(kinds, chain((first,), calm)):
-                return replace(failure, found=failure.found | {_NEVER_ANSWERED: never})
+        if missing := _unanswered(failure, []):
+            return replace(failure, found=failure.found | {_NO_ANSWER: missing})
     return failure
 
 
-def calm_runs(failure: Failure, checks: tuple[str, ...] | None = None) -> Iterator[Run]:
-    """Yield runs of the scenario in which a failure was found, without its faults."""
-    found = failure.original or failure
-    # Only with an original is it known that the check could judge beside the failed nodes.
-    scenario = calm_scenario(found.scenario, heals=failure.original is not None)
-    requests = min(scenario.requests, REQUESTS_PER_CLIENT * scenario.clients)
-    scenario = scenario.replace(requests=requests, horizon_us=max(scenario.horizon_us, 10**7))
+def calm_runs(failure: Failure, checks: tuple[str, ...] = ()) -> Iterator[Run]:
+    """Yield runs of the scenario in which a failure was found, without its faults and losses."""
+    scenario, found = _calm_scenario_of(failure), failure.original or failure
     operations = tuple(one for one in found.schedule if one.key.kind == "operation")
     for seed in range(SEEDS):
         yield failure.simulate(
@@ -57,24 +53,79 @@ def calm_runs(failure: Failure, checks: tuple[str, ...] | None = None) -> Iterat
         )
 
 
-def _never_answered(kinds: set[str], runs: Iterable[Run]) -> list[str]:
-    for run in runs if kinds else ():
-        kinds = kinds - _kinds(run, "ok")
+def _calm_scenario_of(failure: Failure) -> Scenario:
+    found = (failure.original or failure).scenario
+    # Only with an original is it known that the check could judge beside the failed nodes.
+    return calm_scenario(found, heals=failure.original is not None).replace(
+        requests=min(found.requests, REQUESTS_PER_CLIENT * found.clients),
+        drop=0,
+        horizon_us=max(found.horizon_us, END_US),
+    )
+
+
+def _unanswered(failure: Failure, excused: list[object]) -> list[str]:
+    scenario = failure.scenario
+    if not (scenario.requests and scenario.definition.client_habits.gets_answers):
+        return []
+    calm = calm_runs(failure)
+    first = next(calm)
+    asked = {_kind_of(one.operation) for one in first.client_history} | {_MOST}
+    missing = {one for one in asked if one not in excused}
+    for run in chain((first,), calm):
         # With `learned`, a scenario asks for values to be learned, and not for answers.
-        if not kinds or (run.finished and run.scenario.stop_when == "learned"):
+        if run.first_violation or (run.finished and run.scenario.stop_when == "learned"):
             return []
-    return sorted(kinds)
+        answered = [one for one in run.client_history if one.type == "ok"]
+        missing -= {_kind_of(one.operation) for one in answered} - {_MOST}
+        if 2 * len(answered) >= run.scenario.requests:
+            missing.discard(_MOST)
+        if not missing:
+            break
+    if _AFTER_RESTART not in excused and not _answers_after_restart(failure):
+        missing.add(_AFTER_RESTART)
+    return sorted(missing)
 
 
-def _kinds(run: Run, event: str) -> set[str]:
-    if not run.scenario.definition.client_habits.gets_answers:
-        return set()
-    return {_kind_of(one.operation) for one in run.client_history if one.type == event}
+def _answers_after_restart(failure: Failure) -> bool:
+    """Return whether a cluster still answers when the nodes that crash in a failure have restarted,
+    one after another, while no request was open.
+    """
+    roles, scenario = failure.scenario.roles, _calm_scenario_of(failure)
+    crashed = {
+        name
+        for fault in (*failure.scenario.faults, *map(fault_of, failure.schedule))
+        if fault is not None and fault.kind in _CRASHES
+        for name in roles.nodes(fault, roles.leaders[-1])
+    }
+    names = [name for name in scenario.roles.servers if name in crashed]
+    if not names:
+        return True
+    gap_us = (REQUEST_US - RESTART_US) // len(names)
+    faults = (
+        *(one for one in scenario.faults if one.kind != "request"),
+        *(
+            Fault(RESTART_US + place * gap_us, "crash", (name,), duration_us=1_000)
+            for place, name in enumerate(names)
+        ),
+        *(Fault(REQUEST_US, "request", (name,)) for name in scenario.client_names),
+    )
+    scenario = scenario.replace(
+        requests=min(scenario.requests, scenario.clients),
+        faults=faults,
+        stop_when="horizon",
+        horizon_us=END_US,
+    )
+    for seed in range(SEEDS):
+        run = failure.simulate(scenario, (), seed=seed, checks=(), record="nothing")
+        history = run.client_history
+        if run.first_violation or any(it.type == "ok" and it.at_us > REQUEST_US for it in history):
+            return True
+    return False
 
 
 def _kind_of(operation: object) -> str:
-    """Return the name of an operation, such as `get` for `("get", "k1")`, or else `request`."""
+    """Return the name of an operation in quotes, such as `'get'` for `("get", "k1")`."""
     if hasattr(operation, "_fields"):
-        return type(operation).__name__
+        return repr(type(operation).__name__)
     first = operation[0] if isinstance(operation, tuple | list) and operation else operation
-    return first if isinstance(first, str) and first.isalpha() else "request"
+    return short_repr(first) if isinstance(first, str) and first.isalpha() else _MOST

@@ -9,7 +9,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, is_final_check
 from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outside, short_repr
-from paxos_des.failure.answers import calm_runs, unanswered_kinds
+from paxos_des.failure.answers import calm_runs, unanswered
 from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 from paxos_des.failure.possible_runs import is_possible
@@ -202,10 +202,10 @@ def _why_undecided(failure: Failure, run: Run) -> str | None:
     calm = () if _has_deadline(failure) else calm_runs(failure, (check, "something-chosen"))
     if not any(_has_passed(one, check) for one in chain((run,), calm)):
         return f"{check} is no longer violated, but it had nothing to judge"
-    if not _has_deadline(failure) and (kinds := unanswered_kinds(failure, run)):
+    if failure.check != "liveness" and (missing := unanswered(failure)):
         return (
-            f"{check} is no longer violated, but clients get no answer to "
-            f"{' or '.join(map(short_repr, kinds))}, not even in runs without faults"
+            f"{check} is no longer violated, but clients get no answer to {' or '.join(missing)}, "
+            "although no message is lost"
         )
     return None
 

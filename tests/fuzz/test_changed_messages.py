@@ -118,6 +118,34 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
 
 
 @pytest.mark.slow
+def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
+    crashes = ("--set", "nodes=1", "--set", "requests=30", "--set", "nemesis.kinds=['crash']")
+    replay = replay_after("Store", {}, *crashes)
+    stored = {
+        "self.value = None": 'self.value = self.storage.get("value")',
+        "self.value = 1": 'self.value = self.storage["value"] = 1',
+    }
+    restarts = "    def on_restart(self):\n        self.on_request = lambda _: None\n\n"
+    mute = {"    model = register\n\n": f"    model = register\n\n{restarts}"}
+    early = {
+        'if self.name != "node-0":': "if request.number > 1:\n            pass\n        elif False:"
+    }
+
+    assert replay(stored)[0] == 0
+    for change, what in ((mute, "requests after a restart"), (stored | early, "most requests")):
+        code, said = replay(change)
+        assert (code, f"no answer to {what}" in " ".join(said.split())) == (3, True), said
+
+
+@pytest.mark.slow
+def test_what_had_no_answer_with_the_bug_needs_none_after_the_fix(replay_after):
+    silent = {"class Lease(Node):": "class Lease(Node):\n    def on_request(self, _): ..."}
+    replay = replay_after("Lease", silent, *QUIET, "--set", "horizon=1s")
+
+    assert replay({**silent, "(0.19, 0.30)": "(0.21, 0.30)"})[0] == 0
+
+
+@pytest.mark.slow
 def test_an_override_does_not_undo_a_fix_of_a_timeout(replay_after):
     replay = replay_after("Lease", {}, *IDLE)
 
