@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import chain
 
 from paxos_des.errors import InputError, NotSimulatedError, short_repr
-from paxos_des.failure.failure import Failure
+from paxos_des.failure.failure import NO_ANSWER, Failure
 from paxos_des.failure.fairness import calm_scenario
 from paxos_des.failure.size_limits import fault_of
 from paxos_des.scenario.faults import Fault
@@ -24,14 +24,12 @@ REQUESTS_PER_CLIENT = 10
 RESTART_US, REQUEST_US, END_US = 3_000_000, 5_000_000, 15_000_000
 """When a cluster is idle and nodes restart, when clients ask again, and when such a run ends."""
 _CRASHES = ("crash", "crash-loop", "power-loss")
-_NO_ANSWER = "no answer to"
-"""In `found`, what had no answer with the bug, either."""
 _MOST, _AFTER_RESTART = "most requests", "requests after a restart"
 
 
 def unanswered(failure: Failure) -> list[str]:
     """Return in words what gets no answer any more."""
-    excused = failure.found.get(_NO_ANSWER)
+    excused = failure.found.get(NO_ANSWER)
     return _unanswered(failure, excused if type(excused) is list else [])
 
 
@@ -39,7 +37,7 @@ def with_unanswered_noted(failure: Failure) -> Failure:
     """Return a failure that notes what its protocol does not answer, although it raises nothing."""
     with suppress(InputError, NotSimulatedError):
         if missing := _unanswered(failure, []):
-            return replace(failure, found=failure.found | {_NO_ANSWER: missing})
+            return replace(failure, found=failure.found | {NO_ANSWER: missing})
     return failure
 
 

@@ -74,7 +74,8 @@ class Failure:
     digest
         The digest of the run, which ends with the violation.
     found
-        How the failure was found (`seed`, `strategy`, …), for people to read.
+        How the failure was found (`seed`, `strategy`, …), for people to read. A replay reads only
+        what it notes about timers and missing answers.
     core
         The events that are enough to cause the violation, in order; None if it was not computed.
     original
@@ -297,6 +298,10 @@ class Failure:
 
 _ANY_TIMES = {"timers": "at any time"}
 """In `found`, it says that an override has moved a timer out of its range."""
+NO_ANSWER = "no answer to"
+"""In `found`, what had no answer with the bug, either: see `answers`."""
+NOTES = (*_ANY_TIMES, NO_ANSWER)
+"""The keys of `found` that a replay reads."""
 
 
 def _keep_ranges(cluster: Cluster) -> None:

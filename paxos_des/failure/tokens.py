@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 
 from paxos_des.errors import FailureError
-from paxos_des.failure.failure import Failure
+from paxos_des.failure.failure import NOTES, Failure
 from paxos_des.scenario.scenario import Scenario
 
 PREFIX = "px1-"
@@ -25,9 +25,10 @@ def is_token(name: object) -> bool:
     return str(name).startswith(PREFIX)
 
 
-def token_of(failure: Failure, length_max: int = TOKEN_MAX) -> str | None:
+def token_of(failure: Failure, length_max: int | None = None) -> str | None:
     """Return the token of a failure; None if it would be too long."""
-    bare = replace(failure, message="", time_us=0, found={}, core=None, original=None)
+    notes = {key: note for key, note in failure.found.items() if key in NOTES}
+    bare = replace(failure, message="", time_us=0, found=notes, core=None, original=None)
     document = bare.to_dict(has_words=False)
     for override in document["schedule"]:
         del override["says"]
@@ -36,7 +37,7 @@ def token_of(failure: Failure, length_max: int = TOKEN_MAX) -> str | None:
     compressor = zlib.compressobj(9, zdict=_dictionary())
     compressed = compressor.compress(msgspec.msgpack.encode(document)) + compressor.flush()
     token = PREFIX + urlsafe_b64encode(compressed).decode().rstrip("=")
-    return token if len(token) <= length_max else None
+    return token if len(token) <= (length_max or TOKEN_MAX) else None
 
 
 def _remove_new_defaults(keys: dict[str, object]) -> None:

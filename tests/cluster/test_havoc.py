@@ -1,6 +1,7 @@
 """Faults happen and are undone: one by one, over each other, by name and all at once."""
 
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import msgspec
@@ -72,6 +73,7 @@ class FakeMachine:
         self._stage = stage
         self.name = name
         self.disk, self.clock = FakeDisk(stage, name), FakeClock(stage, name)
+        self.stable_storage = SimpleNamespace(disk=self.disk, crashes_when="now")
 
     def crash(self, when: str) -> None:
         self._stage.note("crash", self.name, *(() if when == "now" else (when,)))
