@@ -26,20 +26,23 @@ def is_trial() -> bool:
     return is_in_test() and not _context().is_final
 
 
-def after_example(on_pass: Callable[[], object], on_failure: Callable[[], object]) -> None:
+def after_example(
+    on_pass: Callable[[], object], on_failure: Callable[[BaseException], object]
+) -> None:
     """Call a function when the test has passed or failed this example, unless it rejects it. An
     exception in `on_pass` fails the example.
     """
     outer = sys.exception()
     rejection = sys.modules["hypothesis.errors"].UnsatisfiedAssumption
+    failures = sys.modules["hypothesis.core"].failure_exceptions_to_catch()  # also `pytest.fail`
 
     def call() -> None:
         __tracebackhide__ = True
         error = sys.exception()
         if error is outer:
             on_pass()
-        elif isinstance(error, Exception) and not isinstance(error, rejection):
-            on_failure()
+        elif error is not None and isinstance(error, failures) and not isinstance(error, rejection):
+            on_failure(error)
 
     _context().tasks.append(call)
 

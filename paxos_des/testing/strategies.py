@@ -84,8 +84,17 @@ def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run
         if violation.check == "no-exceptions" and not isinstance(run, SmallestRun):
             note(f"The run ended with an exception in {violation.message}")
     run._used.clear()
-    after_example(partial(_on_pass, run, tally), tally.add_failure)
+    after_example(
+        partial(_on_pass, run, tally), partial(_on_failure, run, tally, is_shown=not is_trial())
+    )
     return run
+
+
+def _on_failure(run: "DrawnRun", tally: Tally, error: BaseException, *, is_shown: bool) -> None:
+    """Add the details of a violation to a test's own error, in the example that is shown."""
+    tally.add_failure()
+    if is_shown and not isinstance(error, SafetyViolation) and run.first_violation is not None:
+        error.add_note(f"In this run, {SafetyViolation(run, run.first_violation)}")
 
 
 def _on_pass(run: "DrawnRun", tally: Tally) -> None:
