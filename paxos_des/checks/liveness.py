@@ -3,7 +3,7 @@
 When it is violated, its message says what the nodes wait for, and what they repeat.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
@@ -73,6 +73,8 @@ class WaitGraph:
 
     def change_state(self, node: NodeId, event: str) -> None:
         """Note an event that stops a node, or that ends one of the reasons why it does not run."""
+        if event == "crash":
+            self.beliefs.pop(node, None)
         ended = "paused" if event == "crash" else _ENDS.get(event)
         reasons = [one for one in self._reasons.get(node, ()) if one != ended]
         if event in _DOWN:
@@ -85,6 +87,14 @@ class WaitGraph:
         else:
             self.down.pop(node, None)
 
+    def keep_clients(self, waiting: Container[NodeId]) -> None:
+        """Forget whom the other clients have asked, and those that do not run."""
+        self.asked = {
+            client: node
+            for client, node in self.asked.items()
+            if client in waiting and client not in self.down
+        }
+
     def updates(self) -> Mapping[type, Callable[[Any], bool]]:
         """Return observers of further entries. Each returns whether the state has changed."""
         return {}
@@ -96,7 +106,8 @@ class WaitGraph:
     def describe(self, _: Mapping[NodeId, LearnedPrefix], /) -> str:
         nodes = (f"{name} {state}" for name, state in self.down.items())
         asked = (f"{client} asks {node}" for client, node in sorted(self.asked.items()))
-        return f"{'; '.join((*nodes, *asked))}."
+        said = "; ".join((*nodes, *asked))
+        return f"{said}." if said else ""
 
 
 _FAULTS = (*STOPS, *CONTINUES, NemesisEvent)
@@ -198,7 +209,8 @@ class Liveness(Check):
             self._is_unknown = True
         elif missed is not None:
             doing = missed.doing or self._describe_activity(missed, end_us)
-            reasons = f"{self._waiting.describe(self._learned)} {doing}"
+            self._waiting.keep_clients({entry.node for entry in self._open.values()})
+            reasons = f"{self._waiting.describe(self._learned)} {doing}".lstrip()
             self.violate(missed.due_us, f"{missed.message}. {reasons}", *missed.evidence)
 
     def _describe_activity(self, missed: _Missed, now_us: int) -> str:

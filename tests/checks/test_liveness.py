@@ -133,3 +133,36 @@ def test_the_message_says_what_the_nodes_wait_for() -> None:
         assert verdict_at(story, 5_000) == "violated", tell.__name__
         for said in sentences:
             assert said in story.message("liveness"), tell.__name__
+
+
+def test_a_leader_forgets_the_primary_when_it_crashes() -> None:
+    story = asked()
+    for leader in LEADERS:
+        story.primary(leader, leader)
+    story.fault(CrashEvent, L1)
+    story.fault(RestartEvent, L1)
+    story.send("client-0", L1, Request(X))
+
+    assert verdict_at(story, 5_000) == "violated"
+    said = f"The primary is {L0}, and client-0 asks {L1}, which takes nobody for the primary."
+    assert said in story.message("liveness")
+
+
+def test_a_duel_names_also_a_leader_without_a_ballot() -> None:
+    story = asked()
+    for leader in LEADERS:
+        story.primary(leader, leader)
+    story.send(L0, ACCEPTORS[0], Prepare(Ballot(1, 0), slot=0))
+
+    assert verdict_at(story, 5_000) == "violated"
+    assert f"duel: {L0} in ballot (1, 0), {L1}." in story.message("liveness")
+
+
+def test_only_a_client_with_an_open_request_is_said_to_ask() -> None:
+    story = asked()
+    client_asks_another(story)
+    story.send("client-1", L0, Request(command(1)))
+
+    assert verdict_at(story, 5_000) == "violated"
+    assert "client-0 asks" in story.message("liveness")
+    assert "client-1" not in story.message("liveness")

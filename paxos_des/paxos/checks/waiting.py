@@ -60,9 +60,8 @@ class LeaderWaitGraph(WaitGraph):
             return f"There is no primary: {', '.join(waiting)}."
         if len(primaries) > 1:
             ballots = ", ".join(
-                f"{name} in ballot {tuple(self.ballots[name])}"
+                f"{name} in ballot {tuple(self.ballots[name])}" if name in self.ballots else name
                 for name in primaries
-                if name in self.ballots
             )
             return f"Several leaders take themselves for the primary, and duel: {ballots}."
         return self._describe_under(primaries[0], learned)
@@ -77,10 +76,15 @@ class LeaderWaitGraph(WaitGraph):
         if stalled:
             return f"A slot is stalled: {'; '.join(stalled)}."
         misdirected = [
-            f"{client} asks {leader}, which takes {self.beliefs.get(leader)} for the primary"
+            f"{client} asks {leader}, which {self._describe_belief(leader)}"
             for client, leader in sorted(self.asked.items())
             if leader != primary
         ]
         if misdirected:
             return f"The primary is {primary}, and {'; '.join(misdirected)}."
         return f"All nodes wait for {primary}, which is the primary."
+
+    def _describe_belief(self, leader: NodeId) -> str:
+        if leader in self.down:
+            return "is down"
+        return f"takes {self.beliefs.get(leader, 'nobody')} for the primary"
