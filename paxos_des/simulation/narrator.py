@@ -47,6 +47,7 @@ _STATE_AFTER = {
     "pause": "paused", "fail": "failed",
 }  # fmt: skip
 _ENDED_BY = {"restart": "down", "resume": "paused", "heal": "failed"}
+_ENDING = {state: event for event, state in _ENDED_BY.items()}
 _INSTANT = ("reset", "clock-jump", "request", "heal-all", "heal-link", "release", *_ENDED_BY)
 _END_OF_LINK = {"cut": "heal", "partition": "heal", "hold": "release"}
 _ADDED_BY = {"fsync": "disk-latency", "cost": "slow"}
@@ -279,11 +280,35 @@ class Narrator:
                 clauses.append(f"; there is no such crash of {join_names(nodes)} up to {until}")
             elif span is None:
                 clauses.append(f"; this has no effect on {join_names(nodes)}")
+            elif span[0] == span[1]:
+                ending, time = _ENDING[state], self._end_in_words(span[0])
+                ending += "s" if len(nodes) == 1 else ""
+                if waits:
+                    crash = "crashes" if len(nodes) == 1 else "crash"
+                    clauses.append(f"; {who} {crash} and at once {ending} at {time}")
+                else:
+                    clauses.append(f"; {who} {ending} at once{self._why_it_ends(span[0])}")
             else:
+                is_long = (end_us if span[1] is None else span[1]) - span[0] > RESTART_US
+                if is_long and fault.when == "after-send":  # which is said to restart it at once
+                    is_joined = all(self._is_crashed_by_other(one, applied, *span) for one in nodes)
+                    who = f"but {'together with another fault, ' if is_joined else ''}{who}"
                 end = "on" if span[1] is None else f"to {self._end_in_words(span[1])}"
                 verb = "is" if len(nodes) == 1 else "are"
                 clauses.append(f"; {who} {verb} {state} from {format_duration(span[0])} {end}")
         return "".join(clauses)
+
+    def _is_crashed_by_other(
+        self, node: NodeId, applied: _Applied, start_us: int, end_us: int | None
+    ) -> bool:
+        return any(
+            one is not applied
+            and _STATE_AFTER.get(one.fault.kind) == "down"
+            and (node,) in one.places
+            and (end_us is None or one.at_us <= end_us)
+            and (one.due_us is None or one.due_us >= start_us)
+            for one in self._applied.values()
+        )
 
     def _spans(self, node: NodeId, state: str, index: int) -> Iterator[tuple[int, int | None]]:
         """Yield the times in which a node is in a state, unless they end before an event."""
@@ -337,8 +362,11 @@ class Narrator:
         return None
 
     def _end_in_words(self, time_us: int) -> str:
+        return format_duration(time_us) + self._why_it_ends(time_us)
+
+    def _why_it_ends(self, time_us: int) -> str:
         is_healed = any(one.time_us == time_us for one in self._healed)
-        return format_duration(time_us) + (", when all faults end" if is_healed else "")
+        return ", when all faults end" if is_healed else ""
 
 
 def describe_action(table: dict[str, Any], primary: str, links: tuple[Any, ...] = ()) -> str:

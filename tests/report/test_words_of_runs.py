@@ -44,6 +44,12 @@ class Led(Peer):
         super().on_start()
 
 
+class Chatty(Peer):
+    def on_timer(self, name):
+        self.send(self.peers, Hello())
+        super().on_timer(name)
+
+
 class Hurried(Peer):
     def on_message(self, _sender, _message):
         print("greeted")  # noqa: T201 - words must not repeat it
@@ -99,6 +105,26 @@ def test_a_crash_that_waits_for_a_write_has_the_time_of_the_write():
 
     assert (times(run, "crash"), times(run, "restart")) == (["70 ms"], ["110 ms"])
     assert run.words.faults[0].endswith("is durable; it is down from 70 ms to 110 ms")
+
+
+def test_a_crash_after_a_message_is_brief_unless_another_fault_joins_it():
+    brief = {"at": "10ms", "crash": "node-1", "when": "after-send", "duration": "100ms"}
+    other = {"at": "20ms", "crash": "node-1", "duration": "5ms"}
+    alone, both = (simulate(peers(Chatty, faults=it)) for it in ([brief], [brief, other]))
+
+    assert (times(alone, "crash"), times(alone, "restart")) == (["70 ms"], ["71 ms"])
+    assert alone.words.faults[0].endswith("at once; it is down from 70 ms to 71 ms")
+    assert (times(both, "crash"), times(both, "restart")) == (["20 ms"], ["110 ms"])
+    said = "; but together with another fault, it is down from 20 ms to 110 ms"
+    assert both.words.faults[0].endswith(said)
+
+
+@pytest.mark.parametrize(("kind", "end"), [("crash", "restart"), ("pause", "resume")])
+def test_a_fault_that_begins_when_all_faults_end_is_over_at_once(kind, end):
+    run = simulate(peers(nemesis=NEMESIS, faults=[{"at": "500ms", kind: "node-1"}]), schedule=[])
+
+    assert times(run, kind) == times(run, end) == ["500 ms"]
+    assert run.words.faults[0].endswith(f"node-1; it {end}s at once, when all faults end")
 
 
 def test_a_crash_that_waits_in_vain_is_not_said_to_happen():
