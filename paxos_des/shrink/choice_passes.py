@@ -239,8 +239,10 @@ def _simpler_times(fault: Fault) -> Iterator[Fault]:
         numbers = simpler_numbers(getattr(fault, key) or 0, 0)
         yield from (replace(fault, **{key: number}) for number in numbers if abs(number) >= least)
     yield replace(fault, at_us=0)
-    for ppm in simpler_numbers(fault.rate_ppm - TRUE_RATE_PPM, 0):
-        yield replace(fault, rate_ppm=TRUE_RATE_PPM + ppm)
+    drift_ppm = fault.rate_ppm - TRUE_RATE_PPM
+    for ppm in simpler_numbers(drift_ppm, 0):
+        if abs(ppm) <= abs(drift_ppm):  # more drift may be beyond what the protocol assumes
+            yield replace(fault, rate_ppm=TRUE_RATE_PPM + ppm)
 
 
 _KINDS_BY_SIMPLICITY: tuple[Kind, ...] = (

@@ -12,6 +12,9 @@ from paxos_des.failure import Failure, fault_of
 from paxos_des.failure.verdict import replay_failure
 from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.scenario.faults import Fault
+from paxos_des.shrink.choice_passes import simpler_faults
+from paxos_des.shrink.scenario_passes import numeric_keys
 from paxos_des.shrink.shrink import shrink
 from paxos_des.testing import runs
 
@@ -76,6 +79,14 @@ def test_a_stall_keeps_its_crashes_and_their_ends_and_its_random_timers(tmp_path
     assert {(one.kind, bool(one.duration_us)) for one in faults_of(small)} == {("crash", True)}
     assert len(small.schedule) <= 3
     assert_needs_its_bug(small, stalls.Election)
+
+
+def test_the_drift_of_clocks_stays_within_what_leases_assume():
+    fast = Fault(1, "clock-rate", ("leader-0",), rate_ppm=1_190_000)
+    scenario = MUTANTS["lease-without-drift"].scenario
+
+    assert max(one.rate_ppm for one in simpler_faults(fast, scenario.roles)) == fast.rate_ppm
+    assert "max_clock_drift" not in numeric_keys(scenario)
 
 
 def test_a_variant_of_paxos_keeps_its_heartbeats():
