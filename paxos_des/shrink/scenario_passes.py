@@ -391,10 +391,12 @@ def other_numbers(scenario: Scenario, key: str) -> Iterator[Scenario]:
     Durations also become longer, because a timer that fires less often makes a run shorter. A
     probability is lowered to 0, or to one digit, such as 0.2.
 
-    Yields nothing if there is a liveness deadline: the correct protocol might miss it, too.
+    Yields nothing if there is a liveness deadline: the correct protocol might miss it, too. For the
+    same reason, the drift that leases assume stays.
     """
     if scenario.liveness_deadline_us is not None:
         return
+    tolerated_drift = scenario.definition.tolerated_drift
     number: Any = getattr(scenario, key)
     default: Any = scenario.fields[key].default
     numbers: list[Any] = [default]
@@ -411,4 +413,6 @@ def other_numbers(scenario: Scenario, key: str) -> Iterator[Scenario]:
         if key.endswith("_min_us"):
             longest = key.replace("_min_", "_max_")
             changes[longest] = max(other, getattr(scenario, longest))
-        yield from (smaller for smaller, _ in each_change(scenario, (), changes))
+        for smaller, _ in each_change(scenario, (), changes):
+            if tolerated_drift(smaller) == tolerated_drift(scenario):
+                yield smaller

@@ -14,7 +14,7 @@ from paxos_des.mutants import MUTANTS
 from paxos_des.mutants.mutant import saved_schedule
 from paxos_des.scenario.faults import Fault
 from paxos_des.shrink.choice_passes import simpler_faults
-from paxos_des.shrink.scenario_passes import numeric_keys
+from paxos_des.shrink.scenario_passes import other_numbers
 from paxos_des.shrink.shrink import shrink
 from paxos_des.testing import runs
 
@@ -86,7 +86,7 @@ def test_the_drift_of_clocks_stays_within_what_leases_assume():
     scenario = MUTANTS["lease-without-drift"].scenario
 
     assert max(one.rate_ppm for one in simpler_faults(fast, scenario.roles)) == fast.rate_ppm
-    assert "max_clock_drift" not in numeric_keys(scenario)
+    assert list(other_numbers(scenario, "max_clock_drift")) == []
 
 
 def test_a_variant_of_paxos_keeps_its_heartbeats():

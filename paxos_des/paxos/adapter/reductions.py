@@ -67,7 +67,7 @@ REDUCTIONS = Reductions(
     ),
     shortening=(_earlier_reconfigurations, _fewer_reconfigurations),
     size=_size,
-    numbers=(*_SIZES, "batch_wait_us", "max_clock_drift"),  # with less, correct leases fail too
+    numbers=(*_SIZES, "batch_wait_us"),
     simple=(
         {"reads": "log"},
         {"snapshot_interval": "never"},
