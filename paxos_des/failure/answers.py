@@ -22,7 +22,9 @@ SEEDS = 3
 REQUESTS_PER_CLIENT = 10
 """They have at most so many requests."""
 RESTART_US, REQUEST_US, END_US = 3_000_000, 5_000_000, 15_000_000
-"""When a cluster is idle and nodes restart, when clients ask again, and when such a run ends."""
+"""When a cluster is idle and nodes restart, when clients ask again, and the shortest horizon."""
+PATIENCE_MAX_US = 600_000_000
+"""Clients wait for as long as the scenario's horizon, up to this time."""
 _CRASHES = ("crash", "crash-loop", "power-loss")
 _MOST, _AFTER_RESTART = "most requests", "requests after a restart"
 
@@ -57,6 +59,7 @@ def _calm_scenario_of(failure: Failure) -> Scenario:
     return calm_scenario(found, heals=failure.original is not None).replace(
         requests=min(found.requests, REQUESTS_PER_CLIENT * found.clients),
         drop=0,
+        liveness_deadline=None,
         horizon_us=max(found.horizon_us, END_US),
     )
 
@@ -105,16 +108,19 @@ def _answers_after_restart(failure: Failure) -> bool:
             Fault(RESTART_US + place * gap_us, "crash", (name,), duration_us=1_000)
             for place, name in enumerate(names)
         ),
-        *(Fault(REQUEST_US, "request", (name,)) for name in scenario.client_names),
     )
-    scenario = scenario.replace(
-        requests=min(scenario.requests, scenario.clients),
-        faults=faults,
-        stop_when="horizon",
-        horizon_us=END_US,
-    )
-    for seed in range(SEEDS):
-        run = failure.simulate(scenario, (), seed=seed, checks=(), record="nothing")
+    # A correct node may wait after a restart, such as for a lease to end. So one run asks late.
+    patience_us = min(scenario.horizon_us, PATIENCE_MAX_US)
+    for seed, asked_us in enumerate((*[REQUEST_US] * (SEEDS - 1), patience_us)):
+        requests = (Fault(asked_us, "request", (name,)) for name in scenario.client_names)
+        variant = scenario.replace(
+            requests=min(scenario.requests, scenario.clients),
+            faults=(*faults, *requests),
+            stop_when="answered",
+            grace_period_us=asked_us + 1,
+            horizon_us=asked_us + patience_us,
+        )
+        run = failure.simulate(variant, (), seed=seed, checks=(), record="nothing")
         history = run.client_history
         if run.first_violation or any(it.type == "ok" and it.at_us > REQUEST_US for it in history):
             return True

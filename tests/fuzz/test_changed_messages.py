@@ -68,6 +68,7 @@ STALE_READS = {
     'self.name != "node-0":': 'self.name != "node-0" and request.operation != ("read",):'
 }
 QUIET = ("--set", "nemesis=none", "--set", "nodes=2")
+PATIENT = ("--set", "horizon=200s", "--set", "liveness_deadline=100s", "--check", "linearizability")
 IDLE = (*QUIET, "--set", "requests=0", "--set", "stop_when=horizon", "--set", "horizon=1s")
 
 
@@ -83,19 +84,20 @@ def changed(changes):
 def replay_after(tmp_path, monkeypatch):
     """Return a function that finds a bug, and one with which it replays it in other code."""
 
-    def enter(folder, changes):
-        (tmp_path / folder).mkdir()
-        monkeypatch.chdir(tmp_path / folder)
+    def enter(changes):
+        folder = tmp_path / str(len(list(tmp_path.iterdir())))  # a file is imported only once
+        folder.mkdir()
+        monkeypatch.chdir(folder)
         Path("mine.py").write_text(changed(changes))
 
     def find(kind, bug, *settings):
-        enter("first", bug)
+        enter(bug)
         search = ("--seeds", "0:500", "--max-failures", "1", "--jobs", "1", "--out", "found")
         assert in_process("fuzz", "--protocol", f"mine.py:{kind}", *settings, *search)[0] == 1
         content = next(Path("found").glob("*.json")).read_text()
 
         def replay(changes, *commands):
-            enter(str(len(list(tmp_path.iterdir()))), changes)
+            enter(changes)
             Path("failure.json").write_text(content)
             return [in_process(one, "failure.json")[:2] for one in (*commands, "replay")][-1]
 
@@ -120,7 +122,7 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
 @pytest.mark.slow
 def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
     crashes = ("--set", "nodes=1", "--set", "requests=30", "--set", "nemesis.kinds=['crash']")
-    replay = replay_after("Store", {}, *crashes)
+    replay = replay_after("Store", {}, *crashes, *PATIENT)
     stored = {
         "self.value = None": 'self.value = self.storage.get("value")',
         "self.value = 1": 'self.value = self.storage["value"] = 1',
@@ -131,7 +133,16 @@ def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
         'if self.name != "node-0":': "if request.number > 1:\n            pass\n        elif False:"
     }
 
-    assert replay(stored)[0] == 0
+    waits = {
+        **stored,
+        "    model = register\n": "    model = register\n    up = 0\n    def on_restart(self):\n"
+        "        self.on_start()\n        self.up = self.now + 30\n",
+        'if self.name != "node-0":': "if self.now < self.up: pass\n        elif False:",
+    }
+
+    assert replay(stored)[0] == replay(waits)[0] == 0
+    assert replay(mute)[0] == 3  # it misses the deadline
+    replay = replay_after("Store", {}, *crashes)
     for change, what in ((mute, "requests after a restart"), (stored | early, "most requests")):
         code, said = replay(change)
         assert (code, f"no answer to {what}" in " ".join(said.split())) == (3, True), said
