@@ -398,3 +398,11 @@ def test_a_loss_of_power_needs_a_program_with_files():
 
     assert "no file was written" in said_by(simulate, own(Hosts, **keys))[0]
     assert said_by(simulate, own(Writes, **keys)) == []
+
+
+def test_a_number_of_nodes_does_not_count_for_paxos():
+    scenario = Scenario(nodes=5, requests=1)
+
+    assert Scenario.from_dict(scenario.to_dict(), where="saved") == scenario
+    with pytest.warns(UntestedWarning, match="nodes has no effect: .*set acceptors"):
+        simulate(scenario)

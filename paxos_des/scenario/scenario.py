@@ -205,6 +205,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def to_dict(self) -> dict[str, Any]:
         """Return all keys, as a file has them. `from_dict` makes the same scenario of them."""
         keys = format_keys({key: getattr(self, key) for key in self.fields})
+        if "nodes" not in keys and self.nodes.groups:  # for a protocol that may replace this one
+            keys |= format_keys({"nodes": self.nodes})
         if self.default_seed is None:  # earlier versions can read the other keys
             del keys["default_seed"]
         if self._has_overlapping_regions:  # later rules win, and a table in JSON has no order

@@ -71,6 +71,8 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     rules = [*_general_rules(it), *_rules_of_network(it, asked), *it.definition.key_needs(it)]
     for keys, why, is_wrong in rules:
         yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
+    if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
+        yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
     for key in asked.keys & {"fsync"}:  # clients store their requests
         rest = " on the nodes" if it.total_requests else ""
         yield Doubt(key, NOTHING_STORED, partial(has_stored, it.roles.servers), rest)
