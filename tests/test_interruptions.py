@@ -57,6 +57,7 @@ def raises(error, *_):
 def arm():
     """Return a function that has a signal handler called at a pull of the trigger."""
     before, clock = signal.getsignal(signal.SIGUSR1), time.time
+    on_interrupt = signal.getsignal(signal.SIGINT)  # a job in the background ignores it
 
     def arm(handler, after=1):
         if isinstance(handler, BaseException):
@@ -70,7 +71,7 @@ def arm():
     signal.signal(signal.SIGUSR1, before)
     assert time.time is clock
     assert gc.isenabled()
-    assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    assert signal.getsignal(signal.SIGINT) is on_interrupt
 
 
 class Plain(Node):
