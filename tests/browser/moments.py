@@ -75,12 +75,15 @@ class Moments:
 
         def run(until: int) -> None:
             env.call_in_order(until, -(2**64), env._end_run, env._runs)
+            env._is_running = True  # so that `stop` is noticed
             try:
-                while True:
+                while not env.has_stopped:
                     self._ask(cluster)
                     env.step()
             except (EmptySchedule, StopSimulation):
-                self._ask(cluster)
+                pass
+            env._is_running = False
+            self._ask(cluster)
 
         vars(env)["run"] = run
 

@@ -65,10 +65,10 @@ def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
     page = open_page(page_of(of_mutant("refuses-higher-accept")))
     title = page.title()
 
-    focus(page, "leads ballot (10,")
+    focus(page, "leads ballot (11,")
     page.keyboard.press("Enter")
-    assert "leads ballot (10," in page.locator("#steps .here").inner_text()
-    assert "leads ballot (10," in page.evaluate(FOCUSED)["name"]
+    assert "leads ballot (11," in page.locator("#steps .here").inner_text()
+    assert "leads ballot (11," in page.evaluate(FOCUSED)["name"]
 
     focus(page, "what if not?")
     link = page.evaluate(FOCUSED)["name"]
@@ -81,9 +81,10 @@ def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
 
     page.keyboard.press("Home")
     before = page.evaluate("items.length")
-    focus(page, "… 24 more")
+    focus(page, "words: … ")
+    folded = int(page.evaluate(FOCUSED)["name"].split()[2])
     page.keyboard.press("Enter")
-    assert page.evaluate("items.length") == before + 23
+    assert page.evaluate("items.length") == before + folded - 1
     assert page.evaluate(FOCUSED)["name"].startswith("diagram")
 
     focus(page, "mode")

@@ -162,6 +162,7 @@ def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder):
         Cycle(Path(f"left by {node.name}"))
         return {one.name: one.read_text() for one in Path().iterdir()}
 
+    gc.collect()  # what earlier tests have left
     gc.disable()
     try:
         Cycle(users := folder.parent / "users")

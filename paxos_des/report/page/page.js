@@ -499,6 +499,7 @@ function showNow() {
     peer < 0 ? "" : `${label}${slot < 0 ? "" : `, slot ${slot},`} ${ends} ${nodeName(peer)}`,
     run.took[cursor] ? `, sent ${duration(run.took[cursor])} earlier` : "",
     peer >= 0 && happened.length ? "; " : "", ...happened);
+  byId("now").tabIndex = byId("now").scrollHeight > byId("now").clientHeight ? 0 : -1;
   showTable();
   showLanes();
   markSteps();
