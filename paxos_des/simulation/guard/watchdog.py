@@ -4,10 +4,12 @@ It needs no signals, so it works on any system and for any thread.
 """
 
 import ctypes
+import gc
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 Look = Callable[[float], bool]
 """Gets the CPU seconds of a thread. Returns whether to look again soon."""
@@ -63,7 +65,8 @@ class Watchdog:
                 if must_stop or not self._watched:
                     self._thread = None
                     return
-                answers = [look(self._cpu_s(thread)) for thread, look in self._watched.items()]
+                with _without_collections():
+                    answers = [look(self._cpu_s(one)) for one, look in self._watched.items()]
             interval_s = SHORT_INTERVAL_S if any(answers) else INTERVAL_S
 
     @staticmethod
@@ -71,6 +74,20 @@ class Watchdog:
         if hasattr(time, "pthread_getcpuclockid"):
             return time.clock_gettime(time.pthread_getcpuclockid(thread))
         return time.process_time() - time.thread_time()  # of all threads but this one
+
+
+@contextmanager
+def _without_collections() -> Iterator[None]:
+    """Python 3.11 can collect garbage while it makes the object for a frame of another thread. If
+    a finalizer or a callback then lets that thread go on, the process crashes or hangs.
+    """
+    was_collecting = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_collecting:
+            gc.enable()
 
 
 def raise_in(thread: int, error: type[BaseException]) -> None:
