@@ -11,7 +11,7 @@ from paxos_des.names import acceptor_name, leader_name
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.settings import Change
 from paxos_des.protocol.topology import Topology
-from paxos_des.scenario.faults import RULES, Fault, FaultKind
+from paxos_des.scenario.faults import RULES, Fault, FaultKind, LastingState
 from paxos_des.scenario.nemesis_config import DRAWN, Bounded, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.topology import has_link
@@ -317,11 +317,13 @@ def _keys_with_names(draw: st.DrawFn, scenario: Scenario, scale: Scale) -> Keys:
         kinds=draw(_one_of("all", "swarm", ("crash", "cut"))),
         bounded=draw(_one_of(*get_args(Bounded))),
         without=draw(_one_of((), ("flap", "partition ring"))),
+        leaves=None if is_live else draw(_one_of(None, get_args(LastingState))),
     )
     if draw(_RARELY):
         keys["nemesis"] = model
     left_out = {*(PERMANENT if is_live else ()), *(() if scenario.clients else ("request",))}
     left_out |= {"wipe"}  # Paxos does not survive it
+    left_out |= {"leave"} if is_live else set()
     left_out |= set() if scenario.transport == "ordered" else {"reset"}
     kinds = tuple(kind for kind in RULES if kind not in left_out)
     faults = _faults(scenario.roles, model, kinds)

@@ -17,6 +17,7 @@ from paxos_des.runtime.messages import Request
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CONTINUES,
+    OUTSIDE_CORE,
     STOPS,
     CompleteEvent,
     InvokeEvent,
@@ -32,6 +33,7 @@ from paxos_des.sim.events import (
 _DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
 _ENDS = {"heal": "failed", "restart": "crashed", "resume": "paused"}
 _REFUSED = "refused to recover"
+_LEFT = {"crash": "crashed", "one-link": "lacks a link"}
 
 
 class LearnedPrefix:
@@ -67,9 +69,15 @@ class WaitGraph:
 
     def __init__(self) -> None:
         self.down: dict[NodeId, str] = {}  # why a node does not run, such as "crashed"
+        self.outside: dict[NodeId, str] = {}  # the lasting state of nodes outside the core
         self.beliefs: dict[NodeId, NodeId] = {}  # the node that a leader takes for the primary
         self.asked: dict[NodeId, NodeId] = {}  # the leader that a client has asked last
         self._reasons: dict[NodeId, list[str]] = {}  # all that stop a node; the latest is last
+
+    @property
+    def harmed(self) -> dict[NodeId, str]:
+        """The nodes of which no progress is expected, each with the reason."""
+        return self.outside | self.down
 
     def change_state(self, node: NodeId, event: str) -> None:
         """Note an event that stops a node, or that ends one of the reasons why it does not run."""
@@ -104,7 +112,7 @@ class WaitGraph:
         return tuple(sorted(self.beliefs.items())), tuple(sorted(self.down))
 
     def describe(self, _: Mapping[NodeId, LearnedPrefix], /) -> str:
-        nodes = (f"{name} {state}" for name, state in self.down.items())
+        nodes = (f"{name} {state}" for name, state in self.harmed.items())
         asked = (f"{client} asks {node}" for client, node in sorted(self.asked.items()))
         said = "; ".join((*nodes, *asked))
         return f"{said}." if said else ""
@@ -133,10 +141,11 @@ class Liveness(Check):
       later.
     - A leader has caught up when it has learned all slots in which any leader had learned a value
       by the time of the last fault. Of your own protocol, only the requests are judged.
-    - Nodes that are down are exempt.
+    - Nodes that are down, or that a fault `leave` has put outside the core, are exempt.
     - A request that a client gives up may just have been lost. But clients must not give up one
       after another for longer than the deadline, without any answer in between.
-    - If the scenario has a nemesis, the last fault is the one that ends all others ("healed").
+    - If the scenario has a nemesis, the last fault is the one that ends all others ("healed"),
+      or one that it leaves at that time.
     - Nothing is checked under an unbounded nemesis: it may break more than the protocol must
       survive without stopping.
     - If the run ends before the deadline, or without a quorum of running nodes, the verdict is
@@ -218,8 +227,13 @@ class Liveness(Check):
 
     def _lacks_quorum(self) -> bool:
         """Whether faults have stopped so many nodes that no progress can be expected."""
-        stopped = {name for name, why in self._waiting.down.items() if why in _DOWN.values()}
-        return not all(one.can_progress(set(one.members) - stopped) for one in self._voters)
+        harmed = set(self._waiting.harmed)
+        # A bounded nemesis may damage a disk of any set that it does not spare.
+        stopped = {name for name in harmed if self._waiting.down.get(name) != _REFUSED}
+        return (bool(self._leaders) and stopped.issuperset(self._leaders)) or not all(
+            one.can_progress(set(one.members) - (stopped if one.is_spared else harmed))
+            for one in self._voters
+        )
 
     def _missed(self, end_us: int) -> Iterator[_Missed]:
         if self._late is not None:
@@ -231,7 +245,7 @@ class Liveness(Check):
         due_us = self._fault_us + self._deadline_us
         for name in self._leaders:
             caught_up_us = self._caught_up_us.get(name, end_us + 1)
-            if due_us <= end_us and caught_up_us > due_us and name not in self._waiting.down:
+            if due_us <= end_us and caught_up_us > due_us and name not in self._waiting.harmed:
                 message = (
                     f"{name} had not learned slot {self._learned[name].below} within "
                     f"{format_duration(self._deadline_us)} after the last fault, at "
@@ -265,6 +279,10 @@ class Liveness(Check):
             return
         elif action == "healed":
             self._is_healed = True
+            self._waiting.outside.clear()
+        elif action == OUTSIDE_CORE:
+            state = str(getattr(entry, "detail", ""))
+            self._waiting.outside[node] = _LEFT.get(state, f"is {state}")
         # Deadlines start again.
         self._fault_us, self._fault_number = entry.time_us, entry.index
         self._late = None

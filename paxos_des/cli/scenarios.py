@@ -12,13 +12,11 @@ class _Server(Node):
         self.reply(request, None)
 
 
-def _own_summary() -> str:
-    return Scenario.named("own").replace(protocol=_Server).summary
-
-
 def scenarios(*, as_json: bool) -> int:
     summaries = {name: Scenario.named(name).summary for name in Scenario.names()}
-    summaries["own"] = f"with your protocol: {_own_summary()}"
+    for name in ("own", "lasting"):
+        with_clients = Scenario.named(name).replace(protocol=_Server)
+        summaries[name] = f"with your protocol: {with_clients.summary}"
     if as_json:
         print_json(summaries)
     else:

@@ -258,7 +258,7 @@ class Cluster:
         if scenario.nemesis is not None:
             assumptions = assumptions_of(scenario, scenario.nemesis)
             self.nemesis = Nemesis(
-                scenario.nemesis, self._protocol.fault_mix, assumptions, injector, choices
+                scenario.nemesis, self._protocol.fault_mix, assumptions, injector, choices, scenario
             )
             self.stop_condition.await_nemesis(scenario.nemesis.until_us)
 

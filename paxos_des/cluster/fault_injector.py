@@ -12,9 +12,9 @@ from typing import Any
 
 from paxos_des.names import NodeId
 from paxos_des.protocol.topology import Topology
-from paxos_des.scenario.faults import RULES, Fault, FaultKind
+from paxos_des.scenario.faults import RULES, Fault, FaultKind, Ways
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
-from paxos_des.sim.events import NemesisEvent, PrimaryEvent
+from paxos_des.sim.events import OUTSIDE_CORE, NemesisEvent, PrimaryEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.sim.storage import RESTART_US
@@ -106,6 +106,8 @@ class FaultInjector:
         self._applied = 0
         self._healings = 0
         self.corrupted: set[tuple[NodeId, int]] = set()  # nodes, each with `records_back`
+        self.damaged: set[NodeId] = set()  # nodes whose disks may have lost data
+        self._left: dict[int, list[Place]] = {}  # the nodes of faults `leave`, by number
 
     @property
     def has_primary(self) -> bool:
@@ -139,15 +141,13 @@ class FaultInjector:
             case "heal-all":
                 self.heal_all()
             case "heal" | "restart" | "resume" | "release" | "heal-link":
-                for place in self.places(fault):
-                    for kind in ENDS[fault.kind]:
-                        self._end((kind, place))
-                    if fault.kind == "heal-link":
-                        self._network.heal(*place)  # a user's own process may have cut it too
+                self._undo(fault)
             case "reset":
                 self._reset(fault)
             case "wipe" | "power-loss":
                 self._lose_data(fault)
+            case "leave":
+                self._leave(fault, self._applied)
             case "crash-loop" | "flap":
                 return self._repeat(fault)
             case "corrupt" | "misdirected-write" | "fsync-fails" | "clock-jump" | "request":
@@ -168,12 +168,18 @@ class FaultInjector:
 
     @property
     def holds(self) -> list[Hold]:
-        """The faults that last now, by kind and place."""
-        return [hold for hold, by in self._holds.items() if set(by.values()) != {_BRIEF}]
+        """The faults that last now, by kind and place. A fault `leave` is not split up."""
+        others = (
+            hold
+            for hold, by in self._holds.items()
+            if any(one is not _BRIEF for number, one in by.items() if number not in self._left)
+        )
+        return [*others, *(("leave", place) for place in chain(*self._left.values()))]
 
     def heal_all(self) -> None:
         """Undo all faults, restart all nodes, and cancel what is still to come of faults."""
         self._healings += 1
+        self._left.clear()
         for hold in tuple(self._holds):
             self._end(hold)
         for name in self._roles.all:
@@ -253,6 +259,29 @@ class FaultInjector:
             else:
                 self._set(*hold)
         return holds
+
+    def _undo(self, fault: Fault) -> None:
+        for place in self.places(fault):
+            for kind in ENDS[fault.kind]:
+                self._end((kind, place))
+            if fault.kind == "heal-link":
+                self._network.heal(*place)  # a user's own process may have cut it too
+
+    def _leave(self, fault: Fault, number: int) -> None:
+        """Harm nodes for good. Clients then ask again: they may have all their answers by now."""
+        self._left[number] = self.places(fault)
+        for (name,) in self._left[number]:
+            self.note(name, None, OUTSIDE_CORE, fault.state)
+            if fault.state == "crash":
+                self._hold(Fault(0, "crash", (name,)), number)
+                continue
+            for peer in (fault.peer,) if fault.peer else self._roles.servers:
+                link = (peer, name) if fault.state == "deaf" else (name, peer)
+                ways: Ways = "one" if fault.state in ("mute", "deaf") else "both"
+                self._hold(Fault(0, "cut", link, ways=ways), number)
+        for name in self._roles.clients:
+            if getattr(self._machines[name].node, "count", 0):
+                self._harm(Fault(0, "request"), name)
 
     def _release(self, it: tuple[int, list[Hold]]) -> None:
         """End the holds of one fault, and undo what nothing else holds."""
@@ -357,6 +386,8 @@ class FaultInjector:
                 if not machine.disk.corrupt(detail):
                     return False
                 self.corrupted.add((name, detail))
+            if fault.kind != "fsync-fails":
+                self.damaged.add(name)
             if fault.kind == "misdirected-write":
                 machine.disk.misdirect_next_write(detail)
             if fault.kind == "fsync-fails":
@@ -376,6 +407,7 @@ class FaultInjector:
             self.apply(Fault(0, "crash", (name,), duration_us=fault.duration_us or RESTART_US))
             if fault.kind == "wipe":
                 self._machines[name].wipe()
+                self.damaged.add(name)
             else:
                 self._machines[name].power_losses += 1
             self.note(name, None, fault.kind)

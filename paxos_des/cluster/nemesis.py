@@ -1,4 +1,5 @@
-"""The nemesis: applies random faults, and undoes all of them in the end.
+"""The nemesis: applies random faults, and undoes all of them in the end. It may then leave some
+that last: see `lasting_faults`.
 
 Each step has one fault, at a random time, and is one choice: the answer is the fault, as compact
 JSON, or `nothing`. Its random numbers depend only on the number of the step, so one fault more or
@@ -23,12 +24,14 @@ from msgspec.structs import replace
 
 from paxos_des.checks.check import VoterSet
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, FaultInjector
+from paxos_des.cluster.lasting_faults import draw_lasting_faults
 from paxos_des.names import NodeId, group_of
 from paxos_des.protocol.definition import FaultMix, ProtocolDefinition
 from paxos_des.protocol.partitions import SHAPES
 from paxos_des.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig, is_left_out, label_of
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import has_link
 from paxos_des.sim.choices import ChoiceKey, ChoiceSource, canonical_json, stream_id
 
@@ -299,6 +302,7 @@ class Nemesis:
         assumptions: FaultTolerance,
         injector: FaultInjector,
         chooser: ChoiceSource,
+        scenario: Scenario | None = None,
     ) -> None:
         self._model = model
         self._mix = mix
@@ -324,7 +328,7 @@ class Nemesis:
         steps = -(-(model.until_us - model.from_us) // model.every_us)
         for step in range(steps):
             env.call_at(model.from_us + step * model.every_us, self._take_step, step)
-        env.call_at(model.until_us, lambda _: injector.heal_all(), None)
+        env.call_at(model.until_us, self._end, scenario)
 
     @property
     def bounded(self) -> bool:
@@ -346,6 +350,23 @@ class Nemesis:
             for kind, is_on in drawn.items()
             if self._answer({"kind": kind}, "on" if is_on else "off", "off") == "on"
         )
+
+    def _end(self, scenario: Scenario | None) -> None:
+        """Undo all faults, and leave those that last. Each node has a choice of its own."""
+        self._injector.heal_all()
+        if scenario is None or self._model.leaves is None:
+            return
+        drawn: dict[NodeId, Fault] = {}
+        if self._chooser.random is not None:
+            drawn = draw_lasting_faults(scenario, self._injector.damaged, self._below)
+        for name in self._roles.servers:
+            text = drawn[name].to_text() if name in drawn else NOTHING
+            answer = self._answer({"leave": name}, text, NOTHING)
+            if answer != NOTHING:
+                fault = replace(Fault.from_text(answer, "schedule"), at_us=self._env.now)
+                self._chooser.revise(_key({"leave": name}), fault.to_text(), NOTHING)
+                if self._injector.apply(fault):
+                    self.happened[label_of(fault)] += 1
 
     def _take_step(self, step: int) -> None:
         self._drawn.forget_before(self._env.now)

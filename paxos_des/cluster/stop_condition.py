@@ -4,7 +4,7 @@ from paxos_des.names import NodeId
 from paxos_des.protocol.progress import LearningProgress
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.environment import DeterministicEnvironment
-from paxos_des.sim.events import CompleteEvent, LearnEvent
+from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, LearnEvent, NemesisEvent
 from paxos_des.sim.trace import Trace
 
 
@@ -38,7 +38,9 @@ class StopCondition:
         self._is_idle = bool(scenario.definition.kinds) and not has_work
         self._lacks: LearningProgress | None = None
         self._excused: set[NodeId] = set()
+        self._outside: set[NodeId] = set()
         if scenario.stop_when == "learned":
+            trace.observe(NemesisEvent, self._on_fault)
             if self._is_idle:
                 trace.observe(LearnEvent, self._on_learn)
             self._lacks = scenario.definition.progress(scenario, trace, self.check)
@@ -60,7 +62,9 @@ class StopCondition:
             return
         if self._unanswered > 0 or self._is_idle:
             return
-        if self._lacks is not None and not self._excused.issuperset(self._lacks.who()):
+        if self._lacks is not None and not (self._excused | self._outside).issuperset(
+            self._lacks.who()
+        ):
             return
         self.is_met = True
         self._env.call_at(self._env.now + self._settle_us, self._end, None)
@@ -86,6 +90,12 @@ class StopCondition:
     def break_cycles(self) -> None:
         """Break reference cycles: see `Cluster.break_cycles`."""
         self._lacks = None
+
+    def _on_fault(self, entry: NemesisEvent) -> None:
+        if entry.action == OUTSIDE_CORE:
+            self._outside.add(entry.node)
+        elif entry.action == "healed":
+            self._outside.clear()
 
     def _on_learn(self, _: LearnEvent) -> None:
         self._is_idle = False

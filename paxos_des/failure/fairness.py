@@ -9,6 +9,7 @@ them. So another run counts only if
 - its scenario has at most fewer nodes, requests and faults, and does not fail without any fault;
 - each fault is no worse than one that was found, and the last one ends no later;
 - the faults that never end are among those that were found;
+- a fault `leave` comes earlier only after an answer: a protocol may need all nodes to get started;
 - the correct protocol passes it, if the protocol is a variant of one.
 """
 
@@ -30,7 +31,14 @@ from paxos_des.names import group_of, invariant_name
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, SeededRandom
-from paxos_des.sim.events import CONTINUES, STOPS, NemesisEvent, TraceEvent
+from paxos_des.sim.events import (
+    CONTINUES,
+    OUTSIDE_CORE,
+    STOPS,
+    CompleteEvent,
+    NemesisEvent,
+    TraceEvent,
+)
 from paxos_des.simulation.run import Run, simulate
 
 Schedule = tuple[Choice, ...]
@@ -108,13 +116,21 @@ class FaultWatch:
 
     last_us = 0
     left: frozenset[Hold] = frozenset()
+    answered_us = outside_us = inf  # the first answer, and the first node outside the core
 
     def observe(self, cluster: Cluster) -> None:
+        cluster.trace.observe(CompleteEvent, self._on_complete)
         for kind in (*STOPS, *CONTINUES, NemesisEvent):
             cluster.trace.observe(kind, self._note)
 
     def _note(self, event: TraceEvent) -> None:
         self.last_us = event.time_us
+        if getattr(event, "action", None) == OUTSIDE_CORE:
+            self.outside_us = min(self.outside_us, event.time_us)
+
+    def _on_complete(self, event: CompleteEvent) -> None:
+        if event.outcome == "ok":
+            self.answered_us = min(self.answered_us, event.time_us)
 
     def finish(self, cluster: Cluster) -> None:
         injector = cluster.fault_injector
@@ -154,6 +170,7 @@ class Fairness:
         """Return whether a run that has failed counts, if its `continuations` fail too."""
         return (
             watched.last_us <= self._watched.last_us
+            and watched.outside_us >= min(watched.answered_us, self._watched.outside_us)
             and self._may_be_left(scenario, watched.left)
             and not (self._needs_faults and self._fails_without_faults(scenario, schedule))
             and not self._fails_with_control(scenario, schedule)
@@ -163,7 +180,7 @@ class Fairness:
         if fault.kind == "heal-all":  # as the nemesis does
             return True
         return fault.at_us >= self._from_us and any(
-            fault.kind == one.kind
+            (fault.kind == one.kind or (fault.kind, one.kind) == ("request", "leave"))
             and (fault.duration_us or inf) <= max(one.duration_us or inf, self._longest_us)
             and abs(fault.amount_us) <= abs(one.amount_us)
             and abs(fault.rate_ppm - TRUE_RATE_PPM) <= abs(one.rate_ppm - TRUE_RATE_PPM)

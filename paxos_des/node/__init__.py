@@ -109,6 +109,9 @@ class Node:
     operations
         What clients ask for, each as likely; or a function of a `Random`, the client's name and the
         request's number that draws it. By default, they write different values.
+    nodes_needed
+        How many nodes of its group make progress possible: a number, or "all". By default, it is
+        a majority.
     params
         Settings with their defaults, as a dict. The key `params` of a scenario changes them.
     host
@@ -128,6 +131,7 @@ class Node:
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
     model: ClassVar[Callable[[Any, Any], tuple[Any, Any]] | None] = None
     operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
+    nodes_needed: ClassVar[int | str | None] = None
     timer_loops: Sequence[TimerLoop] = ()
     wall_clock = WallClock()
     on_nothing: Any = None

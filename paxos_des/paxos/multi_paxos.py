@@ -5,7 +5,7 @@ A variant replaces a role:
     register(MULTI_PAXOS.replace("mine", acceptor=lambda name, config: Mine(config.leaders)))
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from inspect import signature
@@ -182,6 +182,12 @@ class Paxos(ProtocolDefinition):
             VoterSet(members, partial(has_both_quorums, settings.quorums.rule(len(members))))
             for members in settings.member_sets
         )
+
+    def is_core(self, scenario: Scenario, names: Collection[NodeId]) -> bool:
+        """Without heartbeats, no leader takes over from another one, so all are needed."""
+        has_all = all(name in names for name in scenario.leader_names)
+        may_take_over = settings_of(scenario).heartbeats == "on"
+        return (has_all or may_take_over) and super().is_core(scenario, names)
 
     def failed_at_start(self, scenario: Scenario) -> Names:
         settings = settings_of(scenario)

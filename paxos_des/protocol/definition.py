@@ -8,7 +8,6 @@ does in `paxos/multi_paxos.py`. `scenario.definition` is the object of a scenari
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
-from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Self
 
 from paxos_des.checks.check import Check, CheckContext, VoterSet
@@ -18,6 +17,7 @@ from paxos_des.names import NodeId, client_name, invariant_name
 from paxos_des.node import Node
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.message_types import message_types_beside
+from paxos_des.protocol.nodes_needed import check_declaration, needed_count, voter_sets_of
 from paxos_des.protocol.progress import LearningProgress, UnlearnedIndexes
 from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space, space_of_nodes
@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from paxos_des.sweep.leadership import Nodes
     from paxos_des.sweep.metrics import FurtherColumns
 
-MAJORITY_FROM = 3
-"""With fewer nodes, any of them may be down for a time. Otherwise a majority has to be up."""
 KeyNeed = tuple[tuple[str, ...], str, bool | Callable[["Cluster"], bool]]
 """Some keys, why they may have no effect, and whether they have one all the same. If only a run can
 tell, the last is a function of its cluster at the end."""
@@ -152,6 +150,9 @@ class ProtocolDefinition:
 
     def validate(self, scenario: "Scenario") -> None:
         """Raise a ScenarioError that begins with a key if the protocol cannot run a scenario."""
+        for group, kind in self.kinds.items():
+            is_essential = group in self.groups_asked or len(self.kinds) == 1
+            check_declaration(kind, len(scenario.groups[group]), int(is_essential))
 
     def make_node(self, cluster: "Cluster", name: NodeId) -> Node | type[Node]:
         """Return a node that is no client, or its class. It is called again for each restart."""
@@ -201,12 +202,26 @@ class ProtocolDefinition:
     # Faults.
 
     def voter_sets(self, scenario: "Scenario") -> tuple[VoterSet, ...]:
-        """Return which nodes may be down together: by default, a minority of each group."""
+        """Return which nodes may be down together: in each group, all but `nodes_needed`."""
+        groups = scenario.groups.items()
         return tuple(
-            VoterSet(names, partial(_is_majority, len(names)))
-            if len(names) >= MAJORITY_FROM
-            else VoterSet(names, bool, is_spared=False)
-            for names in scenario.groups.values()
+            one for group, names in groups for one in voter_sets_of(self.kinds.get(group), names)
+        )
+
+    def is_core(self, scenario: "Scenario", names: Collection[NodeId]) -> bool:
+        """Return whether these nodes have to make progress if all others are gone for good."""
+        groups = scenario.groups
+        return (
+            any(name in names for name in scenario.names_asked or scenario.leader_names)
+            and all(
+                one.can_progress([name for name in one.members if name in names])
+                for one in self.voter_sets(scenario)
+            )
+            and all(
+                sum(name in names for name in groups[group])
+                >= needed_count(kind, len(groups[group]))
+                for group, kind in self.kinds.items()
+            )
         )
 
     def failed_at_start(self, scenario: "Scenario") -> Names:
@@ -326,7 +341,3 @@ class ProtocolDefinition:
         each item that a node stores.
         """
         cluster.roster.on_write = note
-
-
-def _is_majority(size: int, up: Collection[NodeId]) -> bool:
-    return 2 * len(up) > size

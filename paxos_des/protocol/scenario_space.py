@@ -83,6 +83,7 @@ def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Ke
     nemeses = [
         {**one, "until": until, **({"bounded": "yes"} if deadline_us else {})} for one in faults
     ]
+    nemeses += [{**one, "leaves": ["crash", "isolated", "mute"]} for one in nemeses[::2]]
     typical, short, long = (duration(delay_us * factor) for factor in (1, 0.2, 2))
     tail = f"quantiles 0:{short} 0.5:{typical} 0.85:{long} 1:{duration(30 * delay_us)}"
     cost = duration(delay_us / 100)

@@ -24,6 +24,7 @@ _NOT_OF_CLIENTS = (
     "disk-latency",
     "wipe",
     "power-loss",
+    "leave",
 )
 _TYPES_OF_CLIENTS = {"to": ("Reply", "Redirect"), "from": ("Request",)}
 

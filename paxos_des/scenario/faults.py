@@ -29,7 +29,7 @@ FaultKind = Literal[
     "fail", "heal", "crash", "restart", "pause", "resume", "slow", "crash-loop",
     "cut", "heal-link", "latency", "hold", "release", "filter", "bandwidth", "flap", "partition",
     "corrupt", "fsync-fails", "misdirected-write", "disk-latency", "clock-rate", "clock-jump",
-    "heal-all", "request", "reset", "wipe", "power-loss",
+    "heal-all", "request", "reset", "wipe", "power-loss", "leave",
 ]  # fmt: skip
 NEEDS_DISK: frozenset["FaultKind"] = frozenset(
     (
@@ -41,11 +41,13 @@ NEEDS_DISK: frozenset["FaultKind"] = frozenset(
         "disk-latency",
         "wipe",
         "power-loss",
+        "leave",
     )
 )
 NEEDS_CLOCK: frozenset["FaultKind"] = frozenset(("clock-rate", "clock-jump"))
 """Kinds of fault for which nodes need a disk, or a clock of their own."""
 Ways = Literal["one", "both"]
+LastingState = Literal["crash", "isolated", "mute", "deaf", "one-link"]
 
 TRUE_RATE_PPM = NOMINAL_RATE_PPM
 
@@ -83,6 +85,12 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     shape: str = ""  # the name of a `partition`, instead of its groups
     draw: Annotated[int, Meta(ge=0, le=2**53)] = 0
     """Number that selects a variant of a partition with a name."""
+    state: LastingState = "crash"
+    """`crash`: the node is down. `isolated`: it exchanges no messages with other nodes. `mute`: its
+    messages to them are lost. `deaf`: their messages to it are lost. `one-link`: only the link to
+    `peer` is cut, both ways. Links to clients stay as they are."""
+    peer: str = ""
+    """The other end of the link, for the state `one-link`."""
 
     def to_dict(self) -> dict[str, Any]:
         """Return the table that says it, without options that have their default value."""
@@ -179,6 +187,9 @@ RULES: dict[FaultKind, Rule] = {
     "heal-all": Rule("heal", "all", "Ends all faults and restarts all stopped nodes."),
     "request": Rule("request", "node",
                     "The client sends one more request, which can make the run longer."),
+    "leave": Rule("leave", "node",
+                  "The node stays in a state for good, and need not make progress. Each client "
+                  "then sends one more request.", ("state",), ("peer",)),
 }  # fmt: skip
 assert set(RULES) == set(get_args(FaultKind)), "a kind without a rule"
 
@@ -225,6 +236,8 @@ def fault(found: object, where: str) -> Fault:
         parse.reject(f"{where}, amount", table["amount"], "0us or more")
     if made.interval_us == 1:  # it lasts for half of the time
         parse.reject(f"{where}, interval", table["interval"], "2us or more")
+    if (made.state == "one-link") != bool(made.peer):
+        parse.reject(where, found, "a peer with the state 'one-link', and with no other")
     return made
 
 

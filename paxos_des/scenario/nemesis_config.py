@@ -7,7 +7,7 @@ from msgspec.structs import force_setattr
 
 from paxos_des.protocol.partitions import SHAPES
 from paxos_des.scenario import parse
-from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault, FaultKind, LastingState
 from paxos_des.scenario.parse import Duration, DurationOrZero, unparse_duration
 from paxos_des.scenario.rules import Table
 
@@ -54,8 +54,13 @@ class NemesisConfig(Table, frozen=True, kw_only=True):
     without: tuple[FaultLabel, ...] = ()
     """Faults of these kinds, or named partitions (`partition ring`), are skipped. All other
     faults stay as they were, so the effect of a kind can be measured."""
+    leaves: tuple[LastingState, ...] | None = None
+    """Faults that stay after `until`: `crash`, `isolated`, `mute`, `deaf` or `one-link`. As few
+    nodes as the protocol needs stay up and connected, and each other node gets one of these faults.
+    Clients then ask again."""
 
     def __post_init__(self) -> None:
+        force_setattr(self, "leaves", tuple(dict.fromkeys(self.leaves or ())) or None)
         if not isinstance(self.kinds, str):
             force_setattr(self, "kinds", tuple(dict.fromkeys(self.kinds)))
         force_setattr(self, "without", tuple(dict.fromkeys(self.without)))
@@ -77,6 +82,11 @@ class NemesisConfig(Table, frozen=True, kw_only=True):
     def may_draw(self) -> tuple[FaultKind, ...]:
         """The kinds that may be on."""
         return DRAWN if isinstance(self.kinds, str) else self.kinds
+
+    @property
+    def may_inject(self) -> tuple[FaultKind, ...]:
+        """Those kinds, and that of the faults which it leaves."""
+        return (*self.may_draw, "leave") if self.leaves else self.may_draw
 
 
 _EVERY_US_MIN = 1_000

@@ -39,6 +39,7 @@ from paxos_des.scenario.latency_matrix import region_of_nodes
 from paxos_des.scenario.nemesis_config import DRAWN
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, protocol_named
+from paxos_des.scenario.topology import require_known
 from paxos_des.scenario.validate import validate
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
 from paxos_des.sim.delays import Constant
@@ -173,11 +174,21 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
         `protocol` and `settings` (`KEY=VALUE`) change it before its keys are checked against each
         other. So the file may name nodes that only this protocol has.
+
+        With `from = "own"`, the file starts from a shipped scenario. A table `nemesis` then changes
+        only the keys that it has.
         """
         path = Path(path)
         keys = resolve_paths(parse.read_toml(path), path.parent)
         where = path.name if path.name.isprintable() else short_repr(path.name)
-        return cls()._but(
+        start = cls()
+        if "from" in keys:
+            name = parse.text(keys.pop("from"), f"{where}: from")
+            require_known(f"{where}: from", name, cls.names())
+            start = cls.named(name)
+            if start.nemesis is not None and isinstance(table := keys.get("nemesis"), Mapping):
+                keys["nemesis"] = start.nemesis.to_dict() | dict(table)
+        return start._but(
             (f"{where}: ", {"name": path.stem, **keys}),
             ("", {} if protocol is None else {"protocol": protocol}),
             ("--set ", dict(map(parse_setting, settings))),
@@ -246,7 +257,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     @cached_property
     def voters(self) -> tuple[Names, ...]:
         """Sets of nodes: if too few nodes of one are up, the protocol may stop."""
-        return tuple(one.members for one in self.definition.voter_sets(self))
+        return tuple(dict.fromkeys(one.members for one in self.definition.voter_sets(self)))
 
     @cached_property
     def leader_names(self) -> Names:
@@ -301,7 +312,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """Whether a fault of these kinds is in the scenario, or the nemesis may inject one."""
         fixed = (fault.kind for fault in self.faults)
         random = (rule.fault for rule in self.random_failures)
-        injected = () if self.nemesis is None else self.nemesis.may_draw
+        injected = () if self.nemesis is None else self.nemesis.may_inject
         return not kinds.isdisjoint((*fixed, *random, *injected))
 
     @cached_property
@@ -320,6 +331,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             faults.append("random failures")
         if self.nemesis is not None:
             faults.append(f"random faults until {unparse_duration(self.nemesis.until_us)}")
+            faults += ["then lasting ones"] if self.nemesis.leaves else []
         return "; ".join(", ".join(part) for part in (nodes, network, faults) if part)
 
     def link_model(self, source: NodeId, target: NodeId) -> LinkConfig:

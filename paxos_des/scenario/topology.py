@@ -21,6 +21,11 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
     for name in named:
         if not matching(name, known, PRIMARY_OF_NONE):
             require_known(where, name, known)
+    if fault.peer:
+        nodes = roles.nodes(fault, PRIMARY_OF_NONE)
+        is_primary = nodes == (PRIMARY_OF_NONE,)
+        peers = (one for one in known if is_primary or all(roles.has_link(it, one) for it in nodes))
+        require_known(f"{where}, peer", fault.peer, tuple(peers))
     aim = RULES[fault.kind].aim
     if aim == "link" and not has_link(fault, roles):
         parse.reject(where, " → ".join(fault.nodes), "a link with a leader's end")

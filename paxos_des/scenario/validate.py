@@ -4,13 +4,13 @@ A scenario with `liveness_deadline` must let the cluster make progress in the en
 that are never undone are computed here.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
 from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, group_of
 from paxos_des.runtime.commands import freeze
 from paxos_des.scenario.costs import patterns_of
 from paxos_des.scenario.faults import RULES, Fault
@@ -167,7 +167,7 @@ def _check_faults(it: "Scenario") -> None:
         _check_horizon(it, it.liveness_deadline_us)
 
 
-_LASTS = ("fail", "crash", "pause", "fsync-fails", "cut", "partition", "hold")
+_LASTS = ("fail", "crash", "pause", "fsync-fails", "cut", "partition", "hold", "leave")
 _UNDOES = {
     "heal": ("fail",),
     "restart": ("crash", "fsync-fails"),
@@ -177,8 +177,8 @@ _UNDOES = {
 }
 
 
-def _check_quorum_remains(it: "Scenario") -> None:
-    """Refuse a deadline for liveness if faults that nothing ends leave no node with a quorum.
+def endless_faults(it: "Scenario") -> dict[tuple[str, tuple[NodeId, ...]], Fault]:
+    """Return the scenario's own faults that stop nodes or messages for good, by kind and place.
 
     Nobody knows who will be primary, so the highest leader stands for it.
     """
@@ -202,6 +202,18 @@ def _check_quorum_remains(it: "Scenario") -> None:
                     lasting.pop((undone, place), None)
                 if kind in _LASTS:
                     lasting[kind, place] = fault
+    return lasting
+
+
+def _check_quorum_remains(it: "Scenario") -> None:
+    """Refuse a deadline for liveness if faults that nothing ends leave no node with a quorum."""
+    lasting = endless_faults(it)
+    if not lasting:
+        return
+    last = [*lasting.values()][-1]
+    if it.nemesis is not None and it.nemesis.leaves:
+        allowed = "a duration: nemesis.leaves takes all nodes that the protocol can spare"
+        reject("faults", str(last), allowed)
     down = {place for _, place in lasting}
 
     def has_quorum(leader: NodeId, voters: VoterSet) -> bool:
@@ -214,8 +226,18 @@ def _check_quorum_remains(it: "Scenario") -> None:
 
     for voters in it.definition.voter_sets(it):
         if not any(has_quorum(leader, voters) for leader in it.leader_names):
-            allowed = "a duration, or healing: liveness_deadline is set, and no quorum is left"
-            reject("faults", str([*lasting.values()][-1]), allowed)
+            why = "liveness_deadline is set, and no quorum is left"
+            if it.definition.kinds:
+                why += " (a class that needs fewer nodes says so with nodes_needed)"
+            if last in it.faults:
+                reject("faults", str(last), f"a duration, or healing: {why}")
+            group = group_of(voters.members[0] if _has_leader(it, down) else it.leader_names[0])
+            key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
+            reject(key, unparse(key, getattr(it, key)), f"fewer: {why}")
+
+
+def _has_leader(it: "Scenario", down: Collection[tuple[NodeId, ...]]) -> bool:
+    return any((name,) not in down for name in it.leader_names)
 
 
 def _check_horizon(it: "Scenario", deadline_us: int) -> None:

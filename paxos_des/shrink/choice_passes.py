@@ -137,6 +137,7 @@ def possible_simpler_faults(fault: Fault, scenario: Scenario) -> tuple[Fault, ..
 def fault_complexity(fault: Fault) -> tuple[int, ...]:
     """Return how simple a fault is, in numbers that can be compared: the lower, the simpler."""
     kind = _FAULT_KINDS.index(fault.kind) if fault.kind in _FAULT_KINDS else len(_FAULT_KINDS)
+    kind += fault.kind == "leave"  # more than the request that it adds
     options = (
         (fault.ways == "both")
         + (fault.when != "now")
@@ -172,6 +173,8 @@ def _simpler_kinds(fault: Fault, roles: Topology) -> Iterator[Fault]:
         leader = roles.leaders[-1]
         yield from (Fault(fault.at_us, "cut", link) for link in roles.links(fault, leader))
         return
+    if fault.kind == "leave":
+        yield from (Fault(fault.at_us, "request", (name,)) for name in roles.clients)
     kind = _SIMPLER_KIND.get(fault.kind)
     if kind is None:
         return

@@ -38,11 +38,11 @@ def replace_nemesis(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule
         as_schedule_faults(failing.schedule, "step"),
     )
     healing = injection(len(schedule) + 1, Fault(nemesis.until_us, "heal-all").to_text())
+    # Faults of one instant happen in the order of the schedule, and some come after the healing.
+    lasting = tuple(one for one in schedule if (it := fault_of(one)) and it.kind == "leave")
+    healed = (*without(schedule, lasting), healing, *lasting)
     endless = scenario.replace(stop_when="horizon")  # a run with a nemesis outlasts its requests
-    return (
-        oracle.first_failing(product((scenario, endless), (schedule, (*schedule, healing))))
-        or failing
-    )
+    return oracle.first_failing(product((scenario, endless), (schedule, healed))) or failing
 
 
 def cut_run(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:

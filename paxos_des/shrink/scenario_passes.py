@@ -255,9 +255,10 @@ def as_schedule_faults(schedule: Schedule, of: str) -> Schedule:
     """Replace faults of the nemesis (`step`) or random failures (`life`) by the schedule's own."""
     found: list[Choice] = []
     number = sum(override.key.kind == "fault" for override in schedule)
+    starts = (f'{{"{of}"', '{"leave"') if of == "step" else (f'{{"{of}"',)
     for override in schedule:
         kind = override.key.kind
-        if kind in ("nemesis", "fault") and override.key.what.startswith(f'{{"{of}"'):
+        if kind in ("nemesis", "fault") and override.key.what.startswith(starts):
             if override.answer != NOTHING:
                 number += 1
                 found.append(injection(number, str(override.answer)))

@@ -46,7 +46,10 @@ def describe_fault(table: Mapping[str, Any], primary: str = "the primary", cut: 
     back = table.get("records_back", 1)
     words["record"] = "the last record" if back == 1 else f"record {back} from the end"
     template = _TEMPLATES[action]
-    if action == "heal" and aim == "all":
+    if action == "leave":
+        template = _LEFT.get(str(table.get("state")), template) + " for good"
+        words["peer"] = str(table.get("peer"))
+    elif action == "heal" and aim == "all":
         template = "heal everything"
     elif action == "heal" and not isinstance(aim, str):
         template = "heal the link {aim}"
@@ -91,6 +94,14 @@ _TEMPLATES = {
     "clock-rate": "let {aim}'s clock run {to} times as fast",
     "clock-jump": "move {aim}'s clock by {amount}",
     "request": "let {aim} send one more request",
+    "leave": "leave {aim} behind",
+}
+_LEFT = {
+    "crash": "crash {aim}",
+    "isolated": "isolate {aim} from the other nodes",
+    "mute": "lose all that {aim} sends to other nodes",
+    "deaf": "lose all that other nodes send to {aim}",
+    "one-link": "cut the link between {aim} and {peer}",
 }
 
 
@@ -243,7 +254,7 @@ def _fault(key: ChoiceKey, what: dict[str, Any], answer: str) -> str:
     if table is not None:
         return describe_injection(key, add_unit_space(table.get("at")), describe_fault(table))
     if key.kind == "nemesis":
-        return f"let the nemesis do {answer} (step {what.get('step')})"
+        return f"let the nemesis do {answer}{_step(what)}"
     if answer != "nothing":
         return f"let {answer} happen"
     return f"let {_life(what)} go on" if "life" in what else "let no fault happen"
@@ -253,8 +264,12 @@ def describe_injection(key: ChoiceKey, at: str, action: str) -> str:
     """Return the sentence of an override that injects a fault, given its time and its action."""
     what = msgspec.json.decode(key.what)
     if key.kind == "nemesis":
-        return f"let the nemesis, at {at}, {action} (step {what.get('step')})"
+        return f"let the nemesis, at {at}, {action}{_step(what)}"
     return f"at {at}, {action}" + (f" (the end of {_life(what)})" if "life" in what else "")
+
+
+def _step(what: dict[str, Any]) -> str:
+    return "" if "leave" in what else f" (step {what.get('step')})"
 
 
 def _life(what: dict[str, Any]) -> str:

@@ -121,6 +121,10 @@ CONTINUES = (HealEvent, RestartEvent, ResumeEvent)
 """The events that end those, in the same order."""
 
 
+OUTSIDE_CORE = "outside-core"
+"""The action which says that a node need not make progress, until all faults are healed."""
+
+
 class NemesisEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="nemesis"):
     """Any other fault: of the node, or, with a `peer`, of the link to it. `detail` says how much,
     if there is more to say.

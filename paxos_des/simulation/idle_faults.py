@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
 from paxos_des.cluster.fault_injector import ENDS
+from paxos_des.cluster.lasting_faults import spare_nodes
 from paxos_des.cluster.nemesis import FaultBudget
 from paxos_des.names import NodeId
 from paxos_des.protocol.partitions import Link
@@ -21,7 +22,7 @@ from paxos_des.sim.clock import NodeClock
 from paxos_des.simulation.idle_keys import NOTHING_STORED, Asked, Doubt, has_carried, has_stored
 
 _DAMAGES = ("corrupt", "misdirected-write")
-_CRASHES = NEEDS_DISK - {*_DAMAGES, "disk-latency"}
+_CRASHES = NEEDS_DISK - {*_DAMAGES, "disk-latency", "leave"}
 _COUNTS_AS = {"partition": "cut", "flap": "cut", **dict.fromkeys(NEEDS_DISK, "crash")}
 """Kinds of fault that end like another kind."""
 _DRAWS_TRIED = 6
@@ -35,6 +36,7 @@ def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Ite
         yield from _doubts_about_fault(it, fault, subject)
         if not (is_extended or it.nemesis or it.random_failures):
             yield from _doubts_about_order(it, place, subject)
+    yield from _ended_by_nemesis(it, asked)
     for _, rule in asked.items("random_failures"):
         subject = f"the rule for random failures of {rule.node}"
         names = tuple(
@@ -45,9 +47,45 @@ def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Ite
         yield from _doubts_about_kind(it, rule.fault, names, subject)
     for place, _ in asked.items("clocks"):
         yield from _doubts_about_clock(it, place)
+    if it.nemesis is not None and it.nemesis.leaves:
+        why = "the protocol needs all its nodes (add nodes, or declare nodes_needed)"
+        yield Doubt("nemesis.leaves", why, bool(spare_nodes(it)))
     if it.nemesis is not None and "nemesis" in asked.keys:
         usual = getattr(asked.preset, "nemesis", None) or NemesisConfig()
         yield from _doubts_about_nemesis(it, it.nemesis, usual)
+
+
+def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    """Yield the user's faults that would last longer without the nemesis."""
+    if it.nemesis is None:
+        return
+    until_us = it.nemesis.until_us
+    why = "the nemesis then ends all faults (to prevent that, set nemesis=none)"
+    rest = f" after {unparse_duration(until_us)}"
+    for key in sorted(asked.keys & {"failed_nodes", "failed_acceptors", "failed_leaders"}):
+        fails = (Fault(0, "fail", (name,)) for name in it.failed_names)
+        if any(_outlasts(it, one, until_us) for one in fails):
+            yield Doubt(key, why, rest=rest)
+    for _, fault in asked.items("faults"):
+        if _outlasts(it, fault, until_us):
+            yield Doubt(f"the fault at {unparse_duration(fault.at_us)} ({fault})", why, rest=rest)
+
+
+def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
+    """Return whether a fault begins up to a time, and the scenario lets it go on after that."""
+    length_us = fault.duration_us or fault.count * fault.interval_us
+    stays = fault.kind == "leave" or "duration" in RULES[fault.kind].optional
+    stays &= fault.kind not in (*_DAMAGES, "wipe", "power-loss") and fault.when != "after-send"
+    if fault.at_us > time_us or not (fault.at_us + length_us > time_us if length_us else stays):
+        return False
+    places = set(_places_of(it, fault))
+    for other in it.faults:
+        if fault.at_us <= other.at_us <= time_us:
+            if other.kind == "heal-all":
+                return False
+            if _COUNTS_AS.get(fault.kind, fault.kind) in ENDS.get(other.kind, ()):
+                places -= set(_places_of(it, other))
+    return bool(places)
 
 
 def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:

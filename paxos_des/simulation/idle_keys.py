@@ -10,6 +10,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.protocol.definition import KeyNeed
+from paxos_des.protocol.nodes_needed import declared_count
 from paxos_des.protocol.partitions import Link
 from paxos_des.runtime.messages import Request
 from paxos_des.scenario.faults import NEEDS_DISK
@@ -73,6 +74,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
+    yield from _doubts_about_nodes_needed(it)
     for key in asked.keys & {"fsync"}:  # clients store their requests
         rest = " on the nodes" if it.total_requests else ""
         yield Doubt(key, NOTHING_STORED, partial(has_stored, it.roles.servers), rest)
@@ -84,9 +86,20 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield from _doubts_about_link_rule(it, place, rule)
 
 
+def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
+    sizes = {kind: len(it.groups[group]) for group, kind in it.definition.kinds.items()}
+    for kind in it.definition.classes:
+        subject = f"{kind.__name__}.nodes_needed"
+        if kind.nodes_needed is not None and kind not in sizes:
+            yield Doubt(subject, "the quorums of Paxos decide", rest=" on faults")
+        elif kind.nodes_needed is not None and declared_count(kind, sizes[kind]) is None:
+            why = f"it is neither 'all' nor a number up to {sizes[kind]}, so a majority is needed"
+            yield Doubt(subject, why, rest=" on faults")
+
+
 def _general_rules(it: Scenario) -> list[KeyNeed]:
     kinds = {fault.kind for fault in it.faults} | {rule.fault for rule in it.random_failures}
-    kinds |= set(() if it.nemesis is None else it.nemesis.may_draw)
+    kinds |= set(() if it.nemesis is None else it.nemesis.may_inject)
     may_crash = not kinds.isdisjoint(NEEDS_DISK - {"disk-latency"}) or not it.disk_faults.torn
     asks = bool(it.total_requests) or "request" in kinds or _has_asked
     is_own, servers = bool(it.definition.kinds), it.roles.servers

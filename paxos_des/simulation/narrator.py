@@ -164,9 +164,16 @@ class Narrator:
     def time_of(self, override: Choice, fault: Fault) -> int:
         """Return when the fault of an override begins: never before its step of the nemesis."""
         model, step = self._scenario.nemesis, msgspec.json.decode(override.key.what).get("step")
+        if model is not None and self._is_left(override.key):
+            return model.until_us
         if override.key.kind != "nemesis" or model is None or not isinstance(step, int):
             return fault.at_us
         return max(fault.at_us, model.from_us + step * model.every_us)
+
+    def _is_left(self, key: ChoiceKey) -> bool:
+        """Return whether a choice is about a fault that the nemesis leaves."""
+        model = self._scenario.nemesis
+        return model is not None and bool(model.leaves) and key.what.startswith('{"leave"')
 
     # What the run does.
 
@@ -239,7 +246,8 @@ class Narrator:
         fault = Fault.from_text(str(override.answer), "schedule")
         at_us, model = self.time_of(override, fault), self._scenario.nemesis
         action, result = self._fault(fault, at_us)
-        if override.key.kind == "nemesis" and (model is None or at_us >= model.until_us):
+        is_at_work = model is not None and (at_us < model.until_us or self._is_left(override.key))
+        if override.key.kind == "nemesis" and not is_at_work:
             result = "; this does not happen, because no nemesis is at work then"
         return describe_injection(override.key, format_duration(at_us), action) + result
 

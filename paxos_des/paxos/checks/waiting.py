@@ -44,6 +44,10 @@ class LeaderWaitGraph(WaitGraph):
         )
 
     def describe(self, learned: Mapping[NodeId, LearnedPrefix]) -> str:
+        outside = "; ".join(f"{name} {state}" for name, state in self.outside.items())
+        return (f"{outside}. " if outside else "") + self._describe_roles(learned)
+
+    def _describe_roles(self, learned: Mapping[NodeId, LearnedPrefix]) -> str:
         acceptors = list(map(acceptor_name, range(self._quorums.acceptors)))
         up = [name for name in acceptors if name not in self.down]
         leaders = [name for name in self._leaders if name not in self.down]
@@ -71,7 +75,7 @@ class LeaderWaitGraph(WaitGraph):
         stalled = [
             f"{name} waits for slot {prefix.below}, and has learned slot {prefix.top - 1}"
             for name, prefix in learned.items()
-            if name not in self.down and prefix.below < prefix.top
+            if name not in self.harmed and prefix.below < prefix.top
         ]
         if stalled:
             return f"A slot is stalled: {'; '.join(stalled)}."

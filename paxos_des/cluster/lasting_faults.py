@@ -1,0 +1,51 @@
+"""The faults that a nemesis leaves when it stops.
+
+A *core* is a set of nodes that is enough for progress. Its nodes stay up and connected, and each
+other node gets a fault that never ends. The idea is from the liveness mode of TigerBeetle's
+simulator (*Simulation Testing For Liveness*, 2023).
+"""
+
+from collections.abc import Callable, Collection
+
+from paxos_des.names import NodeId
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+
+_PLACES = 2**32
+
+
+def draw_lasting_faults(
+    scenario: Scenario, damaged: Collection[NodeId], below: Callable[[int, str, int], int]
+) -> dict[NodeId, Fault]:
+    """Draw a core from which no node can be taken, and return a fault for each other node.
+
+    A node with a `damaged` disk may never take part again, so it is not in the core. If the others
+    are too few, there is no fault. `below` returns a random number below its last argument.
+    """
+    assert scenario.nemesis is not None
+    assert scenario.nemesis.leaves is not None
+    roles, states = scenario.roles, scenario.nemesis.leaves
+    numbers = {name: number for number, name in enumerate(roles.servers)}
+    core = {name for name in roles.servers if name not in damaged}
+    if not scenario.definition.is_core(scenario, core):
+        return {}
+    for name in sorted(numbers, key=lambda name: below(numbers[name], "core", _PLACES)):
+        if scenario.definition.is_core(scenario, core - {name}):
+            core.discard(name)
+    faults: dict[NodeId, Fault] = {}
+    for name, number in numbers.items():
+        if name not in core:
+            state = states[below(number, "state", len(states))]
+            peers = [one for one in roles.servers if one in core and roles.has_link(name, one)]
+            peer = peers[below(number, "peer", len(peers))] if state == "one-link" else ""
+            faults[name] = Fault(
+                scenario.nemesis.until_us, "leave", (name,), state=state, peer=peer
+            )
+    return faults
+
+
+def spare_nodes(scenario: Scenario) -> list[NodeId]:
+    """Return the nodes that are outside some core."""
+    servers = set(scenario.roles.servers)
+    is_core = scenario.definition.is_core
+    return [name for name in scenario.roles.servers if is_core(scenario, servers - {name})]
