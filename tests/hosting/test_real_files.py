@@ -148,7 +148,12 @@ def test_a_database_from_before_the_run_is_not_changed(folder, name):
         database.close()
 
 
-def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder):
+@pytest.mark.parametrize("is_sampled", [False, True])
+def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder, is_sampled, monkeypatch):
+    if is_sampled:  # as if the collection took so long that it might be an endless loop
+        monkeypatch.setattr("paxos_des.simulation.guard.guard.STALLED_S", 0)
+        monkeypatch.setattr("paxos_des.simulation.guard.watchdog.INTERVAL_S", 0.001)
+
     class Cycle:
         def __init__(self, path):
             self.path, self.cycle = path, self

@@ -35,6 +35,8 @@ def handler_stack(frame: FrameType | None) -> list[FrameType]:
         if frame.f_globals is vars(processes) or frame.f_code in HANDLER_CALLERS:
             depth = len(frames)
         frames.append(frame)
+        if frame.f_code.co_name == "_on_collection":  # of `hosting.finalizers`
+            frames.clear()  # a sample of these frames would keep alive the garbage that they list
         frame = frame.f_back
     return frames[:depth][::-1]
 
