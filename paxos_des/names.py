@@ -4,12 +4,15 @@ A node's name is its role or group, a dash and its index: `leader-1`, `acceptor-
 Ballots carry the index of a leader, not its name: names would put leader-10 before leader-9.
 """
 
+import re
+import unicodedata
 from collections.abc import Callable, Iterable
 from difflib import get_close_matches
 from functools import lru_cache
 
 NodeId = str
 """A node's name, unique in its cluster."""
+NODE_NAME = re.compile(r"[a-z][a-z0-9_]*-\d+", re.ASCII)
 
 
 def leader_name(index: int) -> NodeId:
@@ -33,6 +36,11 @@ def group_of(name: NodeId) -> str:
 def index_of(name: NodeId) -> int:
     """Return the index in a node's name: 3 for `acceptor-3`."""
     return int(name.rpartition("-")[2])
+
+
+def fold_name(text: str) -> str:
+    """Return a text without differences in letter case, space, and the encoding of accents."""
+    return " ".join(unicodedata.normalize("NFKC", text).replace("\u200b", "").casefold().split())
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:

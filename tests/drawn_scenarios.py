@@ -163,6 +163,8 @@ def _free_keys(scale: Scale) -> Strategies:
         "request_timeout_us": time(100, 10, 10_000),
         "retry_jitter": _mostly(0, 0.1, 1),
         "default_seed": _mostly(None, 0, 5),
+        "failed_at_us": _one_of(0, 0, 5 * unit_us, 200 * unit_us),
+        "failed_order": _one_of("index", "nearest", "farthest", "random"),
         "gap_timeout_us": time(50, 10, 10_000),
         "catch_up_interval_us": time(50, 10, 10_000),
         "catch_up_batch": _mostly(500, 1, 2, 10**6),

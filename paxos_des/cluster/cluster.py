@@ -1,10 +1,12 @@
 """The cluster of one run: machines, the network between them, and the faults."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial, wraps
 from operator import itemgetter
 from typing import NamedTuple, TypeVar
 
+from paxos_des.cluster.failed_nodes import FailedNodes
 from paxos_des.cluster.failure_repair import FailureRepairProcess
 from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.cluster.forbidden_calls import Replacement, replacements_for
@@ -28,7 +30,7 @@ from paxos_des.sim.delays import Constant, Delay
 from paxos_des.sim.disk import DiskFaultModel
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import event_of_call
-from paxos_des.sim.events import DropEvent, EndEvent
+from paxos_des.sim.events import DropEvent, EndEvent, PrimaryEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import LinkConfig, Network, NetworkPlan
 from paxos_des.sim.ordered_network import OrderedNetwork
@@ -75,6 +77,7 @@ class PreparedScenario(NamedTuple):
 def prepare(scenario: Scenario) -> PreparedScenario:
     """Return what all runs of a scenario share: half of a short run is set-up."""
     topology = protocol_named(scenario.protocol).topology(scenario)  # it is registered by now
+    topology = replace(topology, regions=scenario.roles.regions)
     return PreparedScenario(
         topology,
         _plan(scenario, topology),
@@ -85,15 +88,20 @@ def prepare(scenario: Scenario) -> PreparedScenario:
     )
 
 
-def assumptions_of(scenario: Scenario, model: NemesisConfig) -> FaultTolerance:
-    """Return what the nemesis's bound has to know."""
+def assumptions_of(
+    scenario: Scenario, model: NemesisConfig, failed: FailedNodes | None = None
+) -> FaultTolerance:
+    """Return what the nemesis's bound has to know, by default of a run without a seed."""
+    failed = failed or FailedNodes(scenario, ChoiceSource(None))
     drift = scenario.definition.tolerated_drift(scenario)
     return FaultTolerance(
         prepare(scenario).topology,
         scenario.definition.voter_sets(scenario),
         model.until_us,
         None if drift is None else round(drift * TRUE_RATE_PPM),
-        scenario.failed_names,
+        () if scenario.failed_at_us else failed.names,
+        failed.possible if scenario.failed_at_us else ((),),
+        scenario.failed_at_us,
     )
 
 
@@ -161,11 +169,14 @@ class Cluster:
             name: self.machines[name].use_processor(*costs)
             for name, costs in prepared.costs.items()
         }
+        self.failed = FailedNodes(scenario, choices)
+        if scenario.failed_needs_primary:
+            trace.observe(PrimaryEvent, self.failed.note)
         self.fault_injector: FaultInjector | None = None
         self.nemesis: Nemesis | None = None
         self.random_failures: FailureRepairProcess | None = None
         has_faults = scenario.faults or scenario.random_failures or choices.injected_faults
-        if has_faults or scenario.nemesis is not None:
+        if has_faults or scenario.failed_at_us or scenario.nemesis is not None:
             self._add_faults(scenario)
 
     @property
@@ -200,7 +211,7 @@ class Cluster:
         for name, (_, send_cost) in self._prepared.costs.items():
             if send_cost != FREE:
                 self.network.charge_sending(name, self.processors[name].send)
-        for name in self.scenario.failed_names:
+        for name in () if self.scenario.failed_at_us else self.failed.names:
             self.machines[name].fail()
         for machine in self.machines.values():
             machine.start()
@@ -249,6 +260,8 @@ class Cluster:
         injector = self.fault_injector = FaultInjector(
             roles, self.machines, self.network, self.stop_condition.await_request
         )
+        if scenario.failed_at_us:
+            self.env.call_at(scenario.failed_at_us, self.failed.fail, injector)
         injector.schedule(scenario.faults)
         injector.schedule_chosen(choices)
         if scenario.random_failures and choices.random is not None:
@@ -256,7 +269,7 @@ class Cluster:
                 scenario.random_failures, roles, injector, choices
             )
         if scenario.nemesis is not None:
-            assumptions = assumptions_of(scenario, scenario.nemesis)
+            assumptions = assumptions_of(scenario, scenario.nemesis, self.failed)
             self.nemesis = Nemesis(
                 scenario.nemesis, self._protocol.fault_mix, assumptions, injector, choices, scenario
             )

@@ -184,6 +184,8 @@ class FaultTolerance(NamedTuple):
     healed_us: int  # when all faults are undone but those of disks
     drift_ppm: int | None  # maximum difference of a clock's rate from the true one; None: any
     failed: tuple[NodeId, ...] = ()  # from the start
+    failing: tuple[tuple[NodeId, ...], ...] = ((),)  # one of these sets fails later
+    failing_us: int = 0
 
 
 class FaultBudget:
@@ -226,7 +228,11 @@ class FaultBudget:
             if start <= until_us and from_us <= end
             if not (is_safe and cause.kind == "crash" and is_safe(name))
         ]
-        return self._is_enough((*self._for_ever, *meanwhile, *harmed))
+        is_failing = until_us >= known.failing_us or fault.kind in PERMANENT
+        return all(
+            self._is_enough((*self._for_ever, *meanwhile, *harmed, *failing))
+            for failing in (known.failing if is_failing else ((),))
+        )
 
     def forget_before(self, at_us: int) -> None:
         """Forget faults that are over: no later one begins before this time."""

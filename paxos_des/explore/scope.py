@@ -62,6 +62,11 @@ class Scope:
         if budget.duplicates and not allowed_actions(scenario).duplicating:
             keys["duplicate"] = 0.01
         has_faults = scenario.faults or scenario.nemesis or scenario.random_failures
+        unseen = ["the faults of the scenario"] if has_faults else []
+        if scenario.failed_names and scenario.failed_at_us:
+            unseen.append("nodes that fail at failed_at")
+        elif scenario.failed_names and scenario.failed_order == "random":
+            unseen.append("other failed nodes")
         scenario = without_timed_faults(scenario).replace(
             requests=requests, stop_when="horizon", **keys
         )
@@ -70,7 +75,7 @@ class Scope:
         if not names:
             expected = "a pattern that matches a running node"
             raise InputError(mismatch("crashing", expected, repr(crashing)))
-        return cls(scenario, budget, names, ("the faults of the scenario",) if has_faults else ())
+        return cls(scenario, budget, names, tuple(unseen))
 
     @cached_property
     def seed(self) -> int:

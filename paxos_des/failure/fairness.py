@@ -213,6 +213,7 @@ class Fairness:
 
 def calm_scenario(scenario: Scenario, *, heals: bool = True) -> Scenario:
     """Return a scenario without faults. With `heals`, no node is failed from the start, either."""
+    scenario = scenario.without_late_failures()
     faults = [one for one in scenario.faults if one.kind == "request"]
     if heals and scenario.failed_names:
         faults.insert(0, Fault(0, "heal-all"))

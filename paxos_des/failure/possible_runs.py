@@ -10,7 +10,8 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from paxos_des.cluster.cluster import assumptions_of
+from paxos_des.cluster.cluster import Cluster, assumptions_of
+from paxos_des.cluster.failed_nodes import FailedNodes
 from paxos_des.cluster.nemesis import FaultBudget
 from paxos_des.errors import NotSimulatedError
 from paxos_des.failure.failure import Failure, allows_any_timing
@@ -19,7 +20,7 @@ from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.delays import ALL, Delay, quantile_function
-from paxos_des.sim.events import CrashEvent, HealEvent, RestartEvent
+from paxos_des.sim.events import CrashEvent, FailEvent, HealEvent, RestartEvent
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation import Simulation
 
@@ -54,7 +55,10 @@ def range_of(delay: Delay) -> range:
 
 def keeps_bound(scenario: Scenario, nemesis: NemesisConfig, schedule: Iterable[Choice]) -> bool:
     """Return whether the faults of a schedule leave as many nodes up as a bounded nemesis does."""
-    budget = FaultBudget(assumptions_of(scenario, nemesis)._replace(healed_us=scenario.horizon_us))
+    schedule = tuple(schedule)
+    picks = ChoiceSource(None, (one for one in schedule if one.key.kind == "failed"))
+    assumptions = assumptions_of(scenario, nemesis, FailedNodes(scenario, picks))
+    budget = FaultBudget(assumptions._replace(healed_us=scenario.horizon_us))
     for fault in filter(None, map(fault_of, schedule)):
         # A fault may begin in the microsecond in which another one ends.
         budget.take(replace(fault, duration_us=fault.duration_us and fault.duration_us - 1))
@@ -68,14 +72,22 @@ class BoundWatch:
 
     is_kept = True
 
-    def __init__(self, scenario: Scenario, trace: Trace) -> None:
+    def __init__(self, cluster: Cluster) -> None:
+        scenario, trace, self._failed = cluster.scenario, cluster.trace, cluster.failed
+        self._failed_us = scenario.failed_at_us
         self._sets = [one for one in scenario.definition.voter_sets(scenario) if one.is_spared]
-        self._down = set(scenario.failed_names)
+        self._down = set(() if self._failed_us else self._failed.names)
+        if self._failed_us:
+            trace.observe(FailEvent, self._on_fail)
         trace.observe(CrashEvent, self._on_crash)
         trace.observe(RestartEvent, lambda event: self._down.discard(event.node))
         trace.observe(HealEvent, lambda event: self._down.discard(event.node))
 
-    def _on_crash(self, event: CrashEvent) -> None:
+    def _on_fail(self, event: FailEvent) -> None:
+        if event.time_us == self._failed_us and event.node in self._failed.names:
+            self._on_crash(event)
+
+    def _on_crash(self, event: CrashEvent | FailEvent) -> None:
         self._down.add(event.node)
         self.is_kept &= all(one.can_progress(set(one.members) - self._down) for one in self._sets)
 

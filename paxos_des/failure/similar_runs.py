@@ -122,7 +122,7 @@ def _similar_run(failure: Failure, number: int) -> tuple[Schedule, int | None]:
         case 2:
             return schedule, number
         case 3:
-            return tuple(one for one in schedule if one.key.kind == "fault"), number
+            return tuple(one for one in schedule if one.key.kind in ("fault", "failed")), number
         case way:
             random = Random(number, "similar runs")
             return tuple(shift_times(one, (50, 10)[way], random) for one in schedule), None

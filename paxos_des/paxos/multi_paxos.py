@@ -73,6 +73,7 @@ class Paxos(ProtocolDefinition):
     preset = "2009"
     is_asynchronous = True  # except with leases, which have a `tolerated_drift`
     settings_type = PaxosSettings
+    failed_keys = ("failed_acceptors", "failed_leaders")
     fault_mix = FaultMix(swarms=False, crashes_after_send=False, pauses_everyone=False)
     trace_types = TRACE_TYPES
     sweep_columns = PAXOS_COLUMNS
@@ -140,7 +141,7 @@ class Paxos(ProtocolDefinition):
         if name not in config.leaders:
             return self.acceptor(name, config)
         primaries = settings_of(scenario).primary_names
-        primary = name if name in primaries else max(primaries, key=index_of, default=None)
+        primary = name if name in primaries else self.first_primary(scenario)
         return self.leader(name, config, primary)
 
     def unused_classes(self, scenario: Scenario) -> tuple[str, ...]:
@@ -195,6 +196,9 @@ class Paxos(ProtocolDefinition):
             *settings.leader_names[: settings.failed_leaders],
             *settings.acceptor_names[: settings.failed_acceptors],
         )
+
+    def first_primary(self, scenario: Scenario) -> NodeId | None:
+        return max(settings_of(scenario).primary_names, key=index_of, default=None)
 
     def tolerated_drift(self, scenario: Scenario) -> float | None:
         settings = settings_of(scenario)

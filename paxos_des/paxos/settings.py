@@ -145,9 +145,9 @@ class PaxosSettings(ProtocolSettings):
     standby_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
     """Number of further acceptors, which take part once a reconfiguration adds them."""
     failed_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
-    """Number of acceptors that are failed from the start, counted from `acceptor-0`."""
+    """Number of acceptors that fail, by default from the start and counted from `acceptor-0`."""
     failed_leaders: Annotated[int, Meta(ge=0, le=100)] = 0
-    """Number of leaders that are failed from the start, counted from `leader-0`."""
+    """Number of leaders that fail, by default from the start and counted from `leader-0`."""
     initial_primaries: Literal["highest", "all", "none"] | tuple[Text, ...] = "highest"
     """Leaders that start as primary: `highest` (the last one), `all`, `none`, or a list."""
     phase1: Literal["per-slot", "stable"] = "stable"

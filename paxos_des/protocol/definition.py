@@ -86,6 +86,8 @@ class ProtocolDefinition:
     """Whether it is known to be safe with any timeouts, delays and losses. If not, shrinking keeps
     them within what the scenario allows."""
     settings_type: ClassVar[type[ProtocolSettings]] = ProtocolSettings
+    failed_keys: ClassVar[tuple[str, ...]] = ()
+    """The keys that count the nodes of `failed_at_start`."""
     fault_mix: ClassVar[FaultMix] = FaultMix()
     trace_types: ClassVar[TraceTypes] = TraceTypes()
     sweep_columns: ClassVar[Mapping[str, str]] = {}
@@ -227,6 +229,10 @@ class ProtocolDefinition:
     def failed_at_start(self, scenario: "Scenario") -> Names:
         """Return the nodes that its settings fail, in addition to `failed_nodes`."""
         return ()
+
+    def first_primary(self, scenario: "Scenario") -> NodeId | None:
+        """Return the node that starts as the primary; None if only a run can tell."""
+        return None
 
     def tolerated_drift(self, scenario: "Scenario") -> float | None:
         """Return by how much the rate of a clock may differ from 1; None if by any amount."""

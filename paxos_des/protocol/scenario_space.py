@@ -65,25 +65,31 @@ def last_fault_us(fixed: Keys) -> int:
     ends_us += [rule.end_us or 0 for rule in fixed.get("random_failures", ())]
     nemesis = fixed.get("nemesis")
     ends_us.append(0 if nemesis is None else nemesis.until_us)
+    ends_us.append(fixed.get("failed_at_us", 0))
     return max(ends_us)
 
 
-def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Keys]) -> Space:
+def common_space(
+    fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Keys], group: str
+) -> Space:
     """Return the aspects that all protocols have.
 
     `fixed` has parsed values by attribute. `delay_us` is the typical delay of a message. Requests
-    and faults are spread over `period_us`. `faults` are settings of the nemesis.
+    and faults are spread over `period_us`. `faults` are settings of the nemesis. A node of
+    `group` may fail.
     """
     deadline_us = fixed.get("liveness_deadline_us") or 0
     requests = fixed.get("requests", 0)
     waits_us = (fixed.get(f"{key}_us", 0) for key in ("think_max", "think_min", "interarrival_max"))
     busy_us = max(period_us, last_fault_us(fixed), 4 * delay_us * requests, 4 * max(waits_us))
     horizon_us = fixed.get("horizon_us", 2 * busy_us + deadline_us)
-    until = duration(min(period_us, (horizon_us - deadline_us) // 2))
+    until_us = min(period_us, (horizon_us - deadline_us) // 2)
+    until = duration(until_us)
     nemeses = [
         {**one, "until": until, **({"bounded": "yes"} if deadline_us else {})} for one in faults
     ]
     nemeses += [{**one, "leaves": ["crash", "isolated", "mute"]} for one in nemeses[::2]]
+    faulty = values_of("nemesis", ("none", *nemeses))
     typical, short, long = (duration(delay_us * factor) for factor in (1, 0.2, 2))
     tail = f"quantiles 0:{short} 0.5:{typical} 0.85:{long} 1:{duration(30 * delay_us)}"
     cost = duration(delay_us / 100)
@@ -110,12 +116,29 @@ def common_space(fixed: Keys, delay_us: int, period_us: int, faults: Sequence[Ke
         "processors": Aspect([{}, {}, {}, {"receive_cost": cost, "send_cost": cost}]),
         "pump wait": Aspect([{"pump_wait": short}]),
         "fsync": values_of("fsync", ("0us", f"uniform 1us {duration(delay_us / 2)}")),
-        "nemesis": values_of("nemesis", ("none", *nemeses)),
+        "nemesis": _with_failed_node(faulty, fixed, group, until_us),
         "state machine": Aspect([{}], [
             *({"state_machine": name} for name in ("kv", "register", "list")),
             {"state_machine": "kv", "operations": {"put": 1, "get": 1}},
         ]),
     }  # fmt: skip
+
+
+def _with_failed_node(nemeses: Aspect, fixed: Keys, group: str, until_us: int) -> Aspect:
+    """Let a node fail in some options. It fails late, as the nemesis can then stop fewer others,
+    and the nemesis heals it. Tests may rely on which nodes and faults they have fixed.
+    """
+    failed = {key for key in fixed if key.startswith("failed_")}
+    count = {"failed_nodes": {group: 1}}
+    if failed - {"failed_at_us", "failed_order"} or (not failed and "nemesis" in fixed):
+        return nemeses
+    if failed:
+        return Aspect([{**one, **count} for one in nemeses.options], nemeses.options)
+    options = list(nemeses.options)
+    for place, order in enumerate(("random", "nearest", "farthest"), 3):
+        late = {"failed_at": duration(until_us * 0.75), "failed_order": order}
+        options[place] = {**options[place], **count, **late}
+    return Aspect(options)
 
 
 def space_of_nodes(kinds: Mapping[str, type], fixed: Keys) -> Space:
@@ -130,7 +153,8 @@ def space_of_nodes(kinds: Mapping[str, type], fixed: Keys) -> Space:
         for every in ("200ms", "50ms", "20ms")
     ]
     slowest_us = max(7_000, *fixed_delays_us(fixed))
-    space = common_space(fixed, 7_000, max(3_000_000, FAULT_PERIOD * slowest_us), faults)
+    period_us = max(3_000_000, FAULT_PERIOD * slowest_us)
+    space = common_space(fixed, 7_000, period_us, faults, next(reversed([*kinds]), ""))
     space["requests"] = values_of("requests", (2, 10, 30, 30), (0,))
     # Bursts make requests overlap; with pauses, they meet more faults.
     busy = [{"max_in_flight": 1, **time_range("think", 0, one, fixed)} for one in (0, 100_000)]

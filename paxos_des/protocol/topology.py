@@ -1,12 +1,12 @@
 """The nodes and links of a cluster, and which of them a fault affects."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cached_property
 from itertools import permutations, product
 from typing import TYPE_CHECKING
 
-from paxos_des.names import NodeId, group_of
+from paxos_des.names import NodeId, fold_name, group_of
 from paxos_des.protocol.partitions import Links, between_groups, cut_among_peers
 
 if TYPE_CHECKING:
@@ -39,6 +39,8 @@ class Topology:
     """The nodes that keep the state of the cluster, as long as enough of them are up. They may be
     the leaders."""
     clients: Names
+    regions: tuple[tuple[str, Names], ...] = field(default=(), kw_only=True)
+    """The name of each region that has nodes, and these nodes."""
 
     @cached_property
     def servers(self) -> Names:
@@ -74,8 +76,17 @@ class Topology:
         """Return the links that a partition with a name cuts."""
         return cut_among_peers(shape, self.leaders, primary, draw)
 
+    def targets(self, name: str, known: Names, primary: NodeId) -> Names:
+        """Return those of the known nodes that a name, a pattern, `primary` or a region means."""
+        found = matching(name, known, primary)
+        if found or name in self.all:
+            return found
+        regions = dict(self.regions)
+        alike = (nodes for region, nodes in self.regions if fold_name(region) == fold_name(name))
+        return tuple(node for node in regions.get(name) or next(alike, ()) if node in known)
+
     def nodes(self, fault: "Fault", primary: NodeId) -> tuple[NodeId, ...]:
-        return matching(fault.nodes[0], self.allowed(fault), primary)
+        return self.targets(fault.nodes[0], self.allowed(fault), primary)
 
     def links(self, fault: "Fault", primary: NodeId) -> Links:
         """Return the directed links that a fault of links, or a partition, affects."""
@@ -83,12 +94,12 @@ class Topology:
             return self.cut(fault.shape, primary, fault.draw)
         if fault.groups:
             groups = [
-                [name for one in group for name in matching(one, self.all, primary)]
+                [name for one in group for name in self.targets(one, self.all, primary)]
                 for group in fault.groups
             ]
             pairs = between_groups(groups, self.all)
         else:
-            sources, targets = (matching(one, self.all, primary) for one in fault.nodes)
+            sources, targets = (self.targets(one, self.all, primary) for one in fault.nodes)
             there = [(source, target) for source in sources for target in targets]
             back = [(target, source) for source, target in there if fault.ways == "both"]
             pairs = tuple(dict.fromkeys((*there, *back)))

@@ -4,7 +4,7 @@
     { at = "1s", partition = "quorum-loss", duration = "2s" }
 
 Each table has a time, one fault with its target, and options. Names may be patterns
-(`acceptor-*`), and `primary` is the leader that believes that it is primary at that time.
+(`acceptor-*`) or regions, and `primary` is the leader that believes it is primary at that time.
 """
 
 from collections.abc import Mapping
@@ -60,7 +60,7 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
 
     at_us: DurationOrZero
     kind: FaultKind  # `heal-link` is written `heal`, with two names; `heal-all` is `heal = "all"`
-    nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns and `primary`
+    nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
     """Time after which the fault ends. Without it, the fault lasts until another one ends it."""
     when: When = "now"

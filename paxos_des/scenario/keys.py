@@ -65,8 +65,14 @@ class CommonKeys:
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0
-    """Number of nodes that are failed from the start, counted from index 0; or a table with the
-    number in each group. In Paxos, a number counts acceptors.
+    """Number of nodes that fail, by default from the start and counted from index 0; or a table
+    with the number in each group. In Paxos, a number counts acceptors.
+    """
+    failed_at_us: DurationOrZero = 0
+    """Time at which `failed_nodes`, `failed_acceptors` and `failed_leaders` fail."""
+    failed_order: Literal["index", "nearest", "farthest", "random"] = "index"
+    """Which nodes of a group fail: those with the lowest `index`; the `nearest` or `farthest` from
+    the first primary, by the median round trip; or `random` ones, which the seed of a run picks.
     """
     faults: tuple[AnyFault, ...] = ()
     """Faults and their times."""

@@ -14,9 +14,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import ScenarioError, mismatch, short_repr
-from paxos_des.names import NodeId, did_you_mean
+from paxos_des.names import NodeId, did_you_mean, fold_name
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.cells import fold_name
 from paxos_des.scenario.measured.matrix_file import (
     Way,
     describe_way,
@@ -138,6 +137,17 @@ if TYPE_CHECKING:
 else:
     AnyMatrix = parse.written_as("text or table", latency_matrix, RoundTrips)
     Regions = parse.written_as("table", regions, tuple)
+
+
+def nodes_by_region(
+    rules: tuple[Way, ...], nodes: tuple[NodeId, ...]
+) -> tuple[tuple[str, tuple[NodeId, ...]], ...]:
+    """Return each city that has nodes, with them. `region_of_nodes` validates the rules."""
+    cities = {node: city for pattern, city in rules for node in nodes if fnmatchcase(node, pattern)}
+    return tuple(
+        (city, tuple(node for node in nodes if cities.get(node) == city))
+        for city in dict.fromkeys(cities.values())
+    )
 
 
 def region_of_nodes(

@@ -7,9 +7,10 @@ A scenario is made from keywords, from a TOML file with the same keys, or from a
 import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
+from itertools import chain, combinations, islice, product
 from pathlib import Path
 from textwrap import shorten
 from typing import Any
@@ -35,18 +36,21 @@ from paxos_des.scenario.keys import (
     parse_setting,
     resolve_paths,
 )
-from paxos_des.scenario.latency_matrix import region_of_nodes
+from paxos_des.scenario.latency_matrix import nodes_by_region, region_of_nodes
 from paxos_des.scenario.nemesis_config import DRAWN
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, protocol_named
 from paxos_des.scenario.topology import require_known
 from paxos_des.scenario.validate import validate
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
-from paxos_des.sim.delays import Constant
+from paxos_des.sim.delays import Constant, median_us
 from paxos_des.sim.network import LinkConfig
 from paxos_des.support.first_release import compat
 
 SHIPPED = Path(__file__).parent / "presets"
+_FAILED_SETS_MAX = 1_000
+_WRITTEN_IF_SET = ("default_seed", "failed_at_us", "failed_order")
+"""Keys that earlier versions cannot read."""
 KeyChanges = tuple[str, Mapping[str, object]]
 """Where some keys come from, for error messages, and their values."""
 
@@ -218,8 +222,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         keys = format_keys({key: getattr(self, key) for key in self.fields})
         if "nodes" not in keys and self.nodes.groups:  # for a protocol that may replace this one
             keys |= format_keys({"nodes": self.nodes})
-        if self.default_seed is None:  # earlier versions can read the other keys
-            del keys["default_seed"]
+        for name in _WRITTEN_IF_SET:
+            if getattr(self, name) == FIELDS[name].default:
+                del keys[name.removesuffix("_us")]
         if self._has_overlapping_regions:  # later rules win, and a table in JSON has no order
             keys["regions"] = list(map(list, self.regions))
         return keys
@@ -252,7 +257,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def roles(self) -> Topology:
-        return self.definition.topology(self)
+        roles = self.definition.topology(self)
+        if not self.regions:
+            return roles
+        return replace(roles, regions=nodes_by_region(self.regions, roles.all))
 
     @cached_property
     def voters(self) -> tuple[Names, ...]:
@@ -275,10 +283,62 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def failed_names(self) -> Names:
-        """The nodes that are failed from the start."""
+        """The nodes that fail at `failed_at`, unless a run picks others: see `possible_failed`."""
+        return self.failed_around(self.failed_centre)
+
+    @cached_property
+    def failed_groups(self) -> tuple[tuple[Names, int], ...]:
+        """Each group of which nodes fail, and how many do."""
+        failed = self._failed_by_index
+        counts = ((names, len(failed.intersection(names))) for names in self.groups.values())
+        return tuple(one for one in counts if one[1])
+
+    @cached_property
+    def _failed_by_index(self) -> frozenset[NodeId]:
         failed = failed_in(self.groups, self.roles.voters, self.failed_nodes)
-        failed += self.definition.failed_at_start(self)
+        return frozenset((*failed, *self.definition.failed_at_start(self)))
+
+    @cached_property
+    def failed_centre(self) -> NodeId:
+        """The node from which `failed_order` measures, as long as a run has had no primary."""
+        return self.definition.first_primary(self) or self.leader_names[-1]
+
+    @cached_property
+    def failed_needs_primary(self) -> bool:
+        """Whether `failed_order` measures from a node that only a run can tell."""
+        is_by_distance = self.failed_order in ("nearest", "farthest")
+        return is_by_distance and self.definition.first_primary(self) is None
+
+    def failed_around(self, primary: NodeId) -> Names:
+        """Return the nodes that fail with this first primary. It is the last of its group to fail.
+        Of nodes at the same distance, the lower index fails first.
+        """
+        failed = self._failed_by_index
+        if sign := {"nearest": 1, "farthest": -1}.get(self.failed_order):
+
+            def rank(name: NodeId) -> tuple[bool, int]:
+                return name == primary, sign * self.round_trip_us(primary, name)
+
+            picks = (sorted(names, key=rank)[:count] for names, count in self.failed_groups)
+            failed = frozenset(chain(*picks))
         return tuple(name for name in self.roles.servers if name in failed)
+
+    @cached_property
+    def possible_failed(self) -> tuple[Names, ...]:
+        """The sets of nodes that may fail in a run; of very many random ones, only some."""
+        if self.failed_order == "random":
+            picks = (islice(combinations(*group), _FAILED_SETS_MAX) for group in self.failed_groups)
+            return tuple(tuple(chain(*one)) for one in islice(product(*picks), _FAILED_SETS_MAX))
+        if self.failed_needs_primary and self.failed_at_us:
+            return tuple(dict.fromkeys(map(self.failed_around, self.leader_names)))
+        return (self.failed_names,)
+
+    def without_late_failures(self) -> "Scenario":
+        """Return this scenario without failed nodes, unless they are failed from the start."""
+        if not self.failed_at_us:
+            return self
+        counts = dict.fromkeys(("failed_nodes", *self.definition.failed_keys), 0)
+        return self.replace(**counts, failed_at_us=0, failed_order="index")
 
     @cached_property
     def client_names(self) -> Names:
@@ -327,6 +387,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             if share:
                 network.append(f"{100 * share:.3g} % {outcome}")
         faults = [f"{pluralize(len(self.faults), 'fault')} at fixed times"] if self.faults else []
+        if self.failed_at_us and self.failed_names:
+            failing = pluralize(len(self.failed_names), "node")
+            faults.append(f"{failing} failed at {unparse_duration(self.failed_at_us)}")
         if self.random_failures:
             faults.append("random failures")
         if self.nemesis is not None:
@@ -348,6 +411,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 changes = {key: getattr(rule, key) for key in found}
                 found |= {key: value for key, value in changes.items() if value is not None}
         return LinkConfig(**found)
+
+    def round_trip_us(self, one: NodeId, other: NodeId) -> int:
+        """Return the sum of the median delays from one node to another and back."""
+        return sum(median_us(self.link_model(*way).delay) for way in ((one, other), (other, one)))
 
     def clock_of(self, name: NodeId) -> tuple[int, int]:
         """Return how far a node's clock is ahead at first, in µs, and its rate. Later rules win."""

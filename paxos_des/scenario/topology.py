@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from paxos_des.names import NodeId, did_you_mean
 from paxos_des.protocol.definition import ProtocolDefinition
 from paxos_des.protocol.message_types import is_message_type
-from paxos_des.protocol.topology import Topology, matching
+from paxos_des.protocol.topology import Topology
 from paxos_des.scenario import parse
 from paxos_des.scenario.faults import RULES, Fault
 from paxos_des.scenario.rules import FailureRepairRule
@@ -19,8 +19,13 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
     named = (*fault.nodes, *(name for group in fault.groups for name in group))
     known = roles.allowed(fault)
     for name in named:
-        if not matching(name, known, PRIMARY_OF_NONE):
-            require_known(where, name, known)
+        if roles.targets(name, known, PRIMARY_OF_NONE):
+            continue
+        regions = tuple(one for one, nodes in roles.regions if not set(nodes).isdisjoint(known))
+        if regions:
+            allowed = f"one of {_some(known)}, or one of their regions {_some(regions)}"
+            parse.reject(where, name, allowed, did_you_mean(name, (*known, *regions)))
+        require_known(where, name, known)
     if fault.peer:
         nodes = roles.nodes(fault, PRIMARY_OF_NONE)
         is_primary = nodes == (PRIMARY_OF_NONE,)
@@ -36,8 +41,11 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
 
 def require_known(where: str, name: str, known: tuple[str, ...]) -> None:
     if name not in known:
-        some = ", ".join(known[:_NAMES_SHOWN]) + (", …" if len(known) > _NAMES_SHOWN else "")
-        parse.reject(where, name, f"one of {some}", did_you_mean(name, known))
+        parse.reject(where, name, f"one of {_some(known)}", did_you_mean(name, known))
+
+
+def _some(names: tuple[str, ...]) -> str:
+    return ", ".join(names[:_NAMES_SHOWN]) + (", …" if len(names) > _NAMES_SHOWN else "")
 
 
 PRIMARY_OF_NONE = "some leader"

@@ -32,7 +32,7 @@ def validate(it: "Scenario") -> None:
     """Refuse a scenario whose values contradict each other. The error begins with a key."""
     check_value("intra_region_delay", lambda: Constant(it.intra_region_delay_us))
     it.definition.validate(it)
-    check_value("failed_nodes", lambda: it.failed_names)
+    check_value("failed_nodes", lambda: it.failed_groups)
     _check_contradictions(it)
     _check_operations(it)
     _check_declared_operations(it)
@@ -163,7 +163,8 @@ def _check_faults(it: "Scenario") -> None:
         reject("nemesis, until", unparse_duration(it.nemesis.until_us), allowed)
     is_judged = it.nemesis is None or it.nemesis.bounded != "no"
     if it.liveness_deadline_us is not None and is_judged:
-        _check_quorum_remains(it)
+        for failed in it.possible_failed:
+            _check_quorum_remains(it, failed)
         _check_horizon(it, it.liveness_deadline_us)
 
 
@@ -177,17 +178,18 @@ _UNDOES = {
 }
 
 
-def endless_faults(it: "Scenario") -> dict[tuple[str, tuple[NodeId, ...]], Fault]:
+def endless_faults(
+    it: "Scenario", failed: Iterable[NodeId]
+) -> dict[tuple[str, tuple[NodeId, ...]], Fault]:
     """Return the scenario's own faults that stop nodes or messages for good, by kind and place.
 
     Nobody knows who will be primary, so the highest leader stands for it.
     """
     roles, primary = it.roles, it.leader_names[-1]
-    lasting: dict[tuple[str, tuple[NodeId, ...]], Fault] = {
-        ("fail", (name,)): Fault(0, "fail", (name,)) for name in it.failed_names
-    }
+    lasting: dict[tuple[str, tuple[NodeId, ...]], Fault] = {}
+    failures = (Fault(it.failed_at_us, "fail", (name,)) for name in failed)
     healed = () if it.nemesis is None else (Fault(it.nemesis.until_us, "heal-all"),)
-    for fault in sorted((*healed, *it.faults), key=lambda one: one.at_us):
+    for fault in sorted((*failures, *healed, *it.faults), key=lambda one: one.at_us):
         kind = fault.kind
         if kind == "heal-all":
             lasting.clear()
@@ -205,15 +207,19 @@ def endless_faults(it: "Scenario") -> dict[tuple[str, tuple[NodeId, ...]], Fault
     return lasting
 
 
-def _check_quorum_remains(it: "Scenario") -> None:
+def _check_quorum_remains(it: "Scenario", failed: Iterable[NodeId]) -> None:
     """Refuse a deadline for liveness if faults that nothing ends leave no node with a quorum."""
-    lasting = endless_faults(it)
+    lasting = endless_faults(it, failed)
     if not lasting:
         return
     last = [*lasting.values()][-1]
     if it.nemesis is not None and it.nemesis.leaves:
-        allowed = "a duration: nemesis.leaves takes all nodes that the protocol can spare"
-        reject("faults", str(last), allowed)
+        why = "nemesis.leaves takes all nodes that the protocol can spare"
+        if last in it.faults:
+            reject("faults", str(last), f"a duration: {why}")
+        reject(
+            "failed_at", unparse_duration(it.failed_at_us), f"a time before nemesis.until: {why}"
+        )
     down = {place for _, place in lasting}
 
     def has_quorum(leader: NodeId, voters: VoterSet) -> bool:
@@ -243,6 +249,7 @@ def _has_leader(it: "Scenario", down: Collection[tuple[NodeId, ...]]) -> bool:
 def _check_horizon(it: "Scenario", deadline_us: int) -> None:
     """Refuse a horizon that comes before the deadline for liveness."""
     ends_us = [0 if it.nemesis is None else it.nemesis.until_us]
+    ends_us.append(it.failed_at_us if it.failed_names else 0)
     ends_us += [
         fault.at_us + max(fault.duration_us or 0, fault.count * fault.interval_us)
         for fault in it.faults

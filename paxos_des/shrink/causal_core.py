@@ -89,7 +89,7 @@ class CausalCoreSearch:
         self.scenario = scenario
         self._check, self._cause = failure.check, cause_of(failure.message)
         self._requests = tuple(
-            one for one in failure.schedule if one.key.kind in ("operation", "random")
+            one for one in failure.schedule if one.key.kind in ("operation", "random", "failed")
         )
         self.runs_max = runs_max
         self._ends_at_s = ends_at_s

@@ -28,7 +28,7 @@ from msgspec.structs import replace
 
 from paxos_des.cluster.fault_injector import NOTHING
 from paxos_des.failure import fault_of
-from paxos_des.names import NodeId
+from paxos_des.names import NODE_NAME, NodeId
 from paxos_des.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
 from paxos_des.scenario.scenario import Scenario
@@ -162,10 +162,10 @@ def fault_complexity(fault: Fault) -> tuple[int, ...]:
 
 
 def _target_cost(name: NodeId) -> int:
-    """Return how complex a target is: 0 for a node, 1 for the primary, 2 for a pattern."""
+    """Return how complex a target is: 0 for a node, 1 for the primary, 2 for several."""
     if name == PRIMARY:
         return 1
-    return 2 if any(sign in name for sign in "*?[") else 0
+    return 0 if NODE_NAME.fullmatch(name) else 2
 
 
 def _simpler_kinds(fault: Fault, roles: Topology) -> Iterator[Fault]:
@@ -251,7 +251,7 @@ def _simpler_times(fault: Fault) -> Iterator[Fault]:
 _KINDS_BY_SIMPLICITY: tuple[Kind, ...] = (
     "drop", "duplicate", "delay", "duplicate-delay", "timer", "delivery",
     "operation", "fsync", "cost", "torn-write", "random", "fault", "nemesis",
-    "tie", "duplicate-tie", "fsync-fails", "misdirected", "corrupt",
+    "tie", "duplicate-tie", "fsync-fails", "misdirected", "corrupt", "failed",
 )  # fmt: skip
 """The kinds whose sentence is the shortest come first."""
 

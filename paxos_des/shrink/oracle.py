@@ -341,7 +341,7 @@ class Oracle:
         if scenario.default_seed is not None:
             self._watch = FaultWatch()
             self._watch.observe(simulation.cluster)
-        bound = BoundWatch(scenario, simulation.trace)
+        bound = BoundWatch(simulation.cluster)
         if way is not None:
             way.extend(simulation.cluster)
         try:

@@ -17,7 +17,6 @@ Without leader-1 of three, leader-2 becomes leader-1, also in the ballots that o
 overrides still apply to the same messages, and the same leader has the highest ballots.
 """
 
-import re
 from collections.abc import Collection, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from contextlib import suppress
@@ -31,7 +30,7 @@ from msgspec.structs import replace
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, injection
 from paxos_des.errors import InputError
 from paxos_des.failure import fault_of
-from paxos_des.names import NodeId, group_of, index_of
+from paxos_des.names import NODE_NAME, NodeId, group_of, index_of
 from paxos_des.protocol.reductions import Pass, Smaller
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
 from paxos_des.scenario.keys import FIELDS
@@ -49,7 +48,6 @@ Schedule = tuple[Choice, ...]
 
 SUBSETS_MAX = 20
 """Sets of nodes of one size that are tried for removal."""
-_NODE = re.compile(r"[a-z][a-z0-9_]*-\d+", re.ASCII)
 _BALLOTS = ("ballot", "promised")
 """Fields of messages that hold a ballot: a round, and the index of a leader."""
 _SLOTS = ("slot", "from_slot")
@@ -127,7 +125,7 @@ def _renamed(found: Any, removed: NodeId, field: str = "") -> Any:  # noqa: ANN4
     """Return JSON with the names that nodes have without the removed one; raise a _RemovedError if
     it is about that one.
     """
-    if isinstance(found, str) and _NODE.fullmatch(found):
+    if isinstance(found, str) and NODE_NAME.fullmatch(found):
         if found == removed:
             raise _RemovedError
         group, index = group_of(found), index_of(found)
@@ -165,6 +163,8 @@ SIMPLE: tuple[dict[str, Any], ...] = (
     {key: FIELDS[key].default for key in ("receive_cost", "send_cost")},
     {"retry_jitter": 0.0},
     {"failed_nodes": 0},
+    {"failed_at_us": 0},
+    {"failed_order": "index"},
     {"latency_matrix": None, "regions": ()},
 )  # fmt: skip
 """Settings that are simple; those that depend on each other are in one item."""
@@ -361,6 +361,7 @@ _OTHER_PASSES = (
     "clients",
     "requests",
     "failed_nodes",
+    "failed_at_us",
     "horizon_us",
     "default_seed",
     "liveness_deadline_us",

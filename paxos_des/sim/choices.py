@@ -25,7 +25,7 @@ from paxos_des.support.files import convert_json
 Kind = Literal[
     "drop", "duplicate", "delay", "duplicate-delay", "tie", "duplicate-tie",
     "timer", "delivery", "fsync", "torn-write", "fsync-fails", "misdirected", "corrupt",
-    "nemesis", "fault", "operation", "random", "cost",
+    "nemesis", "fault", "operation", "random", "cost", "failed",
 ]  # fmt: skip
 KINDS: tuple[Kind, ...] = get_args(Kind)
 NODE_CHOICE_KINDS = frozenset(KINDS[KINDS.index("timer") :])
@@ -441,7 +441,7 @@ _TEXTS: dict[Kind, str] = {
 def _checked_answer(kind: Kind, found: Any, where: str) -> Answer:  # noqa: ANN401
     if kind in _TEXTS:
         is_valid, expected = isinstance(found, str), _TEXTS[kind]
-    elif kind in ("drop", "duplicate", "fsync-fails"):
+    elif kind in ("drop", "duplicate", "fsync-fails", "failed"):
         is_valid, expected = isinstance(found, bool), "true or false"
     else:
         is_valid = type(found) is int and 0 <= found <= ANSWER_MAX

@@ -151,8 +151,8 @@ def describe(decision: Choice) -> str:
             sentence = f"let {node}'s pump deliver {picked}{_after(what)}{again}"
         case "nemesis" | "fault":
             sentence = _fault(key, what, str(answer))
-        case "random":
-            sentence = f"let {node}'s random numbers have seed {answer}"
+        case "random" | "failed":
+            sentence = _OF_NODES[key.kind].format(node=node, answer=answer, be=_BE[bool(answer)])
         case "operation":
             sentence = f"let {node}'s request {what.get('sequence')} be {answer}{again}"
         case "fsync":
@@ -196,6 +196,11 @@ _ON_LINKS: dict[Kind, str] = {
     "tie": "delay {message} within its microsecond",
     "duplicate-tie": "delay the duplicate of {message} within its microsecond",
 }
+_OF_NODES: dict[Kind, str] = {
+    "random": "let {node}'s random numbers have seed {answer}",
+    "failed": "let {node} {be} one of the failed nodes",
+}
+_BE = ("not be", "be")
 _ON_DISKS: dict[Kind, str] = {
     "torn-write": "let the crash{again} keep {answer} bytes on their way to {node}'s disk",
     "corrupt": "let the crash{again} damage record {answer} from the end of {node}'s disk",

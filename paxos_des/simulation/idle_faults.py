@@ -26,11 +26,13 @@ _CRASHES = NEEDS_DISK - {*_DAMAGES, "disk-latency", "leave"}
 _COUNTS_AS = {"partition": "cut", "flap": "cut", **dict.fromkeys(NEEDS_DISK, "crash")}
 """Kinds of fault that end like another kind."""
 _DRAWS_TRIED = 6
+_ENDED_BEFORE = 'the run ended before (set stop_when = "horizon", or more requests)'
 _NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
 
 
 def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Iterator[Doubt]:
     """Yield them. If a run `is_extended`, a user's own code may cause and end further faults."""
+    yield from (one for one in _doubts_about_failed(it) if one.subject in asked.keys)
     for place, fault in asked.items("faults"):
         subject = f"the fault at {unparse_duration(fault.at_us)} ({fault})"
         yield from _doubts_about_fault(it, fault, subject)
@@ -63,7 +65,7 @@ def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     why = "the nemesis then ends all faults (to prevent that, set nemesis=none)"
     rest = f" after {unparse_duration(until_us)}"
     for key in sorted(asked.keys & {"failed_nodes", "failed_acceptors", "failed_leaders"}):
-        fails = (Fault(0, "fail", (name,)) for name in it.failed_names)
+        fails = (Fault(it.failed_at_us, "fail", (name,)) for name in it.failed_names)
         if any(_outlasts(it, one, until_us) for one in fails):
             yield Doubt(key, why, rest=rest)
     for _, fault in asked.items("faults"):
@@ -88,6 +90,35 @@ def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
     return bool(places)
 
 
+def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
+    """Yield what `failed_at` and `failed_order` need."""
+    at_us, centre = it.failed_at_us, it.failed_centre
+    for key in ("failed_at", "failed_order"):
+        yield Doubt(key, f"no node fails (set {_failed_key(it)})", bool(it.failed_names))
+        yield Doubt(key, "the run ends before, at its horizon", at_us < it.horizon_us)
+        yield Doubt(key, _ENDED_BEFORE, partial(_has_reached, at_us))
+    groups = [names for names, count in it.failed_groups if count < len(names)]
+    yield Doubt("failed_order", "all nodes of the group fail", bool(groups))
+    if it.failed_order in ("nearest", "farthest"):
+        differs = any(
+            len({it.round_trip_us(one, name) for name in names if name != one}) > 1
+            for one in (it.leader_names if it.failed_needs_primary else (centre,))
+            for names in groups
+        )
+        why = "all nodes are equally far from the primary (set latency_matrix, or links)"
+        yield Doubt("failed_order", why, differs or _spares_primary)
+    if it.failed_needs_primary:
+        why = (
+            f"no node had named a leader with believes when the nodes failed, so it measured from "
+            f"{centre} (set a later failed_at)"
+        )
+        yield Doubt("failed_order", why, _is_around_primary, " around the primary")
+
+
+def _failed_key(it: Scenario) -> str:
+    return next(iter(it.definition.failed_keys), "failed_nodes")
+
+
 def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
     rule, places = RULES[fault.kind], _places_of(it, fault)
     yield Doubt(subject, "the run ends before, at its horizon", fault.at_us < it.horizon_us)
@@ -97,8 +128,7 @@ def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Do
         rates = {one.rate_ppm for one in it.clocks} | {one.rate_ppm for one in it.faults}
         rates -= {None, TRUE_RATE_PPM}
         yield Doubt(subject, "the clock has that rate already", bool(rates))
-    why = 'the run ended before (set stop_when = "horizon", or more requests)'
-    yield Doubt(subject, why, partial(_has_reached, fault.at_us))
+    yield Doubt(subject, _ENDED_BEFORE, partial(_has_reached, fault.at_us))
     if rule.aim == "node":
         names = tuple(name for (name,) in places)
         yield from _doubts_about_kind(it, fault.kind, names, subject)
@@ -177,17 +207,19 @@ def _doubts_about_order(it: Scenario, place: int, subject: str) -> Iterator[Doub
     for at, other in enumerate(it.faults):
         if at != place and (not places or not places.isdisjoint(_places_of(it, other))):
             (earlier if (other.at_us, at) < (fault.at_us, place) else later).append(other)
+    is_after_failures = it.failed_at_us <= fault.at_us
+    failed = {(name,) for names in it.possible_failed for name in names if is_after_failures}
     if fault.kind in ENDS:
         lasting = {
             _COUNTS_AS.get(one.kind, one.kind)
             for one in earlier
             if one.duration_us is None or one.at_us + one.duration_us >= fault.at_us
         }
-        lasting |= {"fail"} if places & set(zip(it.failed_names)) else set()
+        lasting |= {"fail"} if places & failed else set()
         why = f"it ends only {', '.join(ENDS[fault.kind])}, and there is no such fault at that time"
         yield Doubt(subject, why, not lasting.isdisjoint(ENDS[fault.kind]))
     elif fault.kind == "heal-all":
-        yield Doubt(subject, "no fault comes before it", bool(earlier or it.failed_names))
+        yield Doubt(subject, "no fault comes before it", bool(earlier or failed))
     elif fault.kind in _DAMAGES and fault.duration_us is None:
         others = (*earlier, *later)
         restarts = any(one.kind in _CRASHES for one in others)
@@ -305,6 +337,14 @@ def _was_sent(name: str, cluster: Cluster) -> bool:
 
 def _has_primary(cluster: Cluster) -> bool:
     return cluster.fault_injector is not None and cluster.fault_injector.has_primary
+
+
+def _spares_primary(cluster: Cluster) -> bool:
+    return cluster.scenario._failed_by_index != set(cluster.failed.names)
+
+
+def _is_around_primary(cluster: Cluster) -> bool:
+    return cluster.failed.first_primary == cluster.failed.centre
 
 
 def _has_corrupted(records: set[tuple[NodeId, int]], cluster: Cluster) -> bool:

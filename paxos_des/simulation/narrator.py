@@ -15,7 +15,7 @@ from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.choices import Choice, ChoiceKey, canonical_json
 from paxos_des.sim.describe import (
     describe,
@@ -69,7 +69,8 @@ def narrate(
     """Return the words for a run. `repeat` simulates it, and returns false or raises an exception
     if it was another run. Then, and without `repeat`, the words follow from the scenario alone.
     """
-    if repeat is not None and (overrides or scenario.faults):
+    has_faults = scenario.faults or scenario.failed_at_us or scenario.failed_order != "index"
+    if repeat is not None and (overrides or has_faults):
         narrator = Narrator(scenario)
         try:
             if repeat(lambda cluster, _: narrator.watch(cluster)):
@@ -144,7 +145,23 @@ class Narrator:
             "at {}, {}{}".format(format_duration(one.at_us), *self._fault(one, one.at_us))
             for one in self._scenario.faults
         )
-        return Words(tuple(map(self.describe, overrides)), tuple(faults))
+        return Words(tuple(map(self.describe, overrides)), (*faults, *self._failed_nodes()))
+
+    def _failed_nodes(self) -> Iterator[str]:
+        """Yield what `failed_at` and `failed_order` do."""
+        scenario, cluster = self._scenario, self._cluster
+        at_us, names = scenario.failed_at_us, scenario.failed_names
+        if not names or not (at_us or scenario.failed_order != "index"):
+            return
+        if cluster is not None or len(scenario.possible_failed) == 1:
+            who = join_names(list(names if cluster is None else cluster.failed.names))
+        elif scenario.failed_order == "random":
+            who = pluralize(len(names), "random node")
+        else:
+            who = f"the {pluralize(len(names), 'node')} {scenario.failed_order} from the primary"
+        is_late = cluster is not None and cluster.env.now < at_us
+        result = "; the run ends before that" if is_late else ""
+        yield f"at {format_duration(at_us)}, fail {who}{result}"
 
     def describe(self, override: Choice) -> str:
         key, answer = override.key, override.answer

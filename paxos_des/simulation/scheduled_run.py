@@ -61,7 +61,7 @@ def schedulable(scenario: Scenario) -> Scenario:
     These are left out:
 
     - everything that happens to nodes and links at certain times (faults, the nemesis, random
-    failures, clock errors), as the scheduler causes crashes, losses and delays itself;
+    failures, `failed_at`, clock errors), as the scheduler causes crashes, losses and delays itself;
     - the adversarial pump, which is a simpler form of controlled scheduling;
     - processor time and the liveness deadline, as a scheduler may delay a node for any time.
 
@@ -85,7 +85,7 @@ def without_timed_faults(scenario: Scenario) -> Scenario:
         "faults": (), "nemesis": "none", "random_failures": (), "clocks": (),
         "liveness_deadline": "none", "receive_cost": "0us", "send_cost": "0us",
     }  # fmt: skip
-    return scenario.replace(**left_out, pump="plain", disks=disks)
+    return scenario.without_late_failures().replace(**left_out, pump="plain", disks=disks)
 
 
 def limit_requests(scenario: Scenario) -> Scenario:
@@ -227,8 +227,8 @@ def run_scheduled(
 def scheduled_choices(
     scenario: Scenario, seed: int | None = None, operations: Iterable[Choice] = ()
 ) -> ChoiceSource:
-    """Return the choices of a scheduled run: only the clients' operations are random, or given by
-    overrides. They are recorded. The scheduler decides everything else.
+    """Return the choices of a scheduled run: only the clients' operations and the failed nodes are
+    random, or given by overrides. They are recorded. The scheduler decides everything else.
     """
     choices = ChoiceSource(None, operations, remember="schedule")
     choices.keyed_places = _places_of_operations(scenario)

@@ -16,7 +16,10 @@ from paxos_des.simulation.idle_keys import Asked, Doubt, doubts_about_keys
 from paxos_des.support.text import InputWarning
 
 SUBJECTS_SHOWN = 4
-_TIMED = ("faults", "nemesis", "random_failures", "clocks", "receive_cost", "send_cost", "pump")
+_TIMED = (
+    "faults", "nemesis", "random_failures", "failed_at", "clocks", "receive_cost", "send_cost",
+    "pump",
+)  # fmt: skip
 """Keys that a scheduled run leaves out."""
 
 

@@ -30,7 +30,8 @@ _STATE_MACHINES = (
 
 def paxos_space(fixed: Keys) -> Space:
     unit_us = _delay_us(fixed)
-    space = common_space(fixed, unit_us, FAULT_PERIOD * unit_us, _faults(fixed, unit_us))
+    faults = _faults(fixed, unit_us)
+    space = common_space(fixed, unit_us, FAULT_PERIOD * unit_us, faults, "acceptor")
     failed = fixed.get("failed_leaders", 0)
     # A lease is safe only within `max_clock_drift`, which the user's faults may exceed.
     may_lease = not any(fixed.get(key) for key in ("clocks", "faults", "nemesis"))

@@ -3,12 +3,12 @@
 import csv
 import json
 import re
-import unicodedata
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, short_repr
+from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.support.files import without_repeated_keys
 from paxos_des.support.text import TOO_DEEP, warn_about_input
@@ -114,11 +114,6 @@ def json_values(text: str, where: str) -> list[Any]:
         message = f"{where}: cannot parse JSON: {problem}"
         raise ScenarioError(message) from None
     return values
-
-
-def fold_name(text: str) -> str:
-    """Return a text without differences in letter case, space, and the encoding of accents."""
-    return " ".join(unicodedata.normalize("NFKC", text).replace("\u200b", "").casefold().split())
 
 
 def is_time(cell: str) -> bool:

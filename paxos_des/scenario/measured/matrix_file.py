@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 from paxos_des.errors import short_repr
+from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
     TableRow,
     TimeFormat,
     comments_in,
-    fold_name,
     in_line,
     is_gap,
     is_json,

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from paxos_des.errors import ScenarioError
+from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
     UNITS_US,
     TableRow,
-    fold_name,
     is_gap,
     is_time,
     json_values,

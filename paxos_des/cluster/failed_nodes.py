@@ -1,0 +1,64 @@
+"""The nodes that `failed_nodes` and the like fail in one run."""
+
+from paxos_des.cluster.fault_injector import FaultInjector
+from paxos_des.names import NodeId
+from paxos_des.protocol.topology import Names
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import ChoiceKey, ChoiceSource, stream_id
+from paxos_des.sim.events import PrimaryEvent
+
+
+class FailedNodes:
+    """Picks them by `failed_order`. `names` may depend on the first primary until they fail."""
+
+    def __init__(self, scenario: Scenario, choices: ChoiceSource) -> None:
+        self._scenario = scenario
+        self.names = scenario.failed_names
+        self.first_primary: NodeId | None = None  # of the run, if `note` observes it
+        self.centre = scenario.failed_centre
+        if scenario.failed_order == "random":
+            drawn = {
+                name for group in scenario.failed_groups for name in _draw(*group, choices=choices)
+            }
+            self.names = tuple(name for name in scenario.roles.servers if name in drawn)
+        self._is_due = bool(scenario.failed_at_us)
+
+    @property
+    def possible(self) -> tuple[Names, ...]:
+        """What `names` may be in the end, as far as that is known before the run."""
+        scenario = self._scenario
+        return (self.names,) if scenario.failed_order == "random" else scenario.possible_failed
+
+    def note(self, entry: PrimaryEvent) -> None:
+        if self.first_primary is None and entry.primary in self._scenario.leader_names:
+            self.first_primary = entry.primary
+            if self._is_due:
+                self.centre = entry.primary
+                self.names = self._scenario.failed_around(entry.primary)
+
+    def fail(self, injector: FaultInjector) -> None:
+        """Fail them after the start. As a fault, that outlasts another `fail` with a duration."""
+        self._is_due = False
+        for name in self.names:
+            injector.apply(Fault(self._scenario.failed_at_us, "fail", (name,)))
+
+
+def _draw(group: Names, count: int, choices: ChoiceSource) -> Names:
+    """Choose `count` nodes of a group: first those that the schedule names, then by the seed, or
+    else by their index. With the same seed, a larger count adds nodes to those of a smaller one.
+    """
+    # A scheduled run has no `random`. It draws what no order of events decides.
+    random, overrides = choices.random or choices.operations, choices.origin[1]
+    wanted = {one.key.place[0]: one.answer for one in overrides if one.key.kind == "failed"}
+
+    def rank(name: NodeId) -> tuple[int, int]:
+        bits = 0 if random is None else random.bits(stream_id("failed", (name,)), 0)
+        return (0 if name not in wanted else -1 if wanted[name] else 1), bits
+
+    found = tuple(sorted(group, key=rank)[:count])
+    for name in group:
+        fails = name in found
+        default = fails and random is None and name not in wanted
+        choices.resolve(ChoiceKey("failed", (name,), "{}", 1), fails, default, among=(fails,))
+    return found
