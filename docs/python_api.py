@@ -12,8 +12,8 @@ SECTIONS = {
         checks.check.Violation sim.choices.Choice sim.choices.ChoiceKey sim.describe.describe
         report.timeline.with_deliveries cluster.cluster.Cluster simulation.Simulation
         errors.InputError errors.NotSimulatedError""",
-    "Write a protocol": """Node Program Request node.Storage names.NodeId values.same_value
-        paxos.acceptor.Acceptor paxos.leader.Leader paxos.messages.Prepare
+    "Write a protocol": """Node Program Request UNKNOWN node.Storage names.NodeId
+        values.same_value paxos.acceptor.Acceptor paxos.leader.Leader paxos.messages.Prepare
         scenario.protocols.registered""",
     "Find, shrink and replay failures": """fuzz.fuzz.fuzz fuzz.report.FuzzReport failure.Failure
         failure.replay reproduction.replay_failure reproduction.Replayed shrink.shrink.shrink

@@ -15,15 +15,17 @@ from paxos_des.support.first_release import find_old_modules
 from paxos_des.support.lazy_imports import lazy_getattr
 
 if TYPE_CHECKING:
+    from paxos_des.checks.linearizability.own_model import UNKNOWN
     from paxos_des.hosting.program import Program
     from paxos_des.node import Node, Request
     from paxos_des.scenario.scenario import Scenario
     from paxos_des.simulation.run import Run, simulate
 
 __version__ = "0.3.0.dev0"
-__all__ = ["Node", "Program", "Request", "Run", "Scenario", "__version__", "simulate"]
+__all__ = ["UNKNOWN", "Node", "Program", "Request", "Run", "Scenario", "__version__", "simulate"]
 
 _HOMES = {
+    "UNKNOWN": "paxos_des.checks.linearizability.own_model",
     "Node": "paxos_des.node",
     "Program": "paxos_des.hosting.program",
     "Request": "paxos_des.node",

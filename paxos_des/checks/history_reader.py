@@ -49,7 +49,7 @@ from paxos_des.values import recorded
 STEPS_PER_OPERATION = 20
 """A long history gets more steps than `STEPS_MAX`: each operation needs at least one."""
 
-ModelChoice = str | Callable[[Any, Any], tuple[Any, Any]] | None
+ModelChoice = str | Callable[..., Any] | None
 
 
 @dataclass

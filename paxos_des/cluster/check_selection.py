@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.checks.check import Check, CheckContext, NoErrors
+from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.errors import is_at_end
@@ -83,8 +84,8 @@ def make_saved_suite(
 
 
 def _model_for_trace(
-    model: Callable[[Any, Any], tuple[Any, Any]], operations: object, version: int
-) -> Callable[[Any, Any], tuple[Any, Any]]:
+    model: Callable[..., Any], operations: object, version: int
+) -> Callable[..., Any]:
     """Adapt a user's model to what a trace lacks: the classes of operations that are named tuples
     and, in version 2, those of results.
     """
@@ -99,7 +100,11 @@ def _model_for_trace(
             result = msgspec.json.decode(encode(to_json(result)))
         return after, result
 
-    return apply
+    @wraps(model)
+    def show(state: object, operation: object, result: object) -> object:
+        return model(state, originals.get(encode(operation), operation), result)
+
+    return show if sees_result(model) else apply
 
 
 def is_final_check(scenario: Scenario, check: str, message: str = "") -> bool:

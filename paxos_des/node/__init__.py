@@ -105,7 +105,8 @@ class Node:
         as long as the run.
     model
         What clients may see: a function that returns, for a state and an operation, the next state
-        and the result. The first state is None.
+        and the result. With a third parameter for the result, it yields each state that may follow
+        instead; that result may be `UNKNOWN`. The first state is None.
     operations
         What clients ask for, each as likely; or a function of a `Random`, the client's name and the
         request's number that draws it. By default, they write different values.
@@ -129,7 +130,7 @@ class Node:
     storage: Storage
     params: Mapping[str, Any]
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
-    model: ClassVar[Callable[[Any, Any], tuple[Any, Any]] | None] = None
+    model: ClassVar[Callable[..., Any] | None] = None
     operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
     nodes_needed: ClassVar[int | str | None] = None
     timer_loops: Sequence[TimerLoop] = ()

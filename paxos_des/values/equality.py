@@ -71,14 +71,14 @@ def _recorded_object(value: object, names: tuple[str, ...]) -> object:
     if is_of_package(kind) and isinstance(value, msgspec.Struct):
         return value
     table = {name: recorded(getattr(value, name)) for name in names}
-    return table if is_of_package(kind) else {TYPE: _name_of(kind), **table}
+    return table if is_of_package(kind) else {TYPE: name_of_class(kind), **table}
 
 
 def _recorded_member(member: Enum) -> object:
     if isinstance(member, (int, str)):
         return recorded(member.value)
     name = member.value if isinstance(member, Flag) else member.name
-    return {TYPE: _name_of(type(member)), "member": name}
+    return {TYPE: name_of_class(type(member)), "member": name}
 
 
 def _recorded_scalar(value: object) -> object:
@@ -91,7 +91,7 @@ def _recorded_scalar(value: object) -> object:
     return {TYPE: type(value).__name__, "value": text}
 
 
-def _name_of(kind: type) -> str:
+def name_of_class(kind: type) -> str:
     """Return the name of a class without its module, which depends on how a file was loaded."""
     return kind.__qualname__.rpartition("<locals>.")[2]
 

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from paxos_des.checks.histories.calls import ARGUMENTS, VERBS, HistoryCall
 from paxos_des.checks.histories.formats import ABSENT, refuse_line
 from paxos_des.checks.linearizability.models import Action, ObjectModel
+from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.values import same_value, to_json, value_key
 
@@ -195,7 +196,7 @@ def _fit_to_model(model: str, call: HistoryCall, *, is_keyed: bool) -> None:
 class UserModel:
     """A function like `Node.model`. It has one state for all keys."""
 
-    def __init__(self, function: Callable[[Any, Any], tuple[Any, Any]], initial: Any) -> None:
+    def __init__(self, function: Callable[..., Any], initial: Any) -> None:
         @wraps(function)
         def apply(state: object, action: Action) -> tuple[Any, Any]:
             operation, seen, is_echo = action
@@ -205,7 +206,8 @@ class UserModel:
             return after, seen if fits else result
 
         self.initial = None if initial is ABSENT else initial
-        self._model = ObjectModel(apply, self.initial)
+        self._sees_result = sees_result(function)
+        self._model = ObjectModel(function if self._sees_result else apply, self.initial)
 
     def of_key(self, _: str) -> ObjectModel:
         return self._model
@@ -217,4 +219,5 @@ class UserModel:
             invoke.arguments[0] if is_whole else (invoke.function, *call.key, *call.arguments)
         )
         seen = None if call.result is ABSENT else call.result
-        return Meaning(operation, "", (operation, seen, call.is_echo), call.result)
+        action = operation if self._sees_result else (operation, seen, call.is_echo)
+        return Meaning(operation, "", action, call.result)

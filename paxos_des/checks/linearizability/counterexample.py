@@ -60,11 +60,16 @@ def find_counterexample(
         history = [
             operations[index]
             if index in known
-            else msgspec.structs.replace(operations[index], completed=None, result=None)
+            else msgspec.structs.replace(operations[index], completed=None)
             for index in indices
         ]
+        hidden = {
+            place
+            for place, index in enumerate(indices)
+            if index not in known and operations[index].has_result
+        }
         steps_max = min(max(SEARCH_STEPS_MAX, 2 * found.steps), left)
-        again = Search(model, [actions[index] for index in indices], history).run(steps_max)
+        again = Search(model, [actions[index] for index in indices], history, hidden).run(steps_max)
         left -= again.steps + len(indices) // _PREPARED_PER_STEP
         is_minimal = is_minimal and again.verdict != "unknown"
         return again.verdict == "violated"

@@ -12,10 +12,8 @@ from typing import Any, Literal, NamedTuple
 
 from paxos_des.values import same_value
 
-Model = Literal["kv", "register", "list"] | Callable[[Any, Any], tuple[Any, Any]]
-"""The state machine of the replicas; or a function that returns, for a state and an operation, the
-next state and the result. Its first state is None.
-"""
+Model = Literal["kv", "register", "list"] | Callable[..., Any]
+"""The state machine of the replicas; or a function, whose first state is None: see `own_model`."""
 
 Action = Any
 """What an operation does to one object: see `parse_operation`."""

@@ -3,8 +3,8 @@
 The algorithm is that of Wing and Gong (*Testing and verifying concurrent objects*, 1993) with two
 improvements by Lowe (*Testing for linearizability*, 2017): configurations that have failed are
 cached, and operations take effect *just in time*, when one that has not taken effect yet must
-complete. If a choice turns out wrong, the search backtracks. These rules make it faster, and lose
-no solution:
+complete. If a choice turns out wrong, the search backtracks. Where a user's model allows several
+next states, each is a choice. These rules make the search faster, and lose no solution:
 
 - An operation that changes nothing takes effect as soon as its result is right.
 - Of several open operations that do the same and have the same result, the one that completes first
@@ -18,19 +18,24 @@ no solution:
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
 from typing import Any, Literal, NamedTuple
 
 import msgspec
 
 from paxos_des.checks.linearizability.models import Action, ObjectModel, apply, changes_nothing
-from paxos_des.errors import ScenarioError, raise_if_from_outside
+from paxos_des.checks.linearizability.own_model import (
+    UNKNOWN,
+    next_states,
+    sees_result,
+    state_and_result,
+)
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Operation
-from paxos_des.values import copy_of, state_key, value_key
+from paxos_des.values import state_key, value_key
 
-_IMPOSSIBLE = -1
-"""In place of a state: the operation cannot have its result in the state before."""
 _TRIES_MAX = 500
 """How often a user's model is asked before the search, to find operations that only read."""
 _UNOBSERVED = msgspec.Raw(b"?")
@@ -71,82 +76,122 @@ class SearchResult(NamedTuple):
     """The last completion that any order reached, as an index into all completions."""
 
 
+class _Outcome(NamedTuple):
+    """What an operation does, and its result."""
+
+    action: Action
+    result: Any
+    expected: bytes
+    """The `value_key` of the result; empty if any result will do."""
+    is_hidden: bool
+    """Whether the client saw `result`, although it does not count."""
+
+
+_Step = Callable[[Any, _Outcome], Sequence[Any]]
+"""Returns the states that may follow a state; none if the operation cannot have its result."""
+
+
 class _Object:
     """The states of an object, as numbers from 0, and what each operation does in each of them."""
 
     def __init__(
         self,
         state: object,
-        apply: Callable[[Any, Any], tuple[Any, Any] | None],
+        step: _Step,
         actions: Sequence[Action],
         operations: Sequence[ClientOperation],
+        hidden: Collection[int] = (),
     ) -> None:
-        self._apply = apply
+        self._step = step
         self._states = [state]
         self._numbers = {state_key(state): 0}
-        self._after: dict[tuple[int, int], int] = {}
-        known: dict[tuple[object, bytes], int] = {}
+        self._after: dict[tuple[int, int], tuple[int, ...]] = {}
+        known: dict[tuple[object, bytes, bool], int] = {}
         # A number for each operation. Those that do the same have the same one.
         self.kinds: list[int] = []
-        self._actions: list[tuple[Action, bytes]] = []
-        for action, it in zip(actions, operations, strict=True):
-            result = value_key(it.result) if it.has_result else b""
-            kind = known.setdefault((state_key(action), result), len(known))
+        self._outcomes: list[_Outcome] = []
+        for index, (action, it) in enumerate(zip(actions, operations, strict=True)):
+            is_hidden = index in hidden
+            result = value_key(it.result) if it.has_result or is_hidden else b""
+            kind = known.setdefault((state_key(action), result, is_hidden), len(known))
             self.kinds.append(kind)
-            if kind == len(self._actions):
-                self._actions.append((action, result))
+            if kind == len(self._outcomes):
+                self._outcomes.append(_Outcome(action, it.result, result, is_hidden))
 
-    def after(self, index: int, state: int) -> int:
-        """Return the state after an operation, or `_IMPOSSIBLE`."""
+    def after(self, index: int, state: int) -> tuple[int, ...]:
+        """Return the states that may follow an operation."""
         return self._after_kind(self.kinds[index], state)
 
     def kinds_of_reads(self) -> set[int]:
         """Return the operations that change no state in which they can have their result, such as a
         failed attempt to acquire a lock. There are none if too many states can be reached.
         """
-        kinds, state = range(len(self._actions)), 0
+        kinds, state = range(len(self._outcomes)), 0
         reads = set(kinds)
         while state < len(self._states) and state * len(kinds) < _TRIES_MAX:
-            reads -= {
-                one for one in kinds if self._after_kind(one, state) not in (_IMPOSSIBLE, state)
-            }
+            reads -= {one for one in kinds if self._after_kind(one, state) not in ((), (state,))}
             state += 1
         return reads if state == len(self._states) else set()
 
-    def _after_kind(self, kind: int, state: int) -> int:
+    def _after_kind(self, kind: int, state: int) -> tuple[int, ...]:
         after = self._after.get((kind, state))
         if after is None:
-            after = self._after[kind, state] = self._find(kind, state)
+            found = self._step(self._states[state], self._outcomes[kind])
+            after = self._after[kind, state] = tuple(dict.fromkeys(map(self._number, found)))
         return after
 
-    def _find(self, kind: int, state: int) -> int:
-        action, expected = self._actions[kind]
-        found = self._apply(self._states[state], action)
-        if found is None or (expected and value_key(found[1]) != expected):
-            return _IMPOSSIBLE
-        number = self._numbers.setdefault(state_key(found[0]), len(self._states))
+    def _number(self, state: object) -> int:
+        number = self._numbers.setdefault(state_key(state), len(self._states))
         if number == len(self._states):
-            self._states.append(found[0])
+            self._states.append(state)
         return number
 
 
+def _compared(apply: Callable[[Any, Any], tuple[Any, Any] | None]) -> _Step:
+    """Return the step of a model that names the only right result."""
+
+    def step(state: object, outcome: _Outcome) -> Sequence[Any]:
+        found = apply(state, outcome.action)
+        if found is None or (outcome.expected and value_key(found[1]) != outcome.expected):
+            return ()
+        return (found[0],)
+
+    return step
+
+
+def _shown(model: Callable[..., Any], state: object, outcome: _Outcome) -> Sequence[Any]:
+    """Take a step of a model that sees the result."""
+    ask = partial(next_states, model, state, outcome.action)
+    if not outcome.is_hidden:
+        return ask(outcome.result if outcome.expected else UNKNOWN)
+    try:
+        return ask(UNKNOWN)
+    except ScenarioError:  # a model need not know `UNKNOWN` if all results of the history are known
+        return ask(outcome.result)
+
+
 def _object_of(
-    model: ObjectModel, actions: Sequence[Action], operations: Sequence[ClientOperation]
+    model: ObjectModel,
+    actions: Sequence[Action],
+    operations: Sequence[ClientOperation],
+    hidden: Collection[int],
 ) -> _Object:
     if callable(model.kind):
-        return _Object(model.initial, _checked(model.kind), actions, operations)
+        if sees_result(model.kind):
+            return _Object(model.initial, partial(_shown, model.kind), actions, operations, hidden)
+        step = _compared(partial(state_and_result, model.kind))
+        return _Object(model.initial, step, actions, operations)
     seen = [it.result for it, one in zip(operations, actions, strict=True)
             if one == ("read",) and it.has_result]  # fmt: skip
     if model.kind == "appendable":
         seen += [one[1] for one in actions if one[0] == "cas"]
-        return _Object(model.initial, _appendable(seen), actions, operations)
+        return _Object(model.initial, _compared(_appendable(seen)), actions, operations)
     if model.kind == "list":
         lists = [one for one in seen if isinstance(one, tuple | list)]
         longest = max(lists, key=len, default=())
         first = model.initial or ()
-        return _Object(
-            len(first), _list_like((*first, *longest[len(first) :])), actions, operations
-        )
+        step = _compared(_list_like((*first, *longest[len(first) :])))
+        return _Object(len(first), step, actions, operations)
     observed, size = set(map(value_key, seen)), -1
     while len(observed) > size:
         size = len(observed)
@@ -162,28 +207,7 @@ def _object_of(
         one and (one[0], *(it if value_key(it) in observed else _UNOBSERVED for it in one[1:]))
         for one in actions
     ]
-    return _Object(model.initial, apply, actions, operations)
-
-
-def _checked(model: Callable[[Any, Any], tuple[Any, Any]]) -> Callable[[Any, Any], tuple[Any, Any]]:
-    """Return a user's model, which may change the state that it is given, and may be wrong."""
-
-    def apply(state: object, operation: object) -> tuple[Any, Any]:
-        try:
-            after, result = model(copy_of(state), operation)
-            after = copy_of(after)
-            value_key(result)
-        except Exception as error:
-            raise_if_from_outside(error)
-            name = getattr(model, "__name__", "model")
-            message = (
-                f"model {name}: expected a function that returns, for a state and an operation, "
-                f"the next state and the result, got {type(error).__name__}: {error}"
-            )
-            raise ScenarioError(message) from error
-        return after, result
-
-    return apply
+    return _Object(model.initial, _compared(apply), actions, operations)
 
 
 def _list_like(longest: Sequence[object]) -> Callable[[int, Any], tuple[int, Any] | None]:
@@ -244,13 +268,18 @@ class _Configuration(NamedTuple):
 class Search:
     """A search for an order that explains the operations on one object.
 
-    `actions` says what each of the operations does: see `parse_operation`.
+    `actions` says what each of the operations does: see `parse_operation`. `hidden` has those
+    that are given with an unknown outcome, although they have a result.
     """
 
     def __init__(
-        self, model: ObjectModel, actions: Sequence[Action], operations: Sequence[ClientOperation]
+        self,
+        model: ObjectModel,
+        actions: Sequence[Action],
+        operations: Sequence[ClientOperation],
+        hidden: Collection[int] = (),
     ) -> None:
-        found = _object_of(model, actions, operations)
+        found = _object_of(model, actions, operations, hidden)
         self._after = found.after
         self._kinds = found.kinds
         self._operations = operations
@@ -320,7 +349,7 @@ class Search:
             right = [
                 index
                 for index in self._reads[place]
-                if index not in done and self._after(index, state) == state
+                if index not in done and self._after(index, state) == (state,)
             ]
             if right:
                 done, without = done.union(right), None
@@ -338,19 +367,19 @@ class Search:
             if index in done or self._kinds[index] in tried:
                 continue
             tried.add(self._kinds[index])
-            after = self._after(index, state)
-            if after != _IMPOSSIBLE and (without is None or self._after(index, without) != after):
-                yield _Configuration(place, done | {index}, used, after)
+            for after in self._after(index, state):
+                if without is None or after not in self._after(index, without):
+                    yield _Configuration(place, done | {index}, used, after)
         end = self._operations[self._completed[place]].completed
         assert end is not None
         for group in self._unknown.values():
             unused = next((index for index in group if index not in used), None)
             if unused is None or self._operations[unused].invoked > end:
                 continue
-            after = self._after(unused, state)
-            is_new = without is None or self._after(unused, without) != after
-            if after not in (_IMPOSSIBLE, state) and is_new:
-                yield _Configuration(place, done, used | {unused}, after, state)
+            for after in self._after(unused, state):
+                is_new = without is None or after not in self._after(unused, without)
+                if after != state and is_new:
+                    yield _Configuration(place, done, used | {unused}, after, state)
 
     def _has_failed(self, at: _Configuration) -> bool:
         failed = self._failed.get((at.place, at.done, at.state), ())

@@ -1,0 +1,346 @@
+"""A model that sees the result, and may allow several next states."""
+
+import pickle
+import random
+from dataclasses import dataclass
+from datetime import UTC, date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Flag
+from functools import partial, wraps
+from uuid import UUID
+
+import msgspec
+import pytest
+from drawn_values import DIFFERENT, WRAPPERS
+from fixes import Bug, assert_needs_its_bug, find
+from pages import DOCS, blocks
+from shell import assert_refuses, in_process
+
+from paxos_des import UNKNOWN, Node, Scenario, simulate
+from paxos_des.checks.linearizability.checker import check_linearizability
+from paxos_des.checks.linearizability.search import ClientOperation
+from paxos_des.errors import ScenarioError
+from paxos_des.report.failure_text import failure_page
+from paxos_des.values import copy_of, recorded, same_value
+from paxos_des.values.restoring import restored
+
+RESULTS = (0, 1, 2)
+
+
+def random_machine(chance):
+    """Return, by state and operation, the pairs of a result and a next state that are allowed."""
+    states = [None, *range(1, chance.randint(2, 5))]
+    table = {}
+    for state in states:
+        for operation in "abc":
+            targets = [state] if operation == "c" else states  # c only reads
+            size = chance.choice((0, 1, 1, 2, 2, 3))
+            table[state, operation] = [
+                (chance.choice(RESULTS), chance.choice(targets)) for _ in range(size)
+            ]
+    return table
+
+
+def model_of(table):
+    def model(state, operation, result):
+        for allowed, after in table[state, operation]:
+            if result is UNKNOWN or result == allowed:
+                yield after
+
+    return model
+
+
+def random_history(chance, table):
+    """Return operations of which most have a result that the machine gave them."""
+    state, history = None, []
+    for number in range(chance.randint(2, 7)):
+        operation = chance.choice("abc")
+        result, state = chance.choice(table[state, operation] or [(0, state)])
+        result = result if chance.random() < 0.85 else chance.choice(RESULTS)
+        start, end = 3 * number - chance.randrange(6), 3 * number + chance.randrange(6)
+        outcome = chance.choices([(end, result), (), (end, None, False)], (6, 3, 1))[0]
+        history.append(ClientOperation(f"client-{number}", 0, operation, start, *outcome))
+    return history
+
+
+def by_brute_force(left, table, state=None):
+    end = min((one.completed for one in left if one.completed is not None), default=None)
+    return end is None or any(
+        by_brute_force(left[:place] + left[place + 1 :], table, after)
+        for place, one in enumerate(left)
+        if one.invoked <= end
+        for result, after in table[state, one.operation]
+        if not one.has_result or result == one.result
+    )
+
+
+def with_outcomes_of(history, known):
+    return [
+        one if place in known else msgspec.structs.replace(one, completed=None, result=None)
+        for place, one in enumerate(history)
+    ]
+
+
+@pytest.mark.parametrize(
+    "seeds", [range(200), pytest.param(range(200, 3_000), marks=pytest.mark.slow)]
+)
+def test_verdicts_and_counterexamples_are_those_of_brute_force(seeds):
+    verdicts = []
+    for seed in seeds:
+        chance = random.Random(seed)  # noqa: S311
+        table = random_machine(chance)
+        history = random_history(chance, table)
+
+        found = check_linearizability(history, model_of(table))
+
+        assert found.verdict == ("ok" if by_brute_force(history, table) else "violated"), seed
+        verdicts.append(found.verdict)
+        if proof := set(found.counterexample):
+            assert not by_brute_force(with_outcomes_of(history, proof), table), seed
+            for place in proof:
+                assert by_brute_force(with_outcomes_of(history, proof - {place}), table), seed
+    assert 0.25 < verdicts.count("ok") / len(verdicts) < 0.75
+
+
+def in_turn(*calls):
+    """Return a history of pairs of an operation and its result, which may be UNKNOWN."""
+    return [
+        ClientOperation(
+            "c", at, operation, 2 * at, *(() if result is UNKNOWN else (2 * at + 1, result))
+        )
+        for at, (operation, result) in enumerate(calls)
+    ]
+
+
+def with_default(state, _, step=1):
+    return (state or 0) + step, state
+
+
+def with_step(function):
+    @wraps(function)
+    def call(*arguments):
+        return function(*arguments, 1)
+
+    return call
+
+
+@with_step
+def decorated(state, operation, step):
+    return with_default(state, operation, step)
+
+
+def optional(state, _, result=UNKNOWN):
+    if result is UNKNOWN or result == state:
+        yield (state or 0) + 1
+
+
+@pytest.mark.parametrize(
+    "model", [with_default, decorated, partial(with_default, step=1), optional]
+)
+def test_an_optional_third_argument_is_the_result_only_if_the_model_yields(model):
+    verdicts = [
+        check_linearizability(in_turn(("up", None), ("up", n)), model).verdict for n in (1, 2)
+    ]
+
+    assert verdicts == ["ok", "violated"]
+
+
+def returns_late(state, _, result):
+    yield state
+    return result
+
+
+def endless(*_):
+    while True:
+        yield 0
+
+
+def matches(state, _, result):
+    match result:
+        case ("ok", _):
+            yield state
+
+
+@pytest.mark.parametrize(
+    ("model", "result", "says"),
+    [
+        (lambda state, _, __: [state], 1, r"returns \[None\]: write `yield`"),
+        (lambda state, _, __: (True, state), 1, "write `yield`"),
+        (lambda _, __, ___: None, 1, "returns None"),
+        (returns_late, 1, "returns 1"),
+        (endless, 1, "over 100,000 states"),
+        (lambda _, __, ___: iter([object()]), 1, "state: expected None, a bool"),
+        (
+            lambda _, __, result: iter([result / 0]),
+            1,
+            "'up' with the result 1, got ZeroDivisionError",
+        ),
+        (lambda self, _, __: (self, None), 1, "missing 1 required"),
+        (lambda _, __, result: iter([result == 1]), UNKNOWN, "is paxos_des.UNKNOWN"),
+        (lambda _, __, result: iter([result in {1}]), UNKNOWN, "is paxos_des.UNKNOWN"),  # noqa: FURB171
+        (lambda _, __, result: iter([not result]), UNKNOWN, "is paxos_des.UNKNOWN"),
+        (lambda _, __, result: iter([isinstance(result, int)]), UNKNOWN, "is paxos_des.UNKNOWN"),
+        (lambda _, __, result: iter([result]), UNKNOWN, "is paxos_des.UNKNOWN"),
+        (matches, UNKNOWN, "is paxos_des.UNKNOWN"),
+    ],
+)
+def test_a_wrong_model_gets_one_sentence(model, result, says):
+    with pytest.raises(ScenarioError, match=f"^model .*{says}[^\n]*$"):
+        check_linearizability(in_turn(("up", result)), model)
+
+
+def test_unknown_is_an_ordinary_object_outside_a_model():
+    assert UNKNOWN not in {1, None}
+    assert not isinstance(UNKNOWN, type)
+    assert pickle.loads(pickle.dumps(UNKNOWN)) is UNKNOWN  # noqa: S301
+
+
+def careless(state, operation, result):
+    """It does not know UNKNOWN."""
+    state = state or set()
+    if operation == "add" and result is None:
+        state.add(1)
+        yield state
+    elif operation == "take" and result in state:
+        state.remove(result)
+        yield state
+
+
+def test_a_model_that_asks_for_none_loses_no_effect_of_a_timeout():
+    assert check_linearizability(in_turn(("add", UNKNOWN), ("take", 1)), careless).verdict == "ok"
+
+
+def test_a_model_need_not_know_unknown_if_all_results_are_known():
+    found = check_linearizability(in_turn(("add", None), ("take", 1), ("take", 1)), careless)
+
+    assert (found.verdict, found.counterexample) == ("violated", (1, 2))
+
+
+class Rights(Flag):
+    READ = 1
+    WRITE = 2
+
+
+def test_a_result_is_restored_with_its_classes():
+    scalars = (
+        Rights.READ | Rights.WRITE, Decimal("-0.125"), Decimal("1." + "3" * 40), UUID(int=7),
+        date(2020, 1, 2), datetime(2020, 1, 2, 3, tzinfo=UTC), time(1, 2),
+        timedelta(-2, 4000, 5), timedelta(0, 1),
+    )  # fmt: skip
+    for value in (*DIFFERENT, *scalars, *(wrap((1, b"x")) for wrap in WRAPPERS)):
+        saved = msgspec.json.decode(msgspec.json.encode(recorded(value)))
+        again = restored(saved, WRAPPERS[-1])
+
+        assert same_value(copy_of(again), value), value
+        assert isinstance(again, (type(value), tuple)) or isinstance(value, dict), value
+    assert restored([[1], 2], None) == [(1,), 2]
+    assert (restored([1], None) != [1]) is False
+    assert restored([1], None) in {(1,), ()}
+
+
+def event(process, kind, function, value="nil"):
+    return f"{{:process {process}, :type :{kind}, :f :{function}, :value {value}}}\n"
+
+
+def added(value, kind="ok"):
+    return event(value, "invoke", "add", value) + event(value, kind, "add", value)
+
+
+def taken(value, kind="ok", process=0):
+    return event(process, "invoke", "take") + event(process, kind, "take", value)
+
+
+@pytest.mark.parametrize(
+    ("text", "code"),
+    [
+        (added(1) + added(2) + taken(2), 0),
+        (added(1) + added(2) + taken(2) + taken(2), 1),
+        (added(1) + taken("nil"), 1),
+        (added(1, "info") + taken(1), 0),
+        (added(1, "fail") + taken(1), 1),
+        (added(1) + added(2) + taken("nil", "info", 9) + taken(1) + taken("nil"), 0),
+        (added(1) + added(2) + taken("nil", "info", 9) + taken(2) + taken("nil"), 0),
+        (added(1) + added(2) + taken("nil", "info", 9) + taken("nil"), 1),
+        (added(1) + taken("nil", "fail") + taken("nil"), 1),
+    ],
+)
+def test_the_pool_of_the_documentation_judges_files(text, code, tmp_path):
+    (tmp_path / "models.py").write_text(blocks("python", DOCS["histories.md"])[1])
+    (tmp_path / "h.edn").write_text(text)
+
+    said = in_process("check", str(tmp_path / "h.edn"), "--model", f"{tmp_path}/models.py:pool")
+
+    assert said[0] == code, said
+
+
+def test_the_command_line_refuses_a_model_that_returns(tmp_path):
+    (tmp_path / "m.py").write_text("def pool(state, operation, result):\n    return [state]\n")
+    (tmp_path / "h.edn").write_text(added(1))
+
+    said = in_process("check", str(tmp_path / "h.edn"), "--model", f"{tmp_path}/m.py:pool")
+
+    assert_refuses("write `yield` before each possible state", said)
+
+
+@dataclass(frozen=True)
+class Ticket:
+    node: str
+    number: int
+
+
+def unique(state, _, result):
+    given = state or frozenset()
+    if result is UNKNOWN:
+        yield given
+    elif isinstance(result, Ticket) and result not in given:
+        yield given | {result}
+
+
+class Tickets(Node):
+    operations = (("next",),)
+    model = unique
+
+    def on_start(self):
+        self.count = self.storage.get("count", 0)
+
+    def on_request(self, request):
+        self.count += 1
+        self.storage["count"] = self.count
+        self.reply(request, Ticket(self.name, self.count))
+
+
+class ForgetfulTickets(Tickets):
+    def on_start(self):
+        self.count = 0
+
+
+OWN = Scenario.named("own")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("retries", ["on", "off"])
+def test_a_duplicate_id_is_found_shrunk_explained_and_fixed(retries):
+    right = OWN.replace(protocol=Tickets, client_retries=retries)
+    assert {simulate(right, seed=seed).verdict for seed in range(15)} == {"ok"}
+
+    failure = find(Bug(right.replace(protocol=ForgetfulTickets), Tickets), seeds=300)
+
+    assert failure.check == "linearizability"
+    assert "had completed before it began" in failure.message
+    assert_needs_its_bug(failure, Tickets)
+    assert "No order explains the results" in failure_page(failure, "found.json")
+
+
+def test_a_saved_trace_gets_the_verdict_of_its_run(tmp_path):
+    keys = {"nodes": 1, "requests": 2, "max_in_flight": 1, "clients": 1, "disks": "on"}
+    faults = [
+        {"at": "1s", "crash": "node-0", "duration": "1ms"},
+        {"at": "2s", "request": "client-0"},
+    ]
+    for code, kind in enumerate((Tickets, ForgetfulTickets)):
+        scenario = Scenario(protocol=kind, faults=faults, stop_when="horizon", **keys)
+        run = simulate(scenario, record="trace")
+        run.trace.save(tmp_path / "trace.jsonl")
+
+        assert run.verdict == ("ok", "violated")[code]
+        assert in_process("check", str(tmp_path / "trace.jsonl"), "--trust")[0] == code
