@@ -218,6 +218,18 @@ def test_the_first_protocol_passes_and_its_bug_is_found(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+def test_gossip_converges_and_a_ring_does_not_if_a_fault_lasts(tmp_path: Path) -> None:
+    section = DOCS["own-protocols.md"].split("## What must come true")[1]
+    (tmp_path / "gossip.py").write_text(blocks("python", section)[0], encoding="utf-8")
+    typed, printed = blocks("text", section)[:2]
+
+    *passed, found = type_all(f"```console\n{typed}```\n", tmp_path)
+
+    assert ({done.code for done in passed}, found.code) == ({0}, 1)
+    assert " ".join(printed.split()).removesuffix(" …") in found.output
+
+
+@pytest.mark.slow
 def test_a_new_mutant_is_explained_found_and_replayed(tmp_path: Path) -> None:
     page = DOCS[MUTANT_PAGE]
     (tmp_path / "starts_afresh.py").write_text(blocks("python", page)[-1], encoding="utf-8")

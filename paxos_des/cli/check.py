@@ -64,7 +64,7 @@ def _check_trace(
     header, lines = read_trace(trace)
     if trust:
         scenario = scenario_of_trace(trace, header, trust=True)
-        suite = make_saved_suite(scenario, header.checks, header.version)
+        suite = make_saved_suite(scenario, header.checks, header.version, header.eventually)
     else:
         scenario, suite = suite_without_code(trace, header)
     count, digest = check_lines(suite, lines)

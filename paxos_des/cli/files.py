@@ -133,7 +133,7 @@ def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite
     """Return the scenario of a saved trace, and those of its checks that need no import."""
     scenario = scenario_without_code(header.scenario, f"{short_path(path)}, line 1, scenario")
     checks = [one for one in header.checks if one != "linearizability" or not header.own_model]
-    return scenario, make_saved_suite(scenario, checks)
+    return scenario, make_saved_suite(scenario, checks, eventually=header.eventually)
 
 
 @telling_imports()

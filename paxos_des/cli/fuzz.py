@@ -126,7 +126,8 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         yield "ended", f"in the last of them: {report.gap}"
     for check, seeds in report.undecided.items():
         runs = f"{pluralize(len(seeds), 'schedule')}, first with seed {seeds[0]}"
-        yield "unknown", f"{check} in {runs}: {why_unknown(check)}{report.about_seed(seeds[0])}"
+        why = why_unknown(check, report.scenario)
+        yield "unknown", f"{check} in {runs}: {why}{report.about_seed(seeds[0])}"
     yield "behaviours", f"{report.behaviours:,} distinct, {report.once:,} seen once"
     scenario = report.scenario
     protocol = scenario.definition
@@ -171,7 +172,8 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
     scenario, others = report.scenario, []
     has_deadline = scenario.liveness_deadline_us is not None
     for check, count in report.skipped.items():
-        if check in report.named_checks or (check == "liveness" and has_deadline):
+        is_asked = check in (*report.named_checks, *scenario.definition.eventually_names)
+        if is_asked or (check == "liveness" and has_deadline):
             why = why_skipped(check, scenario, is_timed=report.strategy == "random-delays")
             yield "not checked", f"{check} in {pluralize(count, 'schedule')}: {why}"
         elif count == report.schedules:

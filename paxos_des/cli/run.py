@@ -34,7 +34,7 @@ from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import format_duration
 from paxos_des.simulation.result import format_counts, quantiles
 from paxos_des.simulation.run import Run, simulate
-from paxos_des.simulation.untested import why_skipped
+from paxos_des.simulation.untested import why_skipped, why_unknown
 
 
 class _Wanted(NamedTuple):
@@ -173,6 +173,13 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from verdict_rows(done.verdicts)
     if done.scenario.liveness_deadline_us and done.verdicts.get("liveness") == "not checked":
         yield "", f"liveness: {why_skipped('liveness', done.scenario)}"
+    for check in done.scenario.definition.eventually_names:
+        if done.verdicts[check] == "unknown" and done.verdict == "unknown" and done.gap is None:
+            yield "", f"{check}: {why_unknown(check, done.scenario)}"
+        elif done.verdicts[check] == "not checked" and (
+            done.checks == CHECKS or check in done.checks
+        ):
+            yield "", f"{check}: {why_skipped(check, done.scenario)}"
     yield "digest", done.digest or "none"
     yield "took", f"{wall_s:.2f} s for {stats.events:,} events"
 
@@ -223,6 +230,8 @@ def _end(done: Run) -> str:
     if done.finished:
         what = done.scenario.definition.awaited(done.scenario)
         rest = " or given up" if done.scenario.client_retries == "off" else ""
+        if done.scenario.definition.eventually and done.scenario.liveness_deadline_us:
+            rest += ", and eventually was decided"
         return f"{at}, when every {what} was {done.scenario.stop_when}{rest}"
     return f"{at}, at the horizon"
 

@@ -150,7 +150,7 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     try:
         scenario = scenario_of_trace(path, header, trust=trust)
         suite, named = (
-            make_saved_suite(scenario, header.checks, header.version),
+            make_saved_suite(scenario, header.checks, header.version, header.eventually),
             variation(scenario),
         )
     except InputError:

@@ -1,12 +1,13 @@
 """Which checks judge a scenario, and the suites of a run and of a saved trace."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import wraps
 from typing import Any
 
 import msgspec
 
 from paxos_des.checks.check import Check, CheckContext, NoErrors
+from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
 from paxos_des.cluster.cluster import once_per_scenario
@@ -58,18 +59,27 @@ def make_check_suite(scenario: Scenario, checks: Collection[str], trace: Trace) 
 
 
 def make_saved_suite(
-    scenario: Scenario, checks: Collection[str], version: int = VERSION_WITH_CLASSES
+    scenario: Scenario,
+    checks: Collection[str],
+    version: int = VERSION_WITH_CLASSES,
+    eventually: Mapping[str, str] | None = None,
 ) -> Suite:
     """Return the checks for a saved trace, of those that judged the run.
 
     A trace says which invariants did not hold. Checks that a registered protocol brings need its
-    code, and do not run.
+    code, and do not run. For `eventually`, see `TraceHeader`.
     """
     protocol = scenario.definition
-    invariants = protocol.invariants_among([name for name in checks if name not in CHECKS])
+    outcomes = {name: one for name, one in (eventually or {}).items() if name not in CHECKS}
+    others = [name for name in checks if name not in CHECKS and name not in outcomes]
+    invariants, deadline_us = protocol.invariants_among(others), scenario.liveness_deadline_us
+    later = (
+        Eventually(name, deadline_us, "ok" if outcome == "ok" else "unknown")
+        for name, outcome in outcomes.items()
+    )
     selection = Selection(
-        (*(name for name in CHECKS if name in checks), *invariants),
-        tuple(map(NoErrors, invariants)),
+        (*(name for name in CHECKS if name in checks), *invariants, *outcomes),
+        (*map(NoErrors, invariants), *later),
         protocol.usual_checks(scenario),
         keeps_evidence=True,
     )
@@ -112,13 +122,23 @@ def is_final_check(scenario: Scenario, check: str, message: str = "") -> bool:
     remains one in every longer run. Of an invariant, the message of the violation tells.
     """
     own = (one for one in _protocol_checks(scenario) if type(one).finish is not Check.finish)
-    return is_at_end(message) or check in (*FINAL_CHECKS, *(one.name for one in own))
+    names = (*FINAL_CHECKS, *deadline_checks(scenario), *(one.name for one in own))
+    return is_at_end(message) or check in names
+
+
+def deadline_checks(scenario: Scenario) -> tuple[str, ...]:
+    """Return the names of the checks that need `liveness_deadline`."""
+    return ("liveness", *scenario.definition.eventually_names)
 
 
 def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:
     """Return new instances of the checks that the scenario's protocol brings."""
     protocol = protocol_named(scenario.protocol)
-    return (*protocol.further_checks(scenario), *map(NoErrors, protocol.invariant_names))
+    return (
+        *protocol.further_checks(scenario),
+        *map(NoErrors, protocol.invariant_names),
+        *(Eventually(name, scenario.liveness_deadline_us) for name in protocol.eventually_names),
+    )
 
 
 def _usual(scenario: Scenario, further: tuple[Check, ...]) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ from functools import partial, wraps
 from operator import itemgetter
 from typing import NamedTuple, TypeVar
 
+from paxos_des.cluster.eventually_watch import EventuallyWatch
 from paxos_des.cluster.failed_nodes import FailedNodes
 from paxos_des.cluster.failure_repair import FailureRepairProcess
 from paxos_des.cluster.fault_injector import FaultInjector
@@ -178,6 +179,9 @@ class Cluster:
         has_faults = scenario.faults or scenario.random_failures or choices.injected_faults
         if has_faults or scenario.failed_at_us or scenario.nemesis is not None:
             self._add_faults(scenario)
+        self.eventually: EventuallyWatch | None = None
+        if scenario.liveness_deadline_us is not None and protocol.eventually:
+            self.eventually = EventuallyWatch(self, scenario.liveness_deadline_us)
 
     @property
     def leaders(self) -> dict[NodeId, Node]:
@@ -224,6 +228,8 @@ class Cluster:
         for machine in self.machines.values():
             machine.break_cycles()
         self.stop_condition.break_cycles()
+        if self.eventually is not None:
+            self.eventually.break_cycles()
         self.network.break_cycles()
         self.env.clear()
 

@@ -105,6 +105,7 @@ class FaultInjector:
         self._bad_disks: set[NodeId] = set()  # the end of a crash also ends their faults
         self._applied = 0
         self._healings = 0
+        self._last_start_us = self._last_end_us = 0
         self.corrupted: set[tuple[NodeId, int]] = set()  # nodes, each with `records_back`
         self.damaged: set[NodeId] = set()  # nodes whose disks may have lost data
         self._left: dict[int, list[Place]] = {}  # the nodes of faults `leave`, by number
@@ -114,9 +115,15 @@ class FaultInjector:
         """Whether any node has taken one for the primary."""
         return bool(self._beliefs._believed)
 
+    @property
+    def last_due_us(self) -> int:
+        """When the last of the faults that are scheduled, or have begun, begins or ends."""
+        return max(self._last_start_us, self._last_end_us)
+
     def schedule(self, faults: Iterable[Fault]) -> None:
         for fault in faults:
             self.env.call_at(fault.at_us, self.apply, fault)
+            self._last_start_us = max(self._last_start_us, fault.at_us)
 
     def schedule_chosen(self, chooser: ChoiceSource) -> None:
         """Apply the faults that a schedule adds to the scenario, each at its time. They come before
@@ -126,6 +133,7 @@ class FaultInjector:
             if decision.answer != NOTHING:
                 fault = Fault.from_text(str(decision.answer), "schedule")
                 self.env.call_at(fault.at_us, self._apply_chosen, (chooser, decision, fault))
+                self._last_start_us = max(self._last_start_us, fault.at_us)
         self.next_place = self.env.next_order()  # in the queue, for a `LiveCluster`
 
     def _apply_chosen(self, it: tuple[ChoiceSource, Choice, Fault]) -> None:
@@ -180,6 +188,7 @@ class FaultInjector:
         """Undo all faults, restart all nodes, and cancel what is still to come of faults."""
         self._healings += 1
         self._left.clear()
+        self._last_end_us = 0
         for hold in tuple(self._holds):
             self._end(hold)
         for name in self._roles.all:
@@ -426,6 +435,7 @@ class FaultInjector:
     def _later(self, after_us: int, action: Callable[[Any], object], argument: object) -> None:
         """Call a function after a time, unless `heal_all` is called before."""
         healings = self._healings
+        self._last_end_us = max(self._last_end_us, self.env.now + after_us)
 
         def act(_: None) -> None:
             if healings == self._healings:

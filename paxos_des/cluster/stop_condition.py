@@ -1,5 +1,7 @@
 """What ends a run before its horizon: all commands are answered, or learned by all leaders."""
 
+from collections.abc import Callable
+
 from paxos_des.names import NodeId
 from paxos_des.protocol.progress import LearningProgress
 from paxos_des.scenario.scenario import Scenario
@@ -17,6 +19,8 @@ class StopCondition:
 
     A run of a user's nodes without requests, nemesis and grace period would end as it begins. So
     the condition cannot be met before a fault adds a request or, with `learned`, a node learns.
+
+    With `is_decided`, the run then goes on until that returns True: see `EventuallyWatch`.
     """
 
     def __init__(
@@ -28,6 +32,8 @@ class StopCondition:
         has_answers: bool = True,
     ) -> None:
         self.is_met = False
+        self.is_decided: Callable[[], bool] | None = None
+        self._awaits_verdict = False
         self._env = env
         self._settle_us = scenario.grace_period_us
         self._stop_when = scenario.stop_when
@@ -60,7 +66,7 @@ class StopCondition:
         """End the run if nothing is missing."""
         if self.is_met or self._stop_when == "horizon" or not self._may_end:
             return
-        if self._unanswered > 0 or self._is_idle:
+        if self._unanswered > 0 or self._is_idle or self._awaits_verdict:
             return
         if self._lacks is not None and not (self._excused | self._outside).issuperset(
             self._lacks.who()
@@ -71,13 +77,21 @@ class StopCondition:
 
     def _end(self, _: None) -> None:
         self.is_met = self._unanswered <= 0  # a fault may have added a request
+        if self.is_met and self.is_decided is not None and not self.is_decided():
+            self.is_met, self._awaits_verdict = False, True
         if self.is_met:
             self._env.stop()
+
+    def end_if_decided(self) -> None:
+        """End the run if it has only waited for `is_decided`."""
+        if self._awaits_verdict:
+            self._end(None)
 
     def await_request(self) -> None:
         """Wait for the answer to one more request, which a fault has added."""
         self._unanswered += self._awaits_answers
         self._is_idle = False
+        self._awaits_verdict &= not self._awaits_answers
 
     def await_nemesis(self, until_us: int) -> None:
         """Check again when the nemesis has undone all faults; it must exist already."""
@@ -89,7 +103,7 @@ class StopCondition:
 
     def break_cycles(self) -> None:
         """Break reference cycles: see `Cluster.break_cycles`."""
-        self._lacks = None
+        self._lacks = self.is_decided = None
 
     def _on_fault(self, entry: NemesisEvent) -> None:
         if entry.action == OUTSIDE_CORE:

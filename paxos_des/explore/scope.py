@@ -126,6 +126,10 @@ class Scope:
             "damaged disks, and invariants while a node is down",
             *self._limits_of_protocol(),
             *self.unseen,
+            *(
+                f"{name}, which needs a deadline"
+                for name in self.scenario.definition.eventually_names
+            ),
             "all other checks, such as linearizability and liveness",
         )
 

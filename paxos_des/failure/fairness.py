@@ -10,6 +10,7 @@ them. So another run counts only if
 - each fault is no worse than one that was found, and the last one ends no later;
 - the faults that never end are among those that were found;
 - a fault `leave` comes earlier only after an answer: a protocol may need all nodes to get started;
+- it keeps requests and faults that a function of `Node.eventually` may rely on;
 - the correct protocol passes it, if the protocol is a variant of one.
 """
 
@@ -21,7 +22,7 @@ from types import CodeType
 from typing import NamedTuple
 
 from paxos_des.checks.check import Violation
-from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.cluster.check_selection import deadline_checks, is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.fault_injector import Hold
 from paxos_des.errors import InputError
@@ -96,7 +97,7 @@ def continuations(
     scenario: Scenario, check: str, violated_us: int, last_fault_us: int
 ) -> Iterator[Continuation]:
     """Yield other ways in which a run may go on after its last fault, or the stalled request."""
-    deadline_us = scenario.liveness_deadline_us if check == "liveness" else None
+    deadline_us = scenario.liveness_deadline_us if check in deadline_checks(scenario) else None
     from_us = last_fault_us if deadline_us is None else violated_us - deadline_us
     for number in range(1, CONTINUATIONS + 1):
         yield Continuation(from_us, -number)  # no `default_seed` is negative
@@ -153,6 +154,10 @@ class Fairness:
         )
         self._longest_us = 0 if nemesis is None else nemesis.lasts_us[1]
         self._needs_faults = not self._fails_without_faults(scenario)
+        if failure.check in scenario.definition.eventually_names and not self._needs_faults:
+            # What does not hold in an idle cluster may count requests, or expect a fault.
+            is_specific = self._fails_without_faults(scenario.replace(requests=0))
+            self._kept += ("clients", "requests", "faults", "failed_nodes") if is_specific else ()
         self._control = scenario.definition.control
         if self._fails_with_control(scenario, failure.schedule):
             self._control = None  # the scenario is too hard for it, too

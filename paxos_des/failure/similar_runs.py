@@ -6,6 +6,7 @@ from itertools import count, product
 
 import msgspec
 
+from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.failure.failure import Failure, is_same_bug
 from paxos_des.failure.possible_runs import is_possible
 from paxos_des.failure.size_limits import fault_of
@@ -62,7 +63,7 @@ def _failure_of(run: Run, failure: Failure) -> Failure | None:
     similar = Failure.of(scenario, run.unverified_schedule(), failure.check, failure.found)
     if similar is None or not is_possible(similar):
         return None
-    if failure.check == "liveness" and deadline_us is not None:
+    if failure.check in deadline_checks(scenario) and deadline_us is not None:
         patient = similar.scenario.replace(
             liveness_deadline_us=2 * deadline_us, horizon_us=scenario.horizon_us + deadline_us
         )

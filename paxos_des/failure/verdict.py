@@ -7,7 +7,7 @@ from itertools import chain, islice
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.suite import CHECKS
-from paxos_des.cluster.check_selection import checks_of, is_final_check
+from paxos_des.cluster.check_selection import checks_of, deadline_checks, is_final_check
 from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outside, short_repr
 from paxos_des.failure.answers import calm_runs, unanswered
 from paxos_des.failure.failure import Failure, is_same_bug
@@ -174,7 +174,8 @@ def _other_violation(failure: Failure, run: Run) -> str | None:
     violation = found.replay("nothing").first_violation
     if violation is None and found.scenario.liveness_deadline_us and not _has_deadline(failure):
         scenario = found.scenario.replace(default_seed=found.scenario.default_seed or 0)
-        stalled = found.simulate(scenario, found.schedule, checks=("liveness",), record="nothing")
+        checks = deadline_checks(scenario)
+        stalled = found.simulate(scenario, found.schedule, checks=checks, record="nothing")
         violation = stalled.first_violation
     if violation is None or is_same_bug(violation, failure):
         return None

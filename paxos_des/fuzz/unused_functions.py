@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from functools import lru_cache, partial
 from types import CellType, CodeType, FunctionType
 
+from paxos_des.runtime.own_methods import eventually_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import is_installed, user_modules
 
@@ -28,7 +29,7 @@ class UnusedFunctions:
         todo: list[object] = []
         for kind in scenario.definition.classes if files else ():
             todo += [inspect.getattr_static(kind, name) for name in dir(kind) if name[:2] != "__"]
-            todo += kind.invariants
+            todo += (*kind.invariants, *eventually_of(kind))
         while todo:
             one = todo.pop()
             if isinstance(one, staticmethod | classmethod):

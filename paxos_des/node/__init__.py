@@ -89,6 +89,19 @@ def run_loop_once(node: "Node", timer: object) -> None:
             next(steps)
 
 
+class _NoFunctions:
+    """The default of `Node.eventually`. It hides no attribute of this name that a class inherits
+    from a later base class, and is no default for one that its nodes assign.
+    """
+
+    def __get__(self, node: Any, kind: Any) -> Any:  # noqa: ANN401 - any node
+        is_annotated = "eventually" in vars(kind).get("__annotations__", ()) and kind is not Node
+        later: Any = super(Node, kind if node is None else node)
+        if node is None and not is_annotated:
+            return getattr(later, "eventually", ())
+        return later.eventually
+
+
 class Node:
     """One role of a protocol, on a machine of its own.
 
@@ -103,6 +116,9 @@ class Node:
         Functions of the nodes that are up, called after every event and at the end of the run. They
         raise an exception if something is wrong. One with a second parameter gets a dict that lasts
         as long as the run.
+    eventually
+        Functions like `invariants`. Each has to hold at some moment within `liveness_deadline`
+        after the last fault and the last answer. They get the nodes that run and reach each other.
     model
         What clients may see: a function that returns, for a state and an operation, the next state
         and the result. With a third parameter for the result, it yields each state that may follow
@@ -131,6 +147,7 @@ class Node:
     params: Mapping[str, Any]
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
     model: ClassVar[Callable[..., Any] | None] = None
+    eventually: ClassVar[Sequence[Callable[..., object]]] = cast("Any", _NoFunctions())
     operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
     nodes_needed: ClassVar[int | str | None] = None
     timer_loops: Sequence[TimerLoop] = ()

@@ -23,6 +23,7 @@ from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space, space_of_nodes
 from paxos_des.protocol.topology import Names, Topology
 from paxos_des.protocol.trace_types import TraceTypes
+from paxos_des.runtime.own_methods import eventually_of
 from paxos_des.sim.trace import Conversion, Trace
 
 if TYPE_CHECKING:
@@ -244,6 +245,15 @@ class ProtocolDefinition:
     def invariant_names(self) -> tuple[str, ...]:
         found = [invariant_name(one) for kind in self.classes for one in kind.invariants]
         return tuple(dict.fromkeys(found))
+
+    @property
+    def eventually(self) -> tuple[Callable[..., object], ...]:
+        """The functions that its classes list in `eventually`."""
+        return tuple(dict.fromkeys(one for kind in self.classes for one in eventually_of(kind)))
+
+    @property
+    def eventually_names(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(map(invariant_name, self.eventually)))
 
     def invariants_among(self, names: list[str]) -> list[str]:
         """Return which checks of a saved trace are invariants, and no `further_checks`."""

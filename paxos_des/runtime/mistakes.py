@@ -7,6 +7,7 @@ from typing import NoReturn
 
 from paxos_des.errors import mismatch, short_repr
 from paxos_des.node import Node, Request
+from paxos_des.runtime.own_methods import uses_name
 
 SHORT_US = 10_000_000
 """A timer that is shorter may be longer than the run; a longer one is a mistake then."""
@@ -40,6 +41,7 @@ def refuse_shared_state(kind: type[Node]) -> None:
                 "timer_loops",
             )
             is_setting |= name == "params" and isinstance(value, dict)
+            is_setting |= name == "eventually" and not uses_name(kind, name)
             if isinstance(value, (list, dict, set, bytearray, deque)) and not is_setting:
                 message = (
                     f"{kind.__name__}.{name}: expected attributes that belong to one node, got a "

@@ -4,9 +4,9 @@ A subclass of a role may have a helper that happens to be named `run` or `on_req
 leaves a method alone if the class calls it itself.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import lru_cache
-from inspect import signature, unwrap
+from inspect import isfunction, signature, unwrap
 from types import CodeType
 from typing import NamedTuple
 
@@ -44,6 +44,26 @@ def own_methods(kind: type) -> OwnMethods:
         has_on_request=is_handler("on_request", 1),
         wakes_loops=any("wake_loop" in used for _, used in methods),
     )
+
+
+def eventually_of(kind: type) -> tuple[Callable[..., object], ...]:
+    """Return the functions that a class lists in `eventually`; none if that is something else."""
+    found = getattr(kind, "eventually", ())
+    is_list = isinstance(found, list | tuple) and bool(found) and all(map(isfunction, found))
+    return tuple(found) if is_list and not uses_name(kind, "eventually") else ()
+
+
+def uses_name(kind: type, name: str) -> bool:
+    """Return whether the user's methods of a class name an attribute: then it is their own."""
+    return name in _names_used(kind)
+
+
+@lru_cache(maxsize=256)
+def _names_used(kind: type) -> frozenset[str]:
+    classes = (one for one in kind.__mro__[:-1] if not is_of_package(one))
+    values = (value for one in classes for value in vars(one).values())
+    methods = (one.fget if isinstance(one, property) else one for one in values)
+    return frozenset(name for method in methods for name in _names_in(method))
 
 
 def _names_in(value: object) -> Iterator[str]:

@@ -41,6 +41,8 @@ class Roster:
         self.links: Mapping[NodeId, Collection[NodeId]] | None = None
         # Each with its dict, if it wants one.
         self.invariants: dict[Callable[..., object], tuple[Any, ...]] = {}
+        self.after_event: Callable[[], object] | None = None  # of any of the nodes: see `watch`
+        self.is_watched = False  # by that function, or by invariants
         self._targets: dict[object, tuple[NodeId, ...]] = {}
 
     def targets(self, to: str | Iterable[str]) -> tuple[NodeId, ...]:
@@ -69,7 +71,11 @@ class Roster:
 
     def add_invariants(self, functions: Iterable[Callable[..., object]]) -> None:
         for function in functions:
-            self.invariants.setdefault(function, ({},) if _wants_dict(function) else ())
+            self.invariants.setdefault(function, further_arguments(function))
+            self.is_watched = True
+
+    def watch(self, after_event: Callable[[], object]) -> None:
+        self.after_event, self.is_watched = after_event, True
 
     def check_invariants(
         self, platform: Platform, left_out: Collection[str] = (), when: str = ""
@@ -105,6 +111,11 @@ class Roster:
 @lru_cache(maxsize=1024)
 def peers_of(name: NodeId, names: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
     return tuple(one for one in names if one != name)
+
+
+def further_arguments(function: Callable[..., object]) -> tuple[Any, ...]:
+    """Return what a function of the nodes gets after them: a new dict, if it wants one."""
+    return ({},) if _wants_dict(function) else ()
 
 
 @lru_cache(maxsize=256)

@@ -141,7 +141,7 @@ class Runtime:
             self.inbox.put(sender, message)
         elif (result := self.node.on_message(sender, message)) is not None:  # type: ignore[func-returns-value]
             refuse_result(self.node.on_message, result)
-        if self.watched or roster.invariants:
+        if self.watched or roster.is_watched:
             self.after_event()
 
     def on_timer(self, timer: Timer) -> None:
@@ -154,14 +154,14 @@ class Runtime:
         name = self.timer_names.name_of(timer) if self.timer_names else timer
         if (result := self.node.on_timer(name)) is not None:  # type: ignore[func-returns-value]
             refuse_result(self.node.on_timer, result)
-        if self.watched or self.roster.invariants:
+        if self.watched or self.roster.is_watched:
             self.after_event()
 
     def call(self, handler: Callable[..., object], *arguments: Any) -> None:
         """Call any other handler of the node."""
         if (result := handler(*arguments)) is not None:
             refuse_result(handler, result)
-        if self.watched or self.roster.invariants:
+        if self.watched or self.roster.is_watched:
             self.after_event()
 
     def after_event(self) -> None:
@@ -170,12 +170,14 @@ class Runtime:
             self.watched.require_unchanged(self.node.storage)
         if self.roster.invariants and self.name in self.roster.names:
             self.roster.check_invariants(self.platform)
+        if self.roster.after_event is not None and self.name in self.roster.names:
+            self.roster.after_event()
 
     def break_cycles(self) -> None:
         """Break reference cycles, so that this life is freed without a garbage collection."""
         if self.on_end is not None:
             self.on_end()
-        if not (self.has_made_node or self.roster.invariants):  # else a test may have kept it
+        if not (self.has_made_node or self.roster.is_watched):  # else a test may have kept it
             vars(self.node).clear()
         self.roster.runtimes.pop(self.name, None)
 

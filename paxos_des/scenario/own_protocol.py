@@ -12,7 +12,7 @@ from contextlib import contextmanager, redirect_stdout, suppress
 from functools import reduce
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
-from inspect import isfunction, signature
+from inspect import getattr_static, isfunction, signature
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -20,6 +20,8 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
+from paxos_des.runtime.own_methods import eventually_of, uses_name
+from paxos_des.runtime.roster import further_arguments
 from paxos_des.scenario.parse import read_text, reject, text, written_as
 
 Kinds = dict[str, type[Node]]
@@ -197,6 +199,7 @@ def _check_settings(kind: type[Node]) -> None:
     """Refuse invariants and operations that no run could use."""
     if not isinstance(kind.invariants, list | tuple) or not all(map(isfunction, kind.invariants)):
         reject(f"{kind.__name__}.invariants", kind.invariants, "a list of functions")
+    _check_eventually(kind)
     if not isinstance(kind.operations, list | tuple):
         try:
             signature(kind.operations).bind("random", "client", "number")  # type: ignore[arg-type]
@@ -205,6 +208,25 @@ def _check_settings(kind: type[Node]) -> None:
             reject(f"{kind.__name__}.operations", kind.operations, allowed)
     if kind.model is not None and not callable(kind.model):
         reject(f"{kind.__name__}.model", kind.model, "a function")
+
+
+def _check_eventually(kind: type[Node]) -> None:
+    """Refuse what is meant as `Node.eventually`, and is not valid. A method or a constant of this
+    name is the class's own.
+    """
+    found, where = getattr_static(kind, "eventually", ()), f"{kind.__name__}.eventually"
+    if isfunction(found) and found.__name__ != "eventually":
+        is_meant = [*signature(found).parameters][:1] != ["self"]
+    else:
+        is_meant = isinstance(found, list | set | dict) and bool(found)
+        is_meant |= isinstance(found, tuple) and any(map(callable, found))
+    if is_meant and not eventually_of(kind) and not uses_name(kind, "eventually"):
+        reject(where, getattr(found, "__name__", found), "a list of functions")
+    for function in eventually_of(kind):
+        try:
+            signature(function).bind("nodes", *further_arguments(function))
+        except TypeError:
+            reject(where, function.__name__, "functions of (nodes) or (nodes, seen)")
 
 
 class _StopImportError(BaseException):

@@ -391,6 +391,11 @@ def _keeps_end(before: Scenario, first: Violation, scenario: Scenario, found: Vi
         (one.stop_when, one.grace_period_us, one.nemesis and one.nemesis.until_us)
         for one in (before, scenario)
     }
+    if (
+        before.definition.eventually
+        and before.liveness_deadline_us != scenario.liveness_deadline_us
+    ):
+        return False
     return first.time_us < before.horizon_us and len(endings) == 1
 
 

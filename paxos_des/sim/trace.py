@@ -48,7 +48,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     """The first line of a saved trace. `schedule` holds the overrides that were given, as failure
     files do; `checks`, the names of the checks that judged the run; `code`, the hashes of the files
     that define the protocol, if it is a user's. `own_model` is the verdict on linearizability if a
-    function of the protocol judged it.
+    function of the protocol judged it, and `eventually` has the verdicts of `Node.eventually`.
     """
 
     format: str
@@ -60,6 +60,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     checks: tuple[str, ...]
     code: dict[str, str | None] = {}
     own_model: str | None = None
+    eventually: dict[str, str] = {}
 
 
 class Trace:

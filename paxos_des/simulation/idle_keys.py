@@ -27,6 +27,10 @@ _OF_MESSAGES = (
     "delay", "latency_matrix", "drop", "duplicate", "transport", "receive_cost", "send_cost",
 )  # fmt: skip
 _OF_LINKS = ("delay", "drop", "duplicate")
+UNDECIDED = (
+    "the run ended before the deadline (set a horizon of liveness_deadline after the last fault "
+    "and the last answer), or too few nodes ran and reached each other"
+)
 NOTHING_STORED = "nothing was written to storage"
 
 
@@ -75,6 +79,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
     yield from _doubts_about_nodes_needed(it)
+    yield from _doubts_about_eventually(it) if it.definition.eventually else ()
     for key in asked.keys & {"fsync"}:  # clients store their requests
         rest = " on the nodes" if it.total_requests else ""
         yield Doubt(key, NOTHING_STORED, partial(has_stored, it.roles.servers), rest)
@@ -97,6 +102,21 @@ def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
             yield Doubt(subject, why, rest=" on faults")
 
 
+def _doubts_about_eventually(it: Scenario) -> Iterator[Doubt]:
+    nemesis, servers = it.nemesis, it.roles.servers
+    if it.liveness_deadline_us is None:
+        yield Doubt("eventually", "it is not checked without liveness_deadline")
+        return
+    if nemesis is not None and nemesis.bounded != "yes":
+        why = 'it is not checked without nemesis.bounded = "yes"'
+        yield Doubt("eventually", why, nemesis.bounded != "no" and _is_bounded)
+    yield Doubt("eventually", UNDECIDED, _has_judged)
+    if nemesis is not None and nemesis.leaves is not None and len(servers) > 1:
+        why = "nemesis.leaves harms all others (to compare nodes, raise nodes_needed)"
+        is_alone = all(it.definition.is_core(it, (name,)) for name in servers)
+        yield Doubt("eventually", why, not is_alone, " beyond a single node")
+
+
 def _general_rules(it: Scenario) -> list[KeyNeed]:
     kinds = {fault.kind for fault in it.faults} | {rule.fault for rule in it.random_failures}
     kinds |= set(() if it.nemesis is None else it.nemesis.may_inject)
@@ -107,7 +127,8 @@ def _general_rules(it: Scenario) -> list[KeyNeed]:
     return [
         (_OF_CLIENTS, "no client sends a request", asks),
         (("clients",), "no client sends a request", not it.clients or asks),
-        (("liveness_deadline",), "no client sends a request", not is_own or asks),
+        (("liveness_deadline",), "no client sends a request",
+         not is_own or bool(it.definition.eventually) or asks),
         (("interarrival_min", "interarrival_max"), 'it needs arrivals = "open"',
          it.arrivals == "open"),
         (("request_timeout_max",), 'it needs client_retries = "on"', it.client_retries == "on"),
@@ -190,6 +211,14 @@ def has_carried(links: Iterable[Link], cluster: Cluster) -> bool:
 def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> bool:
     storages = (cluster.machines[name].stable_storage for name in names)
     return any(one is not None and one.used_us >= since_us for one in storages)
+
+
+def _is_bounded(cluster: Cluster) -> bool:
+    return cluster.nemesis is None or cluster.nemesis.bounded
+
+
+def _has_judged(cluster: Cluster) -> bool:
+    return cluster.eventually is None or cluster.eventually.has_judged
 
 
 def _has_sent(cluster: Cluster) -> bool:

@@ -228,6 +228,7 @@ def header_of(
     verdicts: Mapping[str, Verdict],
 ) -> TraceHeader:
     has_model = callable(scenario.definition.check_context(scenario).replica)
+    checks = tuple(name for name, verdict in verdicts.items() if verdict != "not checked")
     return TraceHeader(
         TRACE_FORMAT,
         TRACE_VERSION,
@@ -235,9 +236,10 @@ def header_of(
         seed,
         tuple(override.to_dict() for override in schedule),
         scenario.protocol,
-        tuple(name for name, verdict in verdicts.items() if verdict != "not checked"),
+        checks,
         hashes_of_classes(scenario.protocol),
         verdicts.get("linearizability") if has_model else None,
+        {name: verdicts[name] for name in scenario.definition.eventually_names if name in checks},
     )
 
 

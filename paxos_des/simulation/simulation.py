@@ -5,6 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
 from paxos_des.checks.check import NoErrors
+from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
@@ -118,20 +119,27 @@ class Simulation:
             watch.look(self.cluster, is_whole=is_whole)
 
     def check_invariants(self) -> None:
-        """Call the invariants for the end of the run, unless a violation or a gap has ended it.
-        Since the last event of a node, time has passed, and nodes may have crashed.
+        """Call the invariants for the end of the run, and judge `eventually`, unless a violation or
+        a gap has ended it. Since the last event of a node, time has passed, and nodes may have
+        crashed.
         """
         roster, stop_at = self.cluster.roster, self._stop_at
-        if not roster.invariants or self.suite.gap is not None:
+        if not roster.is_watched or self.suite.gap is not None:
             return
         is_violated = {check.name: check.violation is not None for check in self.suite.checks}
         stopping = is_violated if stop_at is None else (*stop_at, NoErrors.name)
         if any(map(is_violated.get, stopping)):
             return
+        if self.cluster.eventually is not None:
+            checks = {one.name: one for one in self.suite.checks if isinstance(one, Eventually)}
+            with self.guarded():
+                pending = [name for name in checks if not is_violated[name]]
+                for name, verdict in self.cluster.eventually.judge(pending).items():
+                    checks[name].outcome = verdict
         # One that does not judge the run must not add to its trace.
         names = self.scenario.definition.invariant_names
         left_out = [name for name in names if is_violated.get(name, True)]
-        for name in roster.names:
+        for name in roster.names if roster.invariants else ():
             machine = self.cluster.machines[name]
             if machine.is_up and machine.runtime.has_started:
                 with self.guarded():

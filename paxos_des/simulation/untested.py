@@ -6,13 +6,14 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
+from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.simulation.idle_faults import doubts_about_faults
-from paxos_des.simulation.idle_keys import Asked, Doubt, doubts_about_keys
+from paxos_des.simulation.idle_keys import UNDECIDED, Asked, Doubt, doubts_about_keys
 from paxos_des.support.text import InputWarning
 
 SUBJECTS_SHOWN = 4
@@ -151,7 +152,7 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
     """Return why a check that was selected has the verdict "not checked". Without `is_timed`, a
     scheduler may have picked the order of events.
     """
-    if check == "liveness":
+    if check in deadline_checks(scenario):
         if scenario.liveness_deadline_us is None:
             return "liveness_deadline is not set"
         unbounded = "the faults were not bounded (set nemesis.bounded=yes)"
@@ -167,8 +168,10 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
     }.get(check, "the scenario has nothing that it could judge")
 
 
-def why_unknown(check: str) -> str:
+def why_unknown(check: str, scenario: Scenario) -> str:
     """Return why a check has the verdict "unknown"."""
+    if check in scenario.definition.eventually_names:
+        return UNDECIDED
     return {
         "something-chosen": "no request was answered (is request_timeout or horizon too short?)",
         "linearizability": (

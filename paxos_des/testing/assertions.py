@@ -89,7 +89,8 @@ def assert_safe(run: Run) -> None:
 
     A run whose verdict is `unknown` passes: compare `run.verdict` with `ok` if that is not enough.
     Only a run with a `gap` is a NotSimulatedError.
-    `liveness` and `something-chosen` are not checked, as a schedule may prevent all progress.
+    `liveness`, `something-chosen` and the functions of `Node.eventually` are not checked, as a
+    schedule may prevent all progress.
 
     The error shows the schedule, a diagram, and the command that replays it. The run of a seed is
     shrunk before. The failure is saved in the folder of `--paxos-failures`, or in a temporary one.
@@ -98,7 +99,7 @@ def assert_safe(run: Run) -> None:
     _require_run(run)
     add_to_tally(run)
     for violation in run._violations:
-        if violation.check not in NOT_SAFETY:
+        if violation.check not in (*NOT_SAFETY, *run.scenario.definition.eventually_names):
             raise SafetyViolation(run, violation)
     refuse_gap(run)
 

@@ -122,8 +122,9 @@ class ClusterMachine(RuleBasedStateMachine):
         """Apply the checks that need the whole run, unless another one is violated already."""
         if not hasattr(self, "cluster") or self.cluster.violations:
             return
-        if self.cluster.judge():
+        if violations := self.cluster.judge():
             assert_safe(self.cluster.to_run())
+            current_tally().add_ignored(violations[0])  # it is one of progress
         has_learned = any(self.cluster._learned.values())
         verdicts = self.cluster._suite.verdicts
         current_tally().add(self.cluster.scenario, verdicts, has_learned=has_learned)

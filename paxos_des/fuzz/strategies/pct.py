@@ -13,7 +13,7 @@ most bugs do.
 from functools import partial
 
 from paxos_des.checks.suite import CHECKS
-from paxos_des.cluster.check_selection import checks_of
+from paxos_des.cluster.check_selection import checks_of, deadline_checks
 from paxos_des.errors import ScenarioError
 from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
 from paxos_des.fuzz.strategies.timed_pct import prioritize
@@ -96,7 +96,10 @@ class PctStrategy:
             self._steps_max = steps_of(self._scenario)[1]
         else:  # a deadline does not allow for a node that is slow on purpose
             checks = checks_of(scenario) if checks == CHECKS else checks
-            self._timed = RandomDelays(scenario, tuple(one for one in checks if one != "liveness"))
+            left_out = deadline_checks(scenario)
+            self._timed = RandomDelays(
+                scenario, tuple(one for one in checks if one not in left_out)
+            )
 
     def attempt(self, seed: int) -> Attempt | ScheduledRun:
         if self._timed is not None:

@@ -1,0 +1,221 @@
+"""Calls the functions of `Node.eventually`, and knows when a run has decided them.
+
+It does the same whichever checks are selected: a failure is replayed with a single check, and its
+run must be as long as it was.
+"""
+
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
+from inspect import iscoroutine, isgenerator
+from typing import TYPE_CHECKING
+
+from paxos_des.checks.check import Verdict
+from paxos_des.checks.eventually import NEW_DEADLINE
+from paxos_des.errors import (
+    RunawayError,
+    ScenarioError,
+    describe_exception,
+    mismatch,
+    raise_if_from_outside,
+    short_repr,
+)
+from paxos_des.names import NodeId, invariant_name
+from paxos_des.node import Node
+from paxos_des.runtime.client import Client
+from paxos_des.runtime.roster import further_arguments
+from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, ErrorEvent, InvokeEvent, TraceEvent
+
+if TYPE_CHECKING:
+    from paxos_des.cluster.cluster import Cluster
+
+Property = Callable[..., object]
+Core = tuple[NodeId, ...]
+"""Nodes that run, reach each other, and are enough for the protocol."""
+_LAST = 2**60
+"""The order of a call after all messages of its instant."""
+
+
+class EventuallyWatch:
+    """The functions of one run, and which have held since the deadline last began."""
+
+    def __init__(self, cluster: "Cluster", deadline_us: int) -> None:
+        scenario = cluster.scenario
+        self._cluster, self._env, self._deadline_us = cluster, cluster.env, deadline_us
+        self._functions = {one: further_arguments(one) for one in scenario.definition.eventually}
+        self._healed_us = 0 if scenario.nemesis is None else scenario.nemesis.until_us
+        ends_us = (rule.until_us or 0 for rule in scenario.random_failures)
+        failed_us = scenario.failed_at_us if scenario.failed_names else 0
+        self._planned_us = max(self._healed_us, failed_us, *ends_us)
+        self._due_us = deadline_us
+        self._held: set[Property] = set()
+        self._errors: dict[Property, tuple[str, tuple[str, ...]]] = {}  # at the deadline
+        self._outside: set[NodeId] = set()
+        self._cores: list[Core] | None = None  # None: not known since the last fault
+        self._wakes_us: set[int] = set()
+        self.has_judged = False  # `judge` could decide some function
+        for kind in NEW_DEADLINE:
+            cluster.trace.observe(kind, self._begin_again)
+        cluster.roster.watch(self._call_functions)
+        cluster.stop_condition.is_decided = self.is_decided
+        self._wake_at(0)
+
+    def is_decided(self) -> bool:
+        """Whether a longer run would have the same verdicts."""
+        now_us = self._env.now
+        is_over = now_us >= self._due_us or len(self._held) == len(self._functions)
+        is_quiet = now_us >= self._last_fault_us and not any(self._busy_clients())
+        return (is_over and is_quiet) or not self._is_bounded
+
+    def judge(self, selected: Collection[str]) -> dict[str, Verdict]:
+        """Return the verdict of each selected check if the run ends now, and add violations to the
+        trace.
+        """
+        if not self._is_bounded:
+            return dict.fromkeys(selected, "not checked")
+        self._look()
+        # A client that waits for a whole deadline may wait for ever.
+        is_over = self._env.now >= self._due_us
+        is_busy = any(not (is_over and one.asking) for one in self._busy_clients())
+        if is_busy or self._env.now < self._last_fault_us or not self._find_cores():
+            return dict.fromkeys(selected, "unknown")
+        self.has_judged = bool(self._held or self._errors)
+        verdicts: dict[str, Verdict] = dict.fromkeys(selected, "ok")
+        for function in self._functions:
+            name = invariant_name(function)
+            if function not in self._held and verdicts.get(name) == "ok":
+                verdicts[name] = "violated" if function in self._errors else "unknown"
+                if function in self._errors:
+                    machine = self._cluster.machines[self._find_cores()[0][0]]
+                    machine.record(ErrorEvent, (name, function.__name__, *self._errors[function]))
+        return verdicts
+
+    def break_cycles(self) -> None:
+        """Break reference cycles: see `Cluster.break_cycles`."""
+        vars(self).clear()
+
+    # The deadline.
+
+    @property
+    def _is_bounded(self) -> bool:
+        return self._cluster.nemesis is None or self._cluster.nemesis.bounded
+
+    @property
+    def _last_fault_us(self) -> int:
+        """The time after which no fault is known to begin or end."""
+        injector = self._cluster.fault_injector
+        return max(self._planned_us, 0 if injector is None else injector.last_due_us)
+
+    def _busy_clients(self) -> Iterator[Client]:
+        """Yield the running clients that wait for an answer, or have more to ask."""
+        for name in self._cluster.scenario.client_names:
+            machine = self._cluster.machines[name]
+            node = machine.node
+            is_running = not machine.is_idle
+            if is_running and isinstance(node, Client) and (node.asking or node.asked < node.count):
+                yield node
+
+    def _begin_again(self, event: TraceEvent) -> None:
+        self._due_us = event.time_us + self._deadline_us
+        self._held.clear()
+        self._errors.clear()
+        if not isinstance(event, InvokeEvent | CompleteEvent):
+            self._cores = None
+        if getattr(event, "action", None) == OUTSIDE_CORE:
+            self._outside.add(event.node)
+        elif getattr(event, "action", None) == "healed":
+            self._outside.clear()
+        if event.time_us >= self._healed_us:
+            self._wake_at(event.time_us)  # perhaps no node has another event
+
+    def _wake_at(self, at_us: int) -> None:
+        if not any(one <= at_us for one in self._wakes_us):
+            self._wakes_us.add(at_us)
+            self._env.call_in_order(at_us, _LAST + self._env.next_order(), self._wake, at_us)
+
+    def _wake(self, now_us: int) -> None:
+        self._look()
+        self._wakes_us.discard(now_us)
+        self._cluster.stop_condition.end_if_decided()
+        for at_us in sorted((self._due_us, self._last_fault_us)):
+            if at_us > now_us:
+                self._wake_at(at_us)
+
+    # The functions.
+
+    def _look(self) -> None:
+        """Call the functions between events, in the process of a node, which the guard watches."""
+        for core in self._find_cores()[:1]:
+            self._cluster.machines[core[0]].handle(partial(self._call_functions, is_event=False))
+
+    def _call_functions(self, *, is_event: bool = True) -> None:
+        """Call those that may still come true, and those that keep notes in a dict."""
+        now_us, machines = self._env.now, self._cluster.machines
+        is_in_time = self._healed_us <= now_us <= self._due_us
+        for function, seen in self._functions.items():
+            is_open = is_in_time and function not in self._held
+            for core in self._find_cores() if is_open or (seen and is_event) else ():
+                if not all(machines[name].runtime.has_started for name in core):
+                    return
+                nodes = [machines[name].node for name in core]
+                if self._holds(function, nodes) and is_open:
+                    self._held.add(function)
+                    self._wake_at(now_us)
+                    break
+
+    def _holds(self, function: Property, nodes: list[Node]) -> bool:
+        try:
+            found = function(nodes, *self._functions[function])
+        except RunawayError:
+            raise
+        except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
+            raise_if_from_outside(error)
+            if self._env.now == self._due_us:
+                _, text, calls = describe_exception(error)
+                names = [node.name for node in nodes]
+                if left_out := [one for one in self._cluster.roster.names if one not in names]:
+                    text += f", without {', '.join(left_out)}"
+                self._errors[function] = text, calls
+            return False
+        if found is not None:
+            got = f"one that returns {short_repr(found)}"
+            if isgenerator(found) or iscoroutine(found):
+                found.close()
+                got = "one with yield or await"
+            expected = "a function that uses assert and returns nothing"
+            raise ScenarioError(mismatch(f"eventually, {function.__name__}", expected, got))
+        return True
+
+    def _find_cores(self) -> list[Core]:
+        """Return the largest sets of nodes from which progress can be expected. There are several
+        if a single link is cut: the protocol may go on without either of its ends.
+        """
+        if self._cores is None:
+            cluster = self._cluster
+            inside = (one for one in cluster.roster.names if one not in self._outside)
+            running = [one for one in inside if not cluster.machines[one].is_idle]
+            unreached: dict[NodeId, set[NodeId]] = {name: set() for name in running}
+            for (source, target), link in cluster.network.links.items():
+                faults = link.faults
+                is_broken = faults and (faults.is_cut or faults.is_held or faults.lost_types)
+                if is_broken and source in unreached and target in unreached:
+                    unreached[source].add(target)
+                    unreached[target].add(source)
+            is_core = partial(cluster.scenario.definition.is_core, cluster.scenario)
+            cores = list(filter(is_core, _connected_sets(running, unreached)))
+            size = max(map(len, cores), default=0)
+            self._cores = [core for core in cores if len(core) == size]
+        return self._cores
+
+
+def _connected_sets(names: list[NodeId], unreached: dict[NodeId, set[NodeId]]) -> Iterator[Core]:
+    """Yield sets of nodes that all reach each other, so that each node is in one of them."""
+    best_first = sorted(names, key=lambda name: len(unreached[name]))
+    covered: set[NodeId] = set()
+    for first in best_first:
+        if first not in covered:
+            members = {first}
+            for name in best_first:
+                if members.isdisjoint(unreached[name]):
+                    members.add(name)
+            covered |= members
+            yield tuple(name for name in names if name in members)
