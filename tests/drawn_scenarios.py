@@ -159,6 +159,7 @@ def _free_keys(scale: Scale) -> Strategies:
         "heartbeat_timeout": time(100, 10, 10_000).map(unparse_duration)
         | _one_of(f"uniform {unparse_duration(80 * unit_us)} {unparse_duration(160 * unit_us)}"),
         "elections": _one_of("highest-index", "highest-ballot"),
+        "check_quorum": _one_of("off", "on"),
         "retransmit_timeout_us": time(50, 10, 10_000),
         "request_timeout_us": time(100, 10, 10_000),
         "retry_jitter": _mostly(0, 0.1, 1),

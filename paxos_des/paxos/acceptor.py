@@ -12,6 +12,9 @@ from paxos_des.paxos.messages import (
     Nack,
     Prepare,
     Promise,
+    QuorumAck,
+    QuorumCheck,
+    Relayed,
     Renew,
 )
 from paxos_des.paxos.records import Promised, Timer, Voted
@@ -70,6 +73,10 @@ class Acceptor(Node):
             self._on_forget(message.below)
         elif type(message) is Renew:
             self._on_renew(sender, message)
+        elif type(message) is QuorumCheck:
+            self.send(sender, QuorumAck())
+        elif type(message) is Relayed:
+            self.send(message.target, message)
         else:
             raise AssertionError(message)
 

@@ -130,6 +130,9 @@ class PeerCatchUp:
 
     def answer(self, sender: NodeId, from_slot: Slot) -> None:
         """Send a peer one piece of what is learned, from the first slot on that it lacks."""
+        self.leader.send(sender, self.piece(from_slot))
+
+    def piece(self, from_slot: Slot) -> CatchUp:
         learner, truncation, snapshot = self.learner, self.leader.truncation, None
         if from_slot < learner.forgotten[0]:
             assert truncation is not None, f"{learner.forgotten} without truncation"
@@ -138,7 +141,7 @@ class PeerCatchUp:
             from_slot = snapshot.slot
         below = min(from_slot + self.leader.settings.catch_up_batch, learner.first_unlearned)
         values = tuple(learner.learned[slot] for slot in range(from_slot, below))
-        self.leader.send(sender, CatchUp(from_slot, values, learner.first_unlearned, snapshot))
+        return CatchUp(from_slot, values, learner.first_unlearned, snapshot)
 
     def _ask(self, peer: NodeId) -> None:
         first, seen = self.learner.first_unlearned, self.leader.next_slot

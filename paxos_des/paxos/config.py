@@ -46,3 +46,4 @@ class ClusterConfig:
     standby_acceptors: tuple[NodeId, ...] = ()
     batch_size: int = 1
     batch_wait_us: int = 1_000
+    check_quorum: Literal["on", "off"] = "off"

@@ -23,6 +23,8 @@ def send_heartbeats(leader: "Leader") -> Generator[Timer, None, None]:
         yield BEAT
         if leader.is_primary:
             leader.send_heartbeat()
+            if leader._quorum_checker is not None:
+                leader._quorum_checker.on_beat()
         leader.set_timer_us(BEAT, leader.settings.heartbeat_interval_us)
 
 
@@ -31,7 +33,10 @@ def listen_for_heartbeats(leader: "Leader") -> Generator[Timer, None, None]:
     while True:
         yield SILENCE
         if not leader.is_primary and not leader.has_woken:
-            leader.follow(leader.name)
+            if leader._quorum_checker is None:
+                leader.follow(leader.name)
+            else:
+                leader._quorum_checker.on_silence()
         leader.has_woken = False
         set_random_timer(leader, SILENCE, leader.settings.heartbeat_timeout)
 

@@ -10,6 +10,8 @@ on it. The setting `elections` says whom the others follow, and the two each oth
 - `highest-ballot`: the one that has become primary with the higher ballot, which is in its
   heartbeats. It sends the first one at once, so that the others wait for a new timeout.
 
+With `check_quorum`, a leader is primary only while a quorum answers it (`QuorumChecker`).
+
 All acceptors send their votes to all leaders, so each learns the whole log by itself. If it has
 missed something, it asks other leaders (`PeerCatchUp`).
 """
@@ -40,7 +42,9 @@ from paxos_des.paxos.messages import (
     LeaderMessage,
     Nack,
     Promise,
+    QuorumAck,
     Redirect,
+    Relayed,
     Reply,
     Request,
     Snapshot,
@@ -48,6 +52,7 @@ from paxos_des.paxos.messages import (
 )
 from paxos_des.paxos.proposer import BallotGenerator, Proposer
 from paxos_des.paxos.quorum import Quorums
+from paxos_des.paxos.quorum_check import QuorumChecker
 from paxos_des.paxos.reconfiguration import Configuration, Configurations, ReconfigurableLearner
 from paxos_des.paxos.records import Timer, set_random_timer
 from paxos_des.paxos.replica import Executor, Replica
@@ -67,6 +72,7 @@ class Leader(Node):
     """
 
     batcher: Batcher | None = None
+    _quorum_checker: QuorumChecker | None = None
 
     def __init__(
         self,
@@ -116,6 +122,8 @@ class Leader(Node):
         self.proposer = (per_slot if settings.phase1 == "per-slot" else stable)(self)
         if settings.batch_size > 1:
             self.batcher = Batcher(self)
+        if settings.check_quorum == "on" and self.has_heartbeats and self.peers:
+            self._quorum_checker = QuorumChecker(self)
         self.catch_up = PeerCatchUp(self)
         self.executor: Executor | None = None
         self.truncation: LogTruncation | None = None
@@ -173,11 +181,14 @@ class Leader(Node):
         if timer.name in ("beat", "silence"):
             wake_loop(self, timer)
             return
-        is_of_any = timer.name == "catch-up"
+        is_of_any = timer.name in ("catch-up", "check-quorum")
         assert is_of_any or self.is_primary, f"{timer} fired, but {self.primary} is primary"
         match timer.name:
             case "catch-up":
                 self.catch_up.on_timer()
+            case "check-quorum":
+                assert self._quorum_checker is not None, timer
+                self._quorum_checker.on_timer()
             case "resend":
                 self.proposer.resend()
                 self.set_timer_us(RESEND, self.settings.retransmit_timeout_us)
@@ -206,8 +217,8 @@ class Leader(Node):
 
     # Who is primary.
 
-    def follow(self, primary: NodeId) -> None:
-        """Take a leader for the primary, and start or stop proposing."""
+    def follow(self, primary: NodeId | None) -> None:
+        """Take a leader for the primary, or none, and start or stop proposing."""
         self.trace(PrimaryEvent, primary)
         was_primary, self.is_primary = self.is_primary, primary == self.name
         self.primary = primary
@@ -262,6 +273,9 @@ class Leader(Node):
             self.primary_ballot = ballot
             self.ballots.advance_past(ballot)
         self.has_woken = False
+        if self._quorum_checker is not None and (comes_first or not self.is_primary):
+            comes_first = True  # the leader that it has followed may have stepped down
+            self._quorum_checker.stop()
         if comes_first and self.primary != sender:
             self.follow(sender)
         set_random_timer(self, SILENCE, self.settings.heartbeat_timeout)
@@ -294,7 +308,7 @@ class Leader(Node):
             self._on_peer_message(sender, message)
 
     def _on_peer_message(self, sender: NodeId, message: LeaderMessage) -> None:
-        """Handle messages for catching up, truncation and leases."""
+        """Handle messages for catching up, truncation, leases and checks of the quorum."""
         match message:
             case CatchUpRequest():
                 self.saw_slot(message.seen - 1)
@@ -311,6 +325,9 @@ class Leader(Node):
             case Standing() | Forget():
                 if self.truncation is not None:
                     self.truncation.on_message(sender, message)
+            case QuorumAck() | Relayed():
+                assert self._quorum_checker is not None, message
+                self._quorum_checker.on_message(sender, message)
             case _:
                 raise AssertionError(message)
 

@@ -154,15 +154,35 @@ class Granted(Message, frozen=True, gc=False):
     number: int
 
 
-AcceptorMessage = Prepare | Accept | Forget | Renew
+class QuorumCheck(Message, frozen=True, gc=False):
+    """Asks an acceptor for an answer, to find out whether the sender can be primary."""
+
+
+class QuorumAck(Message, frozen=True, gc=False):
+    """Answers a `QuorumCheck`. It promises nothing."""
+
+
+class Relayed(Message, frozen=True, gc=False):
+    """A message from one leader to another, which an acceptor passes on."""
+
+    IDENTITY = ("source", "target")
+
+    source: NodeId
+    target: NodeId
+    content: CatchUpRequest | CatchUp
+
+
+AcceptorMessage = Prepare | Accept | Forget | Renew | QuorumCheck | Relayed
 LeaderMessage = (
     Request | Heartbeat | Promise | Accepted | Nack
-    | CatchUpRequest | CatchUp | Standing | Forget | Gone | Granted
+    | CatchUpRequest | CatchUp | Standing | Forget | Gone | Granted | QuorumAck | Relayed
 )  # fmt: skip
 AnyMessage = AcceptorMessage | LeaderMessage | ClientMessage
 
+OF_QUORUM_CHECKS = (QuorumCheck, QuorumAck, Relayed)
+"""The types of messages that are sent only with `check_quorum`."""
 KINDS: tuple[type[Message], ...] = (
     Prepare, Promise, Accept, Accepted, Nack, Heartbeat, Request, Reply, Redirect,
-    CatchUpRequest, CatchUp, Standing, Forget, Gone, Renew, Granted,
+    CatchUpRequest, CatchUp, Standing, Forget, Gone, Renew, Granted, *OF_QUORUM_CHECKS,
 )  # fmt: skip
 """All types of messages of this protocol."""

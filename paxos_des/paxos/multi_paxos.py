@@ -33,13 +33,13 @@ from paxos_des.paxos.checks.quorum_rule import has_both_quorums
 from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.messages import KINDS
+from paxos_des.paxos.messages import KINDS, OF_QUORUM_CHECKS
 from paxos_des.paxos.settings import PaxosSettings, settings_of
 from paxos_des.protocol.definition import ClientHabits, FaultMix, KeyNeed, ProtocolDefinition
 from paxos_des.protocol.history import LeaderHistory
 from paxos_des.protocol.progress import LearningProgress
 from paxos_des.protocol.reductions import Reductions
-from paxos_des.protocol.scenario_space import Keys, Space
+from paxos_des.protocol.scenario_space import Keys, Space, values_of
 from paxos_des.protocol.topology import Names
 from paxos_des.runtime.client import Workload
 from paxos_des.runtime.commands import NOOP, commands_in
@@ -77,7 +77,7 @@ class Paxos(ProtocolDefinition):
     fault_mix = FaultMix(swarms=False, crashes_after_send=False, pauses_everyone=False)
     trace_types = TRACE_TYPES
     sweep_columns = PAXOS_COLUMNS
-    counted_messages = tuple(kind.__name__ for kind in KINDS)
+    counted_messages = tuple(kind.__name__ for kind in KINDS if kind not in OF_QUORUM_CHECKS)
 
     def __post_init__(self) -> None:
         # Each run needs these. Caching them later would change the fingerprint of this object.
@@ -271,7 +271,9 @@ class Paxos(ProtocolDefinition):
     # Searching.
 
     def scenario_space(self, fixed: Keys) -> Space:
-        return paxos_space(fixed)
+        # The roles of a variant may not know the messages of a quorum check.
+        checks = values_of("check_quorum", ("off", "off", "on"))
+        return paxos_space(fixed) | ({"quorum checks": checks} if self is MULTI_PAXOS else {})
 
     def steps_per_request(self, scenario: Scenario) -> int:
         """Return enough for three ballots."""

@@ -200,6 +200,10 @@ class PaxosSettings(ProtocolSettings):
     """Time for which an acceptor grants a lease."""
     max_clock_drift: Probability = 0.01
     """Leases are safe as long as every clock runs at a rate of 1 ± this number."""
+    check_quorum: Literal["on", "off"] = "off"
+    """`on`: the primary steps down if no quorum of acceptors answers it within `heartbeat_timeout`,
+    and a leader takes over only if a quorum answers it.
+    """
 
     @cached_property
     def leader_names(self) -> Names:

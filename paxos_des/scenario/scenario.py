@@ -49,7 +49,7 @@ from paxos_des.support.first_release import compat
 
 SHIPPED = Path(__file__).parent / "presets"
 _FAILED_SETS_MAX = 1_000
-_WRITTEN_IF_SET = ("default_seed", "failed_at_us", "failed_order")
+_WRITTEN_IF_SET = ("default_seed", "failed_at_us", "failed_order", "check_quorum")
 """Keys that earlier versions cannot read."""
 KeyChanges = tuple[str, Mapping[str, object]]
 """Where some keys come from, for error messages, and their values."""
@@ -223,8 +223,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         if "nodes" not in keys and self.nodes.groups:  # for a protocol that may replace this one
             keys |= format_keys({"nodes": self.nodes})
         for name in _WRITTEN_IF_SET:
-            if getattr(self, name) == FIELDS[name].default:
-                del keys[name.removesuffix("_us")]
+            if getattr(self, name) == getattr(Scenario, name):
+                keys.pop(name.removesuffix("_us"), None)
         if self._has_overlapping_regions:  # later rules win, and a table in JSON has no order
             keys["regions"] = list(map(list, self.regions))
         return keys

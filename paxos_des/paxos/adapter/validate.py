@@ -44,8 +44,11 @@ def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
     mix, own_operations = scenario.operations, scenario.definition.operations
     in_time = [one.at_us < scenario.horizon_us for one in it.reconfigurations]
     return [
-        (("heartbeat_interval", "heartbeat_timeout", "elections"), 'it needs heartbeats = "on"',
-         it.heartbeats == "on"),
+        (("heartbeat_interval", "heartbeat_timeout", "elections", "check_quorum"),
+         'it needs heartbeats = "on"', it.heartbeats == "on"),
+        (("check_quorum",), "it needs two leaders", it.leaders > 1),
+        (("check_quorum",), "the leaders of this protocol are not made from Leader",
+         it.heartbeats == "off" or it.leaders == 1 or _checks_quorum),
         (("heartbeat_interval", "elections", "catch_up_interval", "catch_up_batch", "peer_timeout"),
          "it needs two leaders", it.leaders > 1),
         (("heartbeat_timeout",), "it needs two leaders", it.leaders > 1 or not it.primary_names),
@@ -61,6 +64,10 @@ def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
          any(one.joins for one in it.reconfigurations)),
         (("reconfigurations",), "the run ends before, at its horizon", any(in_time)),
     ]  # fmt: skip
+
+
+def _checks_quorum(cluster: Cluster) -> bool:
+    return any(hasattr(leader, "_quorum_checker") for leader in cluster.leaders.values())
 
 
 def _has_snapshot(cluster: Cluster) -> bool:
