@@ -143,6 +143,7 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     if report.never_ran:
         yield "never ran", ", ".join(report.never_ran)
     yield from _skipped(report)
+    yield from (("not tried", one) for one in (() if report.bugs else report.not_tried))
     now = max(0, done - report.before)  # before, more schedules may have been tried
     speed = f", {rate(now, report.seconds)} schedules/s" if now else ""
     before = f"; {report.before:,} schedules were done before" if report.before else ""
@@ -254,6 +255,7 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "unknown": report.unknown,
         "undecided": {check: len(seeds) for check, seeds in report.undecided.items()},
         "not_checked": report.skipped,
+        "not_tried": report.not_tried,
         "tolerated": report.tolerated,
         "varied": report.varied,
         "never_ran": report.never_ran,

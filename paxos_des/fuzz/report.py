@@ -22,6 +22,7 @@ from paxos_des.failure.shell_commands import (
 )
 from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.strategies.pct import is_schedulable, pct_bound
+from paxos_des.fuzz.untried import untried_faults
 from paxos_des.fuzz.variation import varied_keys
 from paxos_des.fuzz.worker import ShrinkReport
 from paxos_des.scenario.scenario import Scenario
@@ -116,6 +117,11 @@ class FuzzReport:
     def varied(self) -> list[str]:
         """The keys of the scenario that differ between schedules."""
         return varied_keys(self.scenario, self.strategy)
+
+    @property
+    def not_tried(self) -> list[str]:
+        """Sentences about faults that no schedule had, and how to try them."""
+        return list(untried_faults(self.scenario, self.strategy))
 
     def command(self, bug: Bug) -> str | None:
         """Return a shell command that repeats a bug as it was found. It is None if no command can

@@ -189,7 +189,7 @@ def endless_faults(
     lasting: dict[tuple[str, tuple[NodeId, ...]], Fault] = {}
     failures = (Fault(it.failed_at_us, "fail", (name,)) for name in failed)
     healed = () if it.nemesis is None else (Fault(it.nemesis.until_us, "heal-all"),)
-    for fault in sorted((*failures, *healed, *it.faults), key=lambda one: one.at_us):
+    for fault in sorted((*failures, *it.faults, *healed), key=lambda one: one.at_us):
         kind = fault.kind
         if kind == "heal-all":
             lasting.clear()

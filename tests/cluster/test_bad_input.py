@@ -154,9 +154,9 @@ BAD: list[tuple[str, dict[str, object]]] = [
     ("faults: expected", {**LIVE, **fault(crash="leader-*")}),
     ("faults: expected",
      {**LIVE, **fault(partition=[["leader-*"], ["acceptor-*"]])}),
-    ("faults: expected",
+    ("failed_acceptors: expected fewer",
      {**LIVE, **fault(fail="acceptor-0"), "failed_acceptors": 3}),
-    ("faults: expected", {**LIVE, "failed_leaders": 2}),
+    ("failed_leaders: expected fewer", {**LIVE, "failed_leaders": 2}),
     ("faults: expected",  # two acceptors are left, of which one has failed
      {**LIVE, **CHANGING, "acceptors": 3, **fault(fail="acceptor-0"),
       "reconfigurations": [{"at": "1s", "remove": "acceptor-1"}]}),

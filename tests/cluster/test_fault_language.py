@@ -19,6 +19,11 @@ SAID: list[tuple[dict[str, Any], str]] = [
     ),
     ({"restart": "acceptor-1"}, "restart acceptor-1"),
     ({"power-loss": "acceptor-1"}, "cut the power of acceptor-1"),
+    ({"leave": "leader-0", "state": "crash"}, "crash leader-0 for good"),
+    (
+        {"leave": "leader-0", "state": "one-link", "peer": "leader-1"},
+        "cut the link between leader-0 and leader-1 for good",
+    ),
     ({"fail": "acceptor-*", "duration": "1s"}, "fail acceptor-* for 1 s"),
     ({"pause": "leader-0"}, "pause leader-0"),
     ({"slow": "leader-0", "amount": "200us"}, "slow leader-0 down by 200 µs per message"),

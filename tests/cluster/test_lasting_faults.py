@@ -1,0 +1,365 @@
+"""A nemesis leaves faults outside a core, and the core has to make progress."""
+
+import json
+from collections import Counter
+from typing import NamedTuple
+
+import pytest
+from fixes import Bug, assert_needs_its_bug, find
+from shell import assert_refuses, in_process
+
+from experiments.raft.raft import Raft
+from paxos_des import Node, Request, Scenario, simulate
+from paxos_des.errors import ScenarioError
+from paxos_des.failure import fault_of
+from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.simulation.untested import UntestedWarning
+
+STATES = ("crash", "isolated", "mute", "deaf", "one-link")
+LASTING = Scenario.named("lasting")
+SHORT = LASTING.replace(
+    requests=3, liveness_deadline="4s", horizon="5s", **{"nemesis.until": "300ms"}
+)
+
+
+class Copy(NamedTuple):
+    request: Request
+
+
+class Copied(NamedTuple):
+    request: Request
+
+
+class Started(NamedTuple):
+    pass
+
+
+class Copies(Node):
+    """Answers when enough nodes have a copy. Clients repeat what is lost."""
+
+    def enough(self):
+        return len(self.nodes) // 2 + 1
+
+    def backups(self):
+        return self.peers
+
+    def on_start(self):
+        self.copies = {}
+
+    def on_request(self, request):
+        self.copies.setdefault(request, set())
+        self.send(self.backups(), Copy(request))
+        self.on_message(self.name, Copied(request))
+
+    def on_message(self, sender, message):
+        if isinstance(message, Copy):
+            self.send(sender, Copied(message.request))
+        elif message.request in self.copies:
+            self.copies[message.request].add(sender)
+            if len(self.copies[message.request]) >= self.enough():
+                self.reply(message.request)
+
+
+class WaitsForAll(Copies):
+    def enough(self):
+        return len(self.nodes)
+
+
+class OneBackup(Copies):
+    def backups(self):
+        return ["node-1"]
+
+
+class Alone(Copies):
+    nodes_needed = 1
+
+    def enough(self):
+        return 1
+
+
+class NotReallyAlone(Alone):
+    def enough(self):
+        return 2
+
+
+class StartsTogether(Copies):
+    """Correct, but its first request needs all nodes."""
+
+    def enough(self):
+        return super().enough() if self.storage.get("has started") else len(self.nodes)
+
+    def on_message(self, sender, message):
+        if isinstance(message, Started):
+            self.storage["has started"] = True
+        else:
+            super().on_message(sender, message)
+
+    def reply(self, request, result=None):
+        self.storage["has started"] = True
+        self.send(self.peers, Started())
+        super().reply(request, result)
+
+
+class StaysTogether(StartsTogether):
+    def enough(self):
+        return len(self.nodes)
+
+
+def with_keys(scenario, protocol, leaves=None, **keys):
+    changes = {} if leaves is None else {"nemesis.leaves": leaves}
+    return scenario.replace(protocol=protocol, **changes, **keys)
+
+
+def needing(count, base=Copies):
+    return type("Needs", (base,), {"nodes_needed": count, "__qualname__": "<locals>.Needs"})
+
+
+def left_in(run):
+    faults = filter(None, map(fault_of, run.schedule))
+    return {one.nodes[0]: one for one in faults if one.kind == "leave"}
+
+
+def most_down(run):
+    down, most = set(), 0
+    for entry in run.trace:
+        if entry["node"].startswith("node") and entry["event"] in ("crash", "restart"):
+            (down.add if entry["event"] == "crash" else down.discard)(entry["node"])
+            most = max(most, len(down))
+    return most
+
+
+def test_the_preset_is_own_with_three_kinds_of_lasting_fault_and_a_deadline():
+    own = Scenario.named("own").replace(
+        name="lasting", liveness_deadline="10s", **{"nemesis.leaves": STATES[:3]}
+    )
+
+    assert own == LASTING
+    assert LASTING.given_keys == frozenset()
+    assert "leaves" not in Scenario.named("own").to_dict()["nemesis"]
+
+
+@pytest.mark.parametrize(
+    ("state", "lost"),
+    [
+        ({"state": "isolated"}, {"0>1", "0>2", "1>0", "2>0"}),
+        ({"state": "mute"}, {"0>1", "0>2"}),
+        ({"state": "deaf"}, {"1>0", "2>0"}),
+        ({"state": "one-link", "peer": "node-2"}, {"0>2", "2>0"}),
+    ],
+)
+def test_a_state_cuts_its_links_and_clients_ask_again(state, lost):
+    fault = {"at": "1s", "leave": "node-0", **state}
+    scenario = Scenario(
+        protocol=Copies, clients=3, requests=2, faults=[fault], stop_when="horizon", horizon="9s"
+    )
+
+    run = simulate(scenario, seed=0)
+
+    cuts = [one for one in run.trace if one.get("action") == "cut"]
+    assert {f"{one['node'][-1]}>{one['peer'][-1]}" for one in cuts} == lost
+    asked = [one.client for one in run.client_history if one.type == "ok" and one.at_us > 10**6]
+    assert len(asked) == len(set(asked)) == 2  # the third client has no requests
+
+
+@pytest.mark.parametrize(
+    ("needed", "nodes", "left"), [(None, 3, 1), (None, 4, 1), (None, 5, 2), (1, 3, 2), (4, 5, 1)]
+)
+def test_all_nodes_but_those_that_are_needed_get_a_fault(needed, nodes, left):
+    scenario = with_keys(SHORT, needing(needed, Alone), STATES, nodes=nodes)
+
+    runs = [left_in(simulate(scenario, seed=seed, record="nothing")) for seed in range(25)]
+
+    assert set(map(len, runs)) == {left}
+    assert {name for one in runs for name in one} == set(scenario.roles.servers)
+    assert {fault.state for one in runs for fault in one.values()} == set(STATES)
+    assert not any(fault.peer in one for one in runs for fault in one.values())
+
+
+def test_each_group_keeps_its_own_core():
+    class Watcher(Node):
+        nodes_needed = 0
+
+    class Master(Node):
+        pass
+
+    groups = {"server": Alone, "master": Master, "watcher": Watcher}
+    scenario = with_keys(SHORT, groups, nodes={"server": 3, "master": 2, "watcher": 1}, requests=0)
+
+    left = left_in(simulate(scenario, seed=0))
+
+    assert Counter(name.partition("-")[0] for name in left) == {"server": 2, "watcher": 1}
+
+
+def test_a_node_that_has_lost_its_disk_is_never_in_the_core():
+    scenario = with_keys(SHORT, Copies, faults=[{"at": "10ms", "wipe": "node-2"}])
+
+    assert {name for seed in range(8) for name in left_in(simulate(scenario, seed=seed))} == {
+        "node-2"
+    }
+
+
+@pytest.mark.parametrize(("needed", "most"), [(None, 2), (1, 4), (4, 1), ("all", 2)])
+def test_a_bounded_nemesis_stops_as_many_nodes_as_the_protocol_can_spare(needed, most):
+    keys = {"nemesis.kinds": ["crash"], "nemesis.every": "5ms", "nemesis.lasts": ["90ms", "99ms"]}
+    scenario = with_keys(SHORT, needing(needed, Alone), [], nodes=5, **keys)
+
+    assert max(most_down(simulate(scenario, seed=seed)) for seed in range(6)) == most
+
+
+def test_a_protocol_that_needs_one_node_may_lose_the_others():
+    keys = {"nemesis": None, "failed_nodes": 2}
+
+    assert simulate(with_keys(SHORT, Alone, **keys)).verdicts["liveness"] == "ok"
+    with pytest.raises(ScenarioError, match=r"^failed_nodes: expected fewer, .*nodes_needed"):
+        with_keys(SHORT, Copies, **keys)
+
+
+def test_a_protocol_that_needs_all_nodes_is_not_blamed_if_one_is_lost():
+    scenario = with_keys(SHORT, needing("all", WaitsForAll))
+    crash = next(
+        one
+        for one in simulate(with_keys(SHORT, Copies, ["crash"]), seed=0).schedule
+        if "leave" in one.key.what
+    )
+
+    with pytest.warns(UntestedWarning, match="nemesis.leaves has no effect: the protocol needs"):
+        assert simulate(scenario, seed=0).verdicts["liveness"] == "ok"
+    assert simulate(scenario, schedule=[crash]).verdicts["liveness"] == "unknown"
+
+
+@pytest.mark.parametrize("value", [0, 4, -1, "most", 1.5, True, [2]])
+def test_a_wrong_number_of_needed_nodes_is_refused(value):
+    with pytest.raises(ScenarioError, match=r"Needs.nodes_needed: expected 'all', or a number fr"):
+        Scenario(protocol=needing(value))
+
+
+def test_a_class_that_uses_the_name_for_itself_runs_as_before_with_a_warning():
+    class Lists(Copies):
+        nodes_needed = ("node-0",)
+
+        def backups(self):
+            return self.nodes_needed
+
+    class Computes(Copies):
+        def nodes_needed(self):
+            return 2
+
+    for kind in (Lists, Computes):
+        with pytest.warns(UntestedWarning, match="nodes_needed has no effect on faults"):
+            assert len(left_in(simulate(with_keys(SHORT, kind), seed=0))) == 1
+
+
+@pytest.mark.parametrize(
+    ("says", "setting"),
+    [
+        ("did you mean 'crash'", 'nemesis.leaves=["crashed"]'),
+        ("leaves: expected", "nemesis.leaves=3"),
+        ("takes all nodes", 'faults=[{at="7s",crash="leader-0"}]'),
+        ("a peer with the state", 'faults=[{at="1s",leave="leader-0",state="one-link"}]'),
+        ("peer: expected", 'faults=[{at="1s",leave="leader-0",state="one-link",peer="leader-0"}]'),
+        ("expected one of", 'faults=[{at="1s",leave="client-0",state="mute"}]'),
+    ],
+)
+def test_wrong_values_are_refused(says, setting):
+    assert_refuses(says, in_process("run", "lasting", "--set", setting))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("bug", "faults"), [(WaitsForAll, 1), (OneBackup, 1), (NotReallyAlone, 2)])
+def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(bug, faults):
+    failure = find(Bug(LASTING.replace(protocol=bug), bug.__base__), seeds=50)
+
+    assert failure.check == "liveness"
+    assert [fault_of(one).kind for one in failure.schedule] == ["leave"] * faults
+    assert failure.words().overrides[0].endswith(" for good")
+    assert_needs_its_bug(failure, bug.__base__)
+
+
+@pytest.mark.slow
+def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
+    failure = find(Bug(with_keys(LASTING, StaysTogether, drop=0), StartsTogether), seeds=50)
+
+    assert_needs_its_bug(failure, StartsTogether)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol", ["multi-paxos", Raft, Copies, Alone])
+def test_correct_protocols_make_progress(protocol):
+    report = fuzz(LASTING.replace(protocol=protocol), range(60), strategy="random-delays")
+
+    assert (report.violated, report.unknown, report.not_tried) == (0, 0, [])
+
+
+def test_a_leader_outside_the_core_need_not_learn():
+    fault = {"at": "0s", "leave": "leader-0", "state": "isolated"}
+    later = {"at": "1s", "pause": "acceptor-0", "duration": "1ms"}
+    scenario = Scenario(
+        faults=[fault, later], liveness_deadline="1s", horizon="3s", requests=2, leaders=2,
+        heartbeat_timeout="9s",
+    )  # fmt: skip
+
+    assert simulate(scenario.replace(stop_when="horizon")).verdicts["liveness"] == "ok"
+    assert simulate(scenario.replace(stop_when="learned")).finished
+
+
+@pytest.mark.parametrize(
+    ("keys", "subject"),
+    [
+        ({"faults": [{"at": "0s", "crash": "node-1"}]}, r"the fault at 0us \(crash node-1\)"),
+        ({"faults": [{"at": "0s", "pause": "node-1", "duration": "1s"}]}, "the fault at 0us .*"),
+        ({"faults": [{"at": "300ms", "cut": ["node-1", "node-*"]}]}, "the fault at 300ms .*"),
+        ({"failed_nodes": 1}, "failed_nodes"),
+    ],
+)
+def test_the_nemesis_ends_no_fault_of_the_user_without_a_word(keys, subject):
+    with pytest.warns(UntestedWarning, match=f"{subject} has no effect after 300ms: the nemesis"):
+        simulate(with_keys(SHORT, Copies, **keys))
+
+
+@pytest.mark.filterwarnings("error")
+def test_faults_that_end_by_themselves_get_no_warning():
+    faults = [
+        {"at": "0s", "pause": "node-1", "duration": "300ms"},
+        {"at": "0s", "crash": "node-2"},
+        {"at": "10ms", "restart": "node-2"},
+    ]
+
+    assert simulate(with_keys(SHORT, Copies, faults=faults)).verdict == "ok"
+
+
+@pytest.mark.parametrize(
+    ("scenario", "said"),
+    [
+        (Scenario(protocol=Copies, requests=1), "crashes, pauses, partitions and losses: the sce"),
+        (Scenario(requests=1), "crashes, pauses and partitions: the scenario has no fault"),
+        (with_keys(SHORT, Copies, []), "faults during the deadline: all had ended"),
+        (with_keys(SHORT, Copies, nodes=2), "faults during the deadline: all had ended"),
+        (with_keys(SHORT, Copies), None),
+        (with_keys(SHORT, Copies, nemesis=None, failed_nodes=1), None),
+        (Scenario(requests=1, disks="on"), None),
+    ],
+)
+def test_a_search_says_which_faults_it_has_not_tried(scenario, said):
+    sentences = fuzz(scenario, range(1)).not_tried
+
+    assert [one[: len(said)] for one in sentences] == ([] if said is None else [said])
+
+
+def test_the_command_prints_what_it_has_not_tried():
+    command = ("fuzz", "2009", "--seeds", "0:1", "--jobs", "1")
+
+    assert "not tried" in in_process(*command)[1]
+    assert "no fault" in json.loads(in_process(*command, "--json")[1])["not_tried"][0]
+
+
+def test_a_file_can_start_from_a_preset(tmp_path):
+    path = tmp_path / "mine.toml"
+    path.write_text('from = "own"\nrequests = 4\n[nemesis]\nuntil = "1s"\n')
+
+    scenario = Scenario.load(path)
+
+    keys = {"name": "mine", "requests": 4, "nemesis.until": "1s"}
+    assert scenario == Scenario.named("own").replace(**keys)
+    assert scenario.given_keys == {"name", "requests", "nemesis"}
+    path.write_text('from = "onw"\n')
+    assert_refuses("did you mean 'own'", in_process("run", str(path)))
