@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import count, product
+from math import inf
 
 import msgspec
 
@@ -61,7 +62,7 @@ def _failure_of(run: Run, failure: Failure) -> Failure | None:
         return None
     scenario, deadline_us = failure.scenario, failure.scenario.liveness_deadline_us
     similar = Failure.of(scenario, run.unverified_schedule(), failure.check, failure.found)
-    if similar is None or not is_possible(similar):
+    if similar is None or not is_possible(similar) or _is_left_early(run, failure):
         return None
     if failure.check in deadline_checks(scenario) and deadline_us is not None:
         patient = similar.scenario.replace(
@@ -70,6 +71,21 @@ def _failure_of(run: Run, failure: Failure) -> Failure | None:
         if similar.simulate(patient, similar.schedule, record="nothing").first_violation is None:
             return None
     return similar
+
+
+def _is_left_early(run: Run, failure: Failure) -> bool:
+    """Return whether a fault `leave` that shrinking has moved now comes before any answer. A
+    protocol may need all its nodes to get started.
+    """
+    left_us = _first_leave_us(failure)
+    return left_us < _first_leave_us(failure.original or failure) and not any(
+        one.type == "ok" and one.at_us <= left_us for one in run.client_history
+    )
+
+
+def _first_leave_us(failure: Failure) -> float:
+    faults = filter(None, (*failure.scenario.faults, *map(fault_of, failure.schedule)))
+    return min((one.at_us for one in faults if one.kind == "leave"), default=inf)
 
 
 def with_other_names(failure: Failure, run: Run) -> Iterator[Failure]:

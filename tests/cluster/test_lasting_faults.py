@@ -13,6 +13,7 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.failure import fault_of
 from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.fuzz.untried import untried_faults
 from paxos_des.simulation.untested import UntestedWarning
 
 STATES = ("crash", "isolated", "mute", "deaf", "one-link")
@@ -340,13 +341,13 @@ def test_faults_that_end_by_themselves_get_no_warning():
     ],
 )
 def test_a_search_says_which_faults_it_has_not_tried(scenario, said):
-    sentences = fuzz(scenario, range(1)).not_tried
+    sentences = list(untried_faults(scenario, "coverage-guided"))
 
     assert [one[: len(said)] for one in sentences] == ([] if said is None else [said])
 
 
 def test_the_command_prints_what_it_has_not_tried():
-    command = ("fuzz", "2009", "--seeds", "0:1", "--jobs", "1")
+    command = ("fuzz", "duel", "--seeds", "0:1", "--jobs", "1")
 
     assert "not tried" in in_process(*command)[1]
     assert "no fault" in json.loads(in_process(*command, "--json")[1])["not_tried"][0]
