@@ -1,12 +1,17 @@
-"""Draws availability against the number of failed acceptors, and against the time they are up."""
+"""Draws availability against the number of failed acceptors and the time they are up, and latency
+against which ones have failed.
+"""
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
+from statistics import fmean
 from typing import Any
 
 import pandas as pd
 
 from experiments.quorums import answered, phase_2_mean, quorum_up
+from experiments.regions import latencies_us
 from paxos_des.sweep.plot import PercentFormatter, new_figure, plot, save
 
 RESULTS = Path(__file__).parent / "results"
@@ -33,6 +38,10 @@ def answered_in_time(point: Mapping[str, Any]) -> float:
     return answered(acceptors, acceptors // 2 + 1, point["mean_time_up_s"], DOWN_S, SENT_AT_S)
 
 
+def latency_in_regions_us(acceptors: int, point: Mapping[str, Any]) -> float:
+    return fmean(latencies_us(acceptors, point["failed_acceptors"], point["failed_order"]))
+
+
 table = pd.read_parquet(RESULTS / "at-start.parquet")
 figure, (top, bottom) = new_figure(rows=2)
 plot(table, top, x="failed_acceptors", y="availability", by="acceptors", steps=True)
@@ -54,3 +63,13 @@ top.set(xlabel="", ylabel="time with a majority up", ylim=(0, 1.05))
 top.get_legend().remove()
 bottom.set(xlabel="mean time up (s)", ylabel="requests answered in 0.5 s", ylim=(0, 1.05))
 save(figure, RESULTS / "at-random")
+
+table = pd.read_parquet(RESULTS / "in-regions.parquet")
+figure, (top, bottom) = new_figure(rows=2)
+for axes, acceptors in ((top, 5), (bottom, 7)):
+    runs, theory = table[table["acceptors"] == acceptors], partial(latency_in_regions_us, acceptors)
+    plot(runs, axes, x="failed_acceptors", y="latency_us", by="failed_order", theory=theory)
+    axes.set(ylabel=f"mean latency with {acceptors} acceptors (ms)", ylim=(0, 240))
+top.set(xlabel="")
+top.get_legend().remove()
+save(figure, RESULTS / "in-regions")

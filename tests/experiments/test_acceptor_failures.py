@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from functools import partial
-from math import sqrt
+from math import inf, sqrt
 from pathlib import Path
 
 import pandas as pd
@@ -11,6 +11,7 @@ from scipy.stats import t
 from theory.independent import sweep_independently
 
 from experiments.quorums import answered, quorum_up
+from experiments.regions import ACCEPTORS, LEADER, latencies_us, latency_us, round_trip_us
 from paxos_des import Scenario, simulate
 from paxos_des.sweep import read_plan, sweep
 
@@ -72,6 +73,35 @@ def test_waiting_requests_are_answered_when_the_leader_sends_them_again() -> Non
 
     assert (table["availability"] == 1).all()
     assert table["simulated_us"].between(15_200_000, 15_250_000).all()
+
+
+def latencies_of(run):
+    return set(run.latency_us) if not run.unanswered else {inf}
+
+
+def test_stored_latencies_in_regions_are_the_order_statistic():
+    table = pd.read_parquet(FOLDER / "results" / "in-regions.parquet")
+
+    assert len(table) == 50 * 30
+    for point, runs in table.groupby(["acceptors", "failed_acceptors", "failed_order"]):
+        assert set().union(*map(latencies_of, runs.itertuples())) == set(latencies_us(*point))
+
+
+def test_each_latency_in_regions_is_the_order_statistic_of_the_acceptors_that_are_left():
+    def left(run):
+        failed = {one["node"] for one in run.trace if one["event"] == "fail"}
+        cities = ACCEPTORS[: run.scenario.acceptors]
+        trips_us = (round_trip_us(LEADER, city) for city in cities)
+        return [one for at, one in enumerate(trips_us) if f"acceptor-{at}" not in failed]
+
+    plan = read_plan(FOLDER / "in-regions.toml") | {"replications": 1}
+    for run in sweep(**plan).itertuples():
+        expected = latencies_us(run.acceptors, run.failed_acceptors, run.failed_order)
+        if run.failed_order == "random":
+            keys = plan["vary"]["acceptors"][str(run.acceptors)] | {"failed_order": "random"}
+            scenario = plan["scenario"].replace(**keys, failed_acceptors=run.failed_acceptors)
+            expected = [latency_us(left(simulate(scenario, seed=run.seed)), run.acceptors)]
+        assert latencies_of(run) == set(expected)
 
 
 @pytest.mark.deep
