@@ -26,6 +26,7 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.support.first_release import compat
 from paxos_des.sweep.intervals import estimates
+from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import DEFAULT, is_old_plan, parse_vary, points_of, read_plan
 from paxos_des.sweep.provenance import has_closed_loop, provenance
 from paxos_des.sweep.runner import sweep as run_sweep
@@ -94,7 +95,7 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
     if as_json:
         document: dict[str, Any] = {"runs": len(table), **counts, "table": str(out / TABLE)}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}
-        document |= {"command": command}
+        document |= {"command": command, "warnings": [str(one.message) for one in left_out]}
         print_json(document | {"earlier": moved, "points": points.to_dict("records")})
     else:
         print_text(*(str(one.message) for one in left_out))
@@ -157,10 +158,11 @@ def _earlier(out: Path) -> set[str]:
 
 
 def _points(table: "pd.DataFrame", varied: list[str]) -> "pd.DataFrame":
-    """Return what clients see at each point. `lower_bounds` names the latencies that depend on
+    """Return what clients see at each point. `lower_bounds` names the times that depend on
     requests without an answer.
     """
     columns = {"availability": ("availability", "mean"), "throughput": ("throughput", "mean")}
+    columns[NO_ANSWER] = NO_ANSWER, "mean"
     columns |= {f"latency_{one}_us": ("latency_us", one) for one in ("p50", "p99")}
     points = table.assign(violated=table["verdict"] == "violated").groupby(varied, sort=False)
     found = points.agg(
@@ -199,5 +201,5 @@ def _cell(name: str, point: dict[str, Any]) -> str:
     if name == "throughput":
         return f"{value:,.1f}/s" if value >= 1 else f"{value:.2g}/s"
     if name in point["lower_bounds"]:
-        return f"over {format_duration(int(point['deadline_us']))}"
+        return f"over {format_duration(int(value if name == NO_ANSWER else point['deadline_us']))}"
     return format_duration(round(value)) if name.endswith("_us") else str(value)

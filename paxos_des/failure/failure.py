@@ -191,6 +191,7 @@ class Failure:
     def scenario_changes(self) -> dict[str, tuple[Any, Any]]:
         """The keys of the scenario that shrinking has changed, with their old and new values."""
         old, new = (self.original or self).scenario.to_dict(), self.scenario.to_dict()
+        new = {key: one for key, one in self.scenario.to_full_dict().items() if key in old} | new
         return {
             key: (old.get(key), new.get(key)) for key in old | new if old.get(key) != new.get(key)
         }

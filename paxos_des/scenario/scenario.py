@@ -229,6 +229,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             keys["regions"] = list(map(list, self.regions))
         return keys
 
+    def to_full_dict(self) -> dict[str, Any]:
+        """Return `to_dict` with the keys that it leaves out if they are not set."""
+        return self.to_dict() | format_keys({name: getattr(self, name) for name in _WRITTEN_IF_SET})
+
     @cached_property
     def _has_overlapping_regions(self) -> bool:
         return any(

@@ -26,6 +26,7 @@ from scipy.special import bdtrik, ndtri, stdtrit  # scipy.stats takes a second t
 
 from paxos_des.errors import InputError, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 
 TAIL = 0.025
 """Probability that a value lies above its interval, and the same below."""
@@ -84,6 +85,9 @@ def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: st
         found = _mean(values) if share is None else _quantile(values, share)
         is_lower_bound = False
         longest = _without_limit(runs, values) if column == "latency_us" else []
+        if column == NO_ANSWER:
+            pairs = zip(values, _is_cut_off(runs, column), strict=True)
+            longest = [one + (np.inf if is_open else 0) for one, is_open in pairs]
         if any(np.isinf(one).any() for one in longest):
             most = Estimate(np.inf, high=np.inf) if share is None else _quantile(longest, share)
             is_lower_bound = most.estimate > found.estimate
@@ -106,7 +110,16 @@ def _without_limit(runs: pd.DataFrame, latencies: Sequence[Floats]) -> list[Floa
     ]
 
 
+def _is_cut_off(runs: pd.DataFrame, column: str) -> pd.Series:
+    """Return for each run whether its end has cut off a value of a column."""
+    marks = {"latency_us": "unanswered", NO_ANSWER: NO_ANSWER_IS_OPEN}.get(column, "")
+    return runs.reindex(columns=[marks])[marks].astype(float) > 0
+
+
 def warn_of_unanswered(table: pd.DataFrame, column: str) -> None:
+    if column == NO_ANSWER and (count := int(_is_cut_off(table, column).sum())):
+        text = f"the mean time without an answer is too short: {count:,} runs ended during it"
+        warnings.warn(f"{text}; see {NO_ANSWER_IS_OPEN}", stacklevel=3)
     if column == "latency_us" and {"unanswered", "availability"} <= set(table):
         waiting = int(table.loc[table["availability"] > 0, "unanswered"].sum())
         if waiting:
@@ -127,9 +140,7 @@ def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataF
         message = f"compare: no run with {by} = {base!r} has a value of {column}"
         raise InputError(message)
     warn_of_unanswered(table, column)
-    cut_off = set()
-    if column == "latency_us" and "unanswered" in table:
-        cut_off = set(table.loc[table["unanswered"] > 0, by])
+    cut_off = set(table.loc[_is_cut_off(table, column), by])
     rows = []
     for other in wide.columns.drop(base):
         differences = (wide[other] - wide[base]).dropna().to_numpy()

@@ -26,6 +26,9 @@ COLUMNS = {
     "latency_us": "time from the arrival of each request to its answer; without one, a lower bound",
     "client_wait_us": "time from the arrival of each request until the client first sent it",
     "throughput": "answers per second, from the warm-up to the end or until all are answered",
+    "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
+    "an answer; time in which no client waits is left out",
+    "no_answer_is_open": "whether that is a lower bound, because the run ended during a long wait",
     "utilisation": "share of the same time in which the busiest processor "
     "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
     "leader_changes": "number of times that a node took the lead, except at time 0",
@@ -54,7 +57,7 @@ class Meter:
         self._nodes = Nodes(cluster)
         scenario = cluster.scenario
         hears_answers = scenario.definition.client_habits.gets_answers and scenario.total_requests
-        self._service = ServiceMeter(cluster, window) if hears_answers else None
+        self._service = ServiceMeter(cluster, window, self._nodes) if hears_answers else None
         self._quorum = QuorumTime(cluster, self._nodes, window.warm_up_us)
         self._processors = cluster.processors
         for processor in self._processors.values():

@@ -16,7 +16,7 @@ from paxos_des.errors import (
 )
 from paxos_des.scenario import parse
 from paxos_des.simulation.run import Run
-from paxos_des.sweep.plan import RESERVED, Cell
+from paxos_des.sweep.plan import NEWEST, RESERVED, Cell
 
 OwnMetrics = Mapping[str, Callable[[Run], float | None]]
 
@@ -25,8 +25,9 @@ def check_metrics(metrics: OwnMetrics, varied: Collection[str]) -> None:
     """Reject what is no function, and a name that another column has."""
     if not isinstance(metrics, Mapping):
         parse.reject("metrics", metrics, "a dict of functions by column name")
+    taken = {"", *RESERVED}.difference(NEWEST).union(varied)
     for name, function in metrics.items():
-        if not isinstance(name, str) or name in ("", *RESERVED, *varied):
+        if not isinstance(name, str) or name in taken:
             parse.reject("metrics", name, "a name that no other column has")
         if not callable(function):
             parse.reject(f"metrics, {name}", function, "a function that takes a run")

@@ -27,6 +27,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.files import short_path
 from paxos_des.support.first_release import OLD_PLAN_KEYS, compat
 from paxos_des.sweep.metrics import COLUMNS
+from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 
 POINTS_MAX = 1_000_000
 RUNS_MAX = 100_000_000
@@ -88,7 +89,9 @@ RESERVED = (
     "violated", *COLUMNS,
 )  # fmt: skip
 """Columns that a sweep or a summary adds."""
-REPLACEABLE = ("throughput", "client_wait_us", "utilisation")
+NEWEST = (NO_ANSWER, NO_ANSWER_IS_OPEN)
+"""Programs for earlier releases may give a metric such a name. It replaces the measured column."""
+REPLACEABLE = ("throughput", "client_wait_us", "utilisation", *NEWEST)
 """Plans of earlier releases may give a varied column such a name. It replaces the measured one."""
 
 

@@ -44,18 +44,18 @@ def provenance_text(
     extend: object,
 ) -> str:
     """Return the provenance of a sweep, as its table has it."""
-    base = scenario.to_dict()
+    full = scenario.to_full_dict()
     found = {
         "version": __version__,
         "format_version": FORMAT_VERSION,
         **settings.to_dict(),
         "metrics": list(metrics),
         "extend": None if extend is None else getattr(extend, "__name__", type(extend).__name__),
-        "scenario": base,
-        "points": [{"columns": one.cells, "changes": _changes(base, one)} for one in points],
+        "scenario": scenario.to_dict(),
+        "points": [{"columns": one.cells, "changes": _changes(full, one)} for one in points],
     }
     return json.dumps(found)
 
 
 def _changes(base: Mapping[str, Any], point: Point) -> dict[str, Any]:
-    return {key: one for key, one in point.scenario.to_dict().items() if one != base.get(key)}
+    return {key: one for key, one in point.scenario.to_full_dict().items() if one != base.get(key)}

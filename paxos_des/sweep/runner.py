@@ -22,11 +22,13 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.simulation.run import require_simulated, simulate
-from paxos_des.simulation.untested import IdleSettings, SettingsWatch
+from paxos_des.simulation.untested import IdleSettings, SettingsWatch, UntestedWarning
 from paxos_des.support.files import format_json
+from paxos_des.sweep.client_timeouts import TimeoutProbe
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
+from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
-from paxos_des.sweep.plan import DEFAULT, Cell, Point, Settings, Vary, points_of
+from paxos_des.sweep.plan import DEFAULT, NEWEST, Cell, Point, Settings, Vary, points_of
 from paxos_des.sweep.provenance import provenance_text
 from paxos_des.sweep.store import ResultStore
 from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
@@ -155,7 +157,17 @@ def sweep(
                     on_progress(done, wanted_runs, violated)
             store.add(key, rows)
     idle.warn()
-    return store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
+    table = store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
+    _warn_of_timeouts(points, table, wanted, functions)
+    return table
+
+
+def _warn_of_timeouts(
+    points: list[Point], table: pd.DataFrame, settings: Settings, functions: UserFunctions
+) -> None:
+    if {*points[0].cells, *functions.metrics}.isdisjoint(NEWEST):
+        for sentence in TimeoutProbe(points, table, settings, functions.extend).sentences():
+            warnings.warn(sentence, UntestedWarning, stacklevel=3)
 
 
 def _tasks(point: Point, settings: Settings, functions: UserFunctions) -> list[Task]:
@@ -260,7 +272,10 @@ def _run(task: Task, seed: int) -> Row:
     row: Row = {**task.cells, "seed": seed, "verdict": run.verdict, "violation": None}
     row |= {"failure": None, **dict.fromkeys(COLUMNS), **dict.fromkeys(metrics, math.nan)}
     if run.first_violation is None:
-        return row | meters[0].row(run) | own_columns(metrics, run, task.cells)
+        row |= meters[0].row(run)
+        if NO_ANSWER in metrics:
+            row[NO_ANSWER_IS_OPEN] = None
+        return row | own_columns(metrics, run, task.cells)
     # The run stopped at the violation: its measurements would mean something else.
     row["violation"] = check = run.first_violation.check
     try:  # a failure file has no `extend`, so there is none for a violation that needs it

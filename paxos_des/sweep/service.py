@@ -22,10 +22,13 @@ from paxos_des.runtime.commands import Command
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CompleteEvent,
+    CrashEvent,
     InvokeEvent,
     TimerEvent,
 )
 from paxos_des.simulation.run import Run
+from paxos_des.sweep.leadership import Nodes
+from paxos_des.sweep.outages import OutageMeter
 
 RequestId = tuple[NodeId, int]
 """A client, and a sequence number."""
@@ -51,8 +54,9 @@ class MeasuredRequest(NamedTuple):
 class ServiceMeter:
     """Follows each request from its arrival to its answer."""
 
-    def __init__(self, cluster: Cluster, window: Window) -> None:
+    def __init__(self, cluster: Cluster, window: Window, nodes: Nodes) -> None:
         self._window = window
+        self._outages = OutageMeter(nodes, window.warm_up_us)
         self._scenario = cluster.scenario
         self._clients = {name: cluster.machines[name] for name in cluster.scenario.client_names}
         self._queued: dict[RequestId, int] = {}  # when each arrived
@@ -61,6 +65,7 @@ class ServiceMeter:
         self._given_up = 0
         self._answered: list[MeasuredRequest] = []
         cluster.trace.observe(TimerEvent, self._on_timer)
+        cluster.trace.observe(CrashEvent, self._on_crash)
         cluster.trace.observe(InvokeEvent, self._on_invoke)
         cluster.trace.observe(CompleteEvent, self._on_complete)
 
@@ -94,6 +99,7 @@ class ServiceMeter:
             "latency_us": np.array([one.latency_us for one in requests], dtype=np.int64),
             "client_wait_us": np.array([one.client_wait_us for one in requests], dtype=np.int64),
             "throughput": self._throughput(end_us),
+            **self._outages.row(end_us, deadline_us),
         }
         if requests:
             found["availability"] = float((found["latency_us"] < deadline_us).mean())
@@ -153,16 +159,24 @@ class ServiceMeter:
             if name in self._queued:  # the client has crashed, and uses the number again
                 self._lost_us.append(self._queued[name])
             self._queued[name] = entry.time_us
+            self._outages.begin(*name, entry.time_us)
+
+    def _on_crash(self, entry: CrashEvent) -> None:
+        for name in self._queued if entry.node in self._clients else ():
+            if name[0] == entry.node:
+                self._outages.end(*name, entry.time_us, is_answered=False)
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
         name = request_id(entry.command)
         self._sent[name] = self._queued.pop(name, entry.time_us), entry.time_us
+        self._outages.begin(*name, entry.time_us)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
+        name = request_id(entry.command)
+        self._outages.end(*name, entry.time_us, is_answered=entry.outcome == "ok")
         if entry.outcome != "ok":
             self._given_up += 1
             return
-        name = request_id(entry.command)
         at_us, sent_us = self._sent.pop(name)
         self._answered.append(
             MeasuredRequest(name, at_us, sent_us - at_us, entry.time_us - at_us, is_answered=True)

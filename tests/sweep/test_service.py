@@ -1,6 +1,7 @@
 """Availability, latency and throughput are what the trace says that clients experienced."""
 
 from collections import defaultdict
+from itertools import pairwise
 
 import pytest
 from drawn_scenarios import scenarios
@@ -50,6 +51,17 @@ def requests_in(trace):
     return requests
 
 
+def longest_without_answer(trace, requests, warm_up, end):
+    """Return it by a look at each period between two events. No client may be stopped."""
+    times = sorted({warm_up, end, *(one["time_us"] for one in trace if one["time_us"] > warm_up)})
+    spans = [(one["arrived"], one.get("ok", one.get("info", end))) for one in requests]
+    answers, lengths = {one.get("ok") for one in requests}, [0]
+    for start, stop in pairwise(times):
+        lengths[-1] += (stop - start) * any(one <= start < other for one, other in spans)
+        lengths += [0] * (stop in answers)
+    return max(lengths)
+
+
 @st.composite
 def loaded(draw):
     """Draw a scenario in which requests queue, and servers and clients crash."""
@@ -73,7 +85,9 @@ def loaded(draw):
 
 def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
     assume(scenario.total_requests)
-    assume(all(fault.kind != "request" for fault in scenario.faults))  # no event says when
+    # No event says when these add a request.
+    assume(all(fault.kind not in ("request", "leave") for fault in scenario.faults))
+    assume(not (scenario.nemesis and scenario.nemesis.leaves))
     run = simulate(scenario, seed=seed, record="trace")
     requests, end = requests_in(run.trace), run.stats.simulated_us
     warm_up, deadline = end * warm_up_percent // 100, end * deadline_percent // 100 + 1
@@ -100,6 +114,8 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
         assert row["availability"] == sum(one < deadline for one in latencies) / len(counted)
     if busy > 0:
         assert row["throughput"] == pytest.approx(sum(at >= warm_up for at in answers) / busy * 1e6)
+    if not any(one["event"] in ("crash", "pause") and "client" in one["node"] for one in run.trace):
+        assert row["no_answer_us"] == longest_without_answer(run.trace, requests, warm_up, end)
     if "phase_2_us" in row:
         assert (sum(row[part] for part in PARTS) == row["latency_us"]).all()
 

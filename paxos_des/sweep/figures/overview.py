@@ -38,6 +38,7 @@ from paxos_des.sweep.figures.panel import (
     unit_of,
 )
 from paxos_des.sweep.intervals import check_columns
+from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.provenance import has_closed_loop, provenance
 
 PANEL_IN, LINE_IN, LETTER_IN = 1.8, 0.17, 0.065
@@ -77,8 +78,8 @@ def plot_service(table: pd.DataFrame, varied: Sequence[str], *, details: bool = 
         The varied columns. The last one is the horizontal axis, and the others name the lines. If
         these are too many, the first columns name groups of panels (*facets*).
     details
-        Whether to add the median latency, and the throughput if the load is varied or is a closed
-        loop.
+        Whether to add the median latency, the longest time without an answer, and the throughput if
+        the load is varied or is a closed loop.
     """
     check_columns(table, *varied)
     x, line_keys, facet_keys = _roles(table, varied)
@@ -154,7 +155,9 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
             panels += measured("throughput")
         panels += measured("utilisation")
         panels += measured("latency_us", statistic="p50")
-    panels += measured("latency_us", statistic="p99") + measured(*origin.get("metrics", ()))
+    panels += measured("latency_us", statistic="p99")
+    metrics = origin.get("metrics", ())
+    panels += measured(*([NO_ANSWER] if details and NO_ANSWER not in metrics else []), *metrics)
     if not panels:  # no client hears an answer
         panels = measured("chosen", "leader_changes", "leaderless_us")
     return measured("violated") + panels if table["violated"].any() or not panels else panels
@@ -228,6 +231,7 @@ def _title(panel: Panel, table: pd.DataFrame) -> str | None:
     if panel.column == "availability":
         return f"requests answered\nin {format_duration(int(table['deadline_us'].max()))}"
     return {
+        NO_ANSWER: f"longest time without\nan answer{panel.unit}",
         "violated": "runs that violate a check",
         "throughput": "answers per second",
         "utilisation": "utilisation of the\nbusiest processor",
@@ -320,7 +324,7 @@ def _changes_of_preset(origin: Mapping[str, Any], varied: Sequence[str]) -> list
         return []
     told = {"protocol", *varied, *_changed_keys(origin)}
     found = []
-    for key, shipped in Scenario.named(scenario["name"]).to_dict().items():
+    for key, shipped in Scenario.named(scenario["name"]).to_full_dict().items():
         value, title = scenario.get(key, shipped), column_title(key)
         if key not in told and value != shipped:
             is_short = not isinstance(value, list | dict) and len(str(value)) <= SETTING_LETTERS_MAX

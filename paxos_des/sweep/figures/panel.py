@@ -106,8 +106,8 @@ class Panel:
         A row for each combination of the varied columns: see `estimates`.
     shown
         The estimates that are drawn at their values, in the unit of the axis.
-    factor
-        That unit, in the unit of the table.
+    unit, factor
+        That unit as the end of a title, and in the unit of the table.
     """
 
     def __init__(
@@ -141,7 +141,7 @@ class Panel:
         self._edge_us = deadline_us if is_in_time else values[self._is_at_edge].min()
         shown = values.mask(self._is_at_edge)
         in_time = shown[shown < deadline_us]
-        self._unit, self.factor = unit_of(column, (in_time if len(in_time) else shown).max())
+        self.unit, self.factor = unit_of(column, (in_time if len(in_time) else shown).max())
         self.shown = shown / self.factor
         self._notes: set[str] = set()
 
@@ -206,7 +206,7 @@ class Panel:
     def label(self, axes: Axes) -> None:
         """Label the vertical axis, and explain the marks that were drawn since the last call."""
         title = column_title(self.column, "" if self.statistic == "mean" else self.statistic)
-        axes.set_ylabel(as_typed(title) + self._unit)
+        axes.set_ylabel(as_typed(title) + self.unit)
         if self.column in SHARES:
             axes.yaxis.set_major_formatter(PercentFormatter(1))
         small: dict[str, Any] = {"size": "small", "pad": 13}
