@@ -165,6 +165,10 @@ def space_of_nodes(kinds: Mapping[str, type], fixed: Keys) -> Space:
         [*busy, busy[1], slow.options[1], poisson], [*slow.options, *slow.spares]
     )
     space["timeouts"] = Aspect([request_timeouts(max(300_000, 10 * slowest_us), fixed)])
+    if fixed.get("liveness_deadline_us") and not any(map(_declares_need, kinds.values())):
+        # Nothing says that the protocol can go on without some node.
+        healing = [one for one in space["nemesis"].options if "leaves" not in one["nemesis"]]
+        space["nemesis"] = Aspect(healing)
     declared = {group: _sizes(kind) for group, kind in kinds.items()}
     if any(declared.values()):
         counts = product(*(sizes or [_USUAL_SIZE] for sizes in declared.values()))
@@ -179,6 +183,10 @@ def request_timeouts(timeout_us: int, fixed: Keys) -> dict[str, Any]:
 
 _USUAL_SIZE = 3
 _SIZES_MAX = 5
+
+
+def _declares_need(kind: type) -> bool:
+    return isinstance(getattr(kind, "nodes_needed", None), int | str)
 
 
 def _sizes(kind: type) -> list[int]:

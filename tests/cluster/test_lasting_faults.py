@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import pytest
 from fixes import Bug, assert_needs_its_bug, find
+from hypothesis import given
 from shell import assert_refuses, in_process
 
 from experiments.raft.raft import Raft
@@ -15,6 +16,7 @@ from paxos_des.failure import fault_of
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.fuzz.untried import untried_faults
 from paxos_des.simulation.untested import UntestedWarning
+from paxos_des.testing import scenarios
 
 STATES = ("crash", "isolated", "mute", "deaf", "one-link")
 LASTING = Scenario.named("lasting")
@@ -289,6 +291,28 @@ def test_correct_protocols_make_progress(protocol):
     report = fuzz(LASTING.replace(protocol=protocol), range(60), strategy="random-delays")
 
     assert (report.violated, report.unknown, report.not_tried) == (0, 0, [])
+
+
+@pytest.mark.parametrize(
+    ("keys", "may_leave"),
+    [
+        ({"protocol": "multi-paxos", "liveness_deadline": "5s"}, True),
+        ({"protocol": Copies}, True),
+        ({"protocol": Alone, "liveness_deadline": "5s"}, True),
+        ({"protocol": Copies, "liveness_deadline": "5s"}, False),
+    ],
+)
+@pytest.mark.slow
+def test_drawn_scenarios_ask_only_for_the_progress_that_is_declared(keys, may_leave):
+    seen = set()
+
+    @given(scenarios(**keys))
+    def draw(scenario):
+        seen.add(bool(scenario.nemesis and scenario.nemesis.leaves))
+
+    draw()
+
+    assert seen == {False, may_leave}
 
 
 def test_a_leader_outside_the_core_need_not_learn():
