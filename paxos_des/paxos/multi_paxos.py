@@ -185,9 +185,14 @@ class Paxos(ProtocolDefinition):
         )
 
     def is_core(self, scenario: Scenario, names: Collection[NodeId]) -> bool:
-        """Without heartbeats, no leader takes over from another one, so all are needed."""
+        """All leaders are needed if one may be unable to take over: without heartbeats, or if slots
+        are truncated that only the others have. That takes a `peer_timeout`, on a fast clock.
+        """
+        settings, nemesis = settings_of(scenario), scenario.nemesis
         has_all = all(name in names for name in scenario.leader_names)
-        may_take_over = settings_of(scenario).heartbeats == "on"
+        faults_us = 0 if nemesis is None else nemesis.until_us * (1 + nemesis.drift)
+        may_lack = settings.snapshot_interval != "never" and settings.peer_timeout_us <= faults_us
+        may_take_over = settings.heartbeats == "on" and not may_lack
         return (has_all or may_take_over) and super().is_core(scenario, names)
 
     def failed_at_start(self, scenario: Scenario) -> Names:

@@ -19,6 +19,7 @@ from paxos_des.report.value_text import (
 )
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import describe_fault, describe_message, format_duration
+from paxos_des.sim.events import OUTSIDE_CORE
 from paxos_des.sim.link_words import describe_links
 from paxos_des.simulation.narrator import describe_action
 
@@ -257,6 +258,8 @@ def _describe_nemesis(entry: Entry, *, has_primary: bool) -> str:
         fault = describe_fault(detail)
         if "the primary" in fault and not has_primary:  # the next entries name the node
             fault = describe_action(detail, "one node")
+    elif fault == OUTSIDE_CORE:
+        fault = f"stays outside the core ({detail})"
     elif detail is not None:
         fault = f"{fault} {short_repr(detail)}"
     who = "" if entry["node"] == "nemesis" else "nemesis: "

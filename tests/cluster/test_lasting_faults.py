@@ -315,6 +315,18 @@ def test_drawn_scenarios_ask_only_for_the_progress_that_is_declared(keys, may_le
     assert seen == {False, may_leave}
 
 
+@pytest.mark.parametrize(
+    ("keys", "leaders"),
+    [({}, 2), ({"heartbeats": "off"}, 0), ({"peer_timeout": "100ms"}, 0)],
+)
+def test_paxos_loses_leaders_only_if_another_one_can_take_over(keys, leaders):
+    scenario = SHORT.replace(leaders=3, state_machine="kv", snapshot_interval=2, **keys)
+
+    left = Counter(name.partition("-")[0] for name in left_in(simulate(scenario, seed=0)))
+
+    assert (left["leader"], left["acceptor"]) == (leaders, 2)
+
+
 def test_a_leader_outside_the_core_need_not_learn():
     fault = {"at": "0s", "leave": "leader-0", "state": "isolated"}
     later = {"at": "1s", "pause": "acceptor-0", "duration": "1ms"}
