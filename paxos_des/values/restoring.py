@@ -8,7 +8,7 @@ from datetime import date, datetime, time, timedelta
 from decimal import Context, Decimal
 from enum import Enum
 from functools import lru_cache
-from inspect import getclosurevars, isfunction
+from inspect import getclosurevars, isfunction, ismodule
 from typing import Any
 from uuid import UUID
 
@@ -105,6 +105,7 @@ def _class_named(name: str, fields: frozenset[str], reader: object) -> type | No
     near = []
     if isfunction(reader):
         near = [*getclosurevars(reader).nonlocals.values(), *reader.__globals__.values()]
+        near += [one for module in filter(ismodule, near) for one in vars(module).values()]
     module = getattr(reader, "__module__", None)
     return max(
         reversed(fitting),

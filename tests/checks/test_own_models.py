@@ -210,6 +210,27 @@ def test_a_model_that_asks_for_none_loses_no_effect_of_a_timeout():
     assert check_linearizability(in_turn(("add", UNKNOWN), ("take", 1)), careless).verdict == "ok"
 
 
+def test_a_model_in_a_file_without_unknown_blames_nobody():
+    source = (
+        "def switch(state, operation, result):\n"
+        "    if operation == 'get':\n"
+        "        yield from [state] if result == state else []\n"
+        "    elif operation == 'set':\n"
+        "        yield 1 if result is True else state\n"
+        "    elif type(result) is int:\n"
+        "        yield 1\n"
+    )
+    names = {}
+    exec(source, names)  # noqa: S102
+
+    assert (
+        check_linearizability(in_turn(("set", UNKNOWN), ("get", 1)), names["switch"]).verdict
+        == "ok"
+    )
+    with pytest.raises(ScenarioError, match="got no state for 'count' without a result"):
+        check_linearizability(in_turn(("count", UNKNOWN), ("get", 1)), names["switch"])
+
+
 def test_a_model_need_not_know_unknown_if_all_results_are_known():
     found = check_linearizability(in_turn(("add", None), ("take", 1), ("take", 1)), careless)
 
@@ -229,7 +250,7 @@ def test_a_result_is_restored_with_its_classes():
     )  # fmt: skip
     for value in (*DIFFERENT, *scalars, *(wrap((1, b"x")) for wrap in WRAPPERS)):
         saved = msgspec.json.decode(msgspec.json.encode(recorded(value)))
-        again = restored(saved, WRAPPERS[-1])
+        again = restored(saved, unique if isinstance(value, Rights) else WRAPPERS[-1])
 
         assert same_value(copy_of(again), value), value
         assert isinstance(again, (type(value), tuple)) or isinstance(value, dict), value

@@ -11,7 +11,7 @@ told from a state that is a list.
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
-from inspect import isgeneratorfunction, signature, unwrap
+from inspect import isfunction, isgeneratorfunction, signature, unwrap
 from typing import Any
 
 from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
@@ -97,12 +97,24 @@ def state_and_result(model: Callable[..., Any], state: Any, operation: Any) -> t
 def next_states(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
     """Call a model of the second form. The order of the states is the same in every process."""
     states = _yielded(model, state, operation, result)
-    if result is UNKNOWN and not states:
-        # `UNKNOWN` cannot notice a test such as `result is None`.
+    if result is UNKNOWN and not (states and _names_unknown(model)):
+        # `UNKNOWN` cannot notice a test such as `result is None`, or `result is Status.OK`.
         for guess in (None, True, False):
             with suppress(ScenarioError):
                 states += _yielded(model, state, operation, guess)
+        if not states and not _names_unknown(model):
+            expected = "tests `result is paxos_des.UNKNOWN`"
+            raise _wrong(model, expected, f"no state for {short_repr(operation)} without a result")
     return sorted(states, key=value_key) if states[1:] else states
+
+
+def _names_unknown(model: Callable[..., Any]) -> bool:
+    """Whether the author of a model has thought of `UNKNOWN`, as far as its module shows."""
+    function = unwrap(model)
+    if not isfunction(function) or "UNKNOWN" in function.__code__.co_names:
+        return True
+    found = function.__globals__
+    return "paxos_des" in found or any(one is UNKNOWN for one in found.values())
 
 
 def _yielded(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
