@@ -14,6 +14,7 @@ from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import NOOP, Command, Slot
 from paxos_des.runtime.events import InstallEvent, SnapshotEvent
+from paxos_des.runtime.logs import describe_slot
 from paxos_des.sim.events import CompleteEvent, LearnEvent
 from paxos_des.values import same_value
 
@@ -43,7 +44,8 @@ class LearnedValues:
         return any(value != NOOP for by_slot in self.by.values() for value in by_slot.values())
 
     def on_learn(self, entry: LearnEvent) -> None:
-        if entry.slot >= self._watermark.slot:
+        # Where nothing is truncated, a slot need not be a number.
+        if not self._watermark.slot or entry.slot >= self._watermark.slot:
             self.first.setdefault(entry.slot, entry.node)
             self.by[entry.node].setdefault(entry.slot, entry.value)
 
@@ -96,7 +98,7 @@ class Agreement(Check):
         if not same_value(value, entry.value):
             who = "later" if entry.node == first else entry.node
             message = (
-                f"slot {entry.slot}: {first} learned {describe_value(value)}, "
+                f"{describe_slot(entry.slot)}: {first} learned {describe_value(value)}, "
                 f"and {who} learned {describe_value(entry.value)}"
             )
             number = self._evidence.number_of("learn", entry.slot)
@@ -131,7 +133,7 @@ class NeverUnlearned(Check):
         first = self._learned.by[entry.node].get(entry.slot, entry.value)
         if first is not entry.value and not same_value(first, entry.value):
             old, new = describe_value(first), describe_value(entry.value)
-            message = f"slot {entry.slot}: {entry.node} had learned {old}, and then {new}"
+            message = f"{describe_slot(entry.slot)}: {entry.node} had learned {old}, and then {new}"
             number = self._evidence.number_of("learn", entry.slot, entry.node)
             self.violate(entry.time_us, message, number, entry.index)
 

@@ -36,6 +36,8 @@ from paxos_des.simulation.result import format_counts, quantiles
 from paxos_des.simulation.run import Run, simulate
 from paxos_des.simulation.untested import why_skipped, why_unknown
 
+_LOGS_MAX = 10
+
 
 class _Wanted(NamedTuple):
     """The arguments of `simulate`, and the verdict that a strategy has found for this run."""
@@ -167,6 +169,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
         yield "unanswered", pluralize(stats.unanswered, "request")
     yield from tolerated_rows(done.tolerated)
     yield from _histories(done)
+    yield from _logs(done)
     yield "messages", messages
     yield from _faults(done)
     yield "ended", _end(done)
@@ -206,6 +209,15 @@ def _histories(done: Run) -> Iterator[Row]:
             + (f", and {after_gap:,} after a gap" if after_gap else "")
             + (", like all others" if are_equal else ""),
         )
+
+
+def _logs(done: Run) -> Iterator[Row]:
+    for log, learned in list(done.logs.items())[:_LOGS_MAX]:
+        named = "without a name" if log is None else short_repr(log)
+        counts = (f"{name} learned {pluralize(len(one), 'value')}" for name, one in learned.items())
+        yield "log", f"{named}: {', '.join(counts)}"
+    if len(done.logs) > _LOGS_MAX:
+        yield "", f"and {pluralize(len(done.logs) - _LOGS_MAX, 'more log')}"
 
 
 def _faults(done: Run) -> Iterator[Row]:
@@ -255,6 +267,10 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
             name: {"length": history.length, "hash": history.hash}
             for name, history in done.leader_histories.items()
         },
+        "logs": [
+            {"log": log, "learned": {name: len(values) for name, values in learned.items()}}
+            for log, learned in done.logs.items()
+        ],
         "messages": stats.messages,
         "events": stats.events,
         "elections": stats.elections,

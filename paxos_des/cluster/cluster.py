@@ -162,7 +162,7 @@ class Cluster:
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
-            self.roster.links = prepared.plan.links
+            self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:
             self._add(name, partial(self._create, name))

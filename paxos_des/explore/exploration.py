@@ -44,7 +44,8 @@ class Exploration:
     scope
         What was searched. Its `not_covered` names each limit that applies.
     histories
-        Each outcome that a schedule has at some time: what each node has learned, by slot.
+        Each outcome that a schedule has at some time: what each node has learned, by slot. In a
+        log with a name, that is `(log, index)`.
     steps
         The events that lead to the violation.
     failure
@@ -56,7 +57,7 @@ class Exploration:
     complete: bool
     states: int
     scope: Scope = field(repr=False)
-    histories: tuple[dict[NodeId, dict[int, Any]], ...] = field(repr=False)
+    histories: tuple[dict[NodeId, dict[Any, Any]], ...] = field(repr=False)
     steps: tuple[str, ...] = ()
     failure: Failure | None = field(default=None, repr=False)
 
@@ -151,9 +152,12 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     return result("unknown", reason, complete=True)
 
 
-def _by_node(local: LocalStates, facts: frozenset[int]) -> dict[NodeId, dict[int, Any]]:
-    found: dict[NodeId, dict[int, Any]] = {}
-    for node, slot, value in sorted((local.facts[one] for one in facts), key=lambda one: one[:2]):
+def _by_node(local: LocalStates, facts: frozenset[int]) -> dict[NodeId, dict[Any, Any]]:
+    def order(fact: tuple[NodeId, Any, Any]) -> tuple[NodeId, int]:
+        return fact[0], fact[1] if type(fact[1]) is int else -1
+
+    found: dict[NodeId, dict[Any, Any]] = {}
+    for node, slot, value in sorted((local.facts[one] for one in facts), key=order):
         found.setdefault(node, {})[slot] = value
     return found
 

@@ -9,6 +9,7 @@ from paxos_des.errors import InputError, short_repr
 from paxos_des.explore.local_states import LocalStates, Numbering
 from paxos_des.explore.probe import Probe
 from paxos_des.explore.scope import Scope
+from paxos_des.runtime.logs import describe_slot
 from paxos_des.runtime.node_copies import Walk
 from paxos_des.values import same_value, state_key
 
@@ -38,12 +39,12 @@ class Judge:
 
     def _learn(self, history: int, facts: tuple[int, ...]) -> int:
         known = self.histories[history].union(facts)
-        first: dict[int, tuple[str, Any]] = {}
+        first: dict[object, tuple[str, Any]] = {}
         for node, slot, value in (self._local.facts[fact] for fact in sorted(known)):
             other, its = first.setdefault(slot, (node, value))
             if not same_value(value, its):
                 check, values = "agreement", f"{short_repr(its)}, and {node} {short_repr(value)}"
-                raise ViolatedError(check, f"slot {slot}: {other} learned {values}")
+                raise ViolatedError(check, f"{describe_slot(slot)}: {other} learned {values}")
         return self.histories.number(known, known)
 
     def _probe(self, state: int) -> Probe:

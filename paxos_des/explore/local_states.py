@@ -73,7 +73,7 @@ class LocalStates:
     def __init__(self, scope: Scope, cluster: Cluster, tick: Callable[[], object]) -> None:
         self.lives: Numbering[Life] = Numbering()
         self.inputs: Numbering[Input] = Numbering()
-        self.facts: Numbering[tuple[NodeId, int, Any]] = Numbering()  # who has learned what, where
+        self.facts: Numbering[tuple[NodeId, Any, Any]] = Numbering()  # who has learned what, where
         self.timers: dict[int, list[int]] = {}  # by state
         self.effect, self.crash = cache(self._effect), cache(self._crash)
         self._cluster, self._scope, self._tick = cluster, scope, tick
@@ -85,7 +85,7 @@ class LocalStates:
     def new_roster(self) -> Roster:
         roster = self._cluster.roster
         new = Roster(roster.names, roster.horizon_us, roster.params)
-        new.links = roster.links
+        new.links, new.may_have_logs = roster.links, roster.may_have_logs
         return new
 
     def probe(self, life: Life) -> Probe:

@@ -40,7 +40,7 @@ class Probe:
         self.transmit: Callable[[NodeId, tuple[NodeId, ...], Any], None] = self._transmit
         self.timers: dict[Timer, None] = {}
         self.sent: list[tuple[NodeId, Any]] = []
-        self.learned: list[tuple[int, Any]] = []
+        self.learned: list[tuple[Any, Any]] = []
         # For each write: how much was sent and learned before it was durable.
         self.cuts: list[tuple[int, int]] = []
         self.error: tuple[str, str] | None = None  # a check and its message

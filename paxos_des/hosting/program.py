@@ -126,8 +126,13 @@ class Program(Node):
     def redirect(self, request: Request, node: str) -> None:
         self.__system.later(super().redirect, request, node)
 
-    def learned(self, index: int, value: Any) -> None:
-        self.__system.later(super().learned, index, self.__copy(value, "learned"))
+    def learned(
+        self,
+        index: int | str | tuple[Any, ...],
+        value: Any,
+        log: str | tuple[Any, ...] | None = None,
+    ) -> None:
+        self.__system.later(super().learned, index, self.__copy(value, "learned"), log)
 
     def believes(self, leader: str | None) -> None:
         if leader != self.__leader:  # adapters say it at each tick

@@ -267,11 +267,16 @@ class Node:
         """
         self.host.trace(kind, fields, waits=waits)
 
-    def learned(self, index: int, value: Any) -> None:  # noqa: ANN401
+    def learned(
+        self,
+        index: int | str | tuple[Any, ...],
+        value: Any,  # noqa: ANN401
+        log: str | tuple[Any, ...] | None = None,
+    ) -> None:
         """Report what this node knows to be decided at an index of the log. All nodes have to agree
-        on that.
+        on that. `log` names one of several logs; the index `(log, index)` means the same.
         """
-        self.host.learned(index, value)
+        self.host.learned(index if log is None else (log, index), value)
 
     def believes(self, leader: str | None) -> None:
         """Report whom this node takes for the leader; None if it knows of none."""

@@ -21,7 +21,7 @@ class Host(Protocol):
 
     def emit(self, event: Any) -> None: ...  # noqa: ANN401
 
-    def learned(self, index: int, value: Any) -> None: ...  # noqa: ANN401
+    def learned(self, index: Any, value: Any) -> None: ...  # noqa: ANN401
 
     def believes(self, leader: str | None) -> None: ...
 

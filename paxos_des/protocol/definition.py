@@ -298,7 +298,13 @@ class ProtocolDefinition:
 
     def histories(self, cluster: "Cluster") -> dict[NodeId, LeaderHistory]:
         """Return what each node has learned: by default, in any of its lives."""
-        return {name: LeaderHistory(cluster.roster.learned[name]) for name in cluster.roster.names}
+        roster, histories = cluster.roster, {}
+        for name in roster.names:
+            learned = roster.learned[name]
+            if roster.has_logs:
+                learned = {slot: value for slot, value in learned.items() if type(slot) is int}
+            histories[name] = LeaderHistory(learned)
+        return histories
 
     def effective_values(self, learned: list[Any]) -> list[Any]:
         """Return those of a node's learned values that take effect."""

@@ -29,8 +29,8 @@ class UnlearnedIndexes:
         self, names: tuple[NodeId, ...], trace: Trace, on_change: Callable[[], object]
     ) -> None:
         self._on_change = on_change
-        self._all: set[int] = set()
-        self._learned: dict[NodeId, set[int]] = {name: set() for name in names}
+        self._all: set[object] = set()
+        self._learned: dict[NodeId, set[object]] = {name: set() for name in names}
         trace.observe(LearnEvent, self._on_learn)
         trace.observe(RestartEvent, self._on_restart)
 

@@ -18,6 +18,7 @@ from paxos_des.report.value_text import (
     truncate,
 )
 from paxos_des.report.wording import Entry, Wording
+from paxos_des.runtime.logs import describe_slot
 from paxos_des.sim.describe import describe_fault, describe_message, format_duration
 from paxos_des.sim.events import OUTSIDE_CORE
 from paxos_des.sim.link_words import describe_links
@@ -278,7 +279,7 @@ def _add_effect(event: TimelineEvent, entry: Entry) -> None:
         case "learn":
             event.mark = "L"
             event.details.append(
-                ("learns ", format_value(entry.get("value")), f" in slot {entry['slot']}")
+                ("learns ", format_value(entry.get("value")), f" in {describe_slot(entry['slot'])}")
             )
         case "emit":
             what = entry["what"]

@@ -43,9 +43,11 @@ class CompleteEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="
 
 
 class LearnEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="learn"):
-    """A node learned a value: by counting these votes, or from another node."""
+    """A node learned a value: by counting these votes, or from another node. In a protocol of
+    your own, `slot` is an integer, a text, or a list such as `[log, index]`.
+    """
 
-    slot: int
+    slot: Any
     value: Any
     ballot: Any = None
     votes: tuple[NodeId, ...] = ()

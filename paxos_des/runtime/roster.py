@@ -28,9 +28,11 @@ class Roster:
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.
-        self.learned: defaultdict[NodeId, dict[int, Any]] = defaultdict(dict)
+        self.learned: defaultdict[NodeId, dict[Any, Any]] = defaultdict(dict)
+        self.may_have_logs = True  # the checks of Paxos know only one
+        self.has_logs = False  # a node has reported a slot that is no integer
         # By index, a value and how it is recorded. Most nodes learn the same constant object.
-        self.last_learned: dict[int, tuple[Any, Any]] = {}
+        self.last_learned: dict[Any, tuple[Any, Any]] = {}
         # Types of which a message was sent that can change, so that each receiver needs a copy.
         self.copied_types: set[type] = set()
         # Called with a node, and with the name of what it stores.

@@ -18,6 +18,7 @@ from paxos_des.node.params import GIVEN_PARAMS
 from paxos_des.runtime import messages
 from paxos_des.runtime.events import LearnEvent, PrimaryEvent
 from paxos_des.runtime.inbox import TIMEOUT, Inbox
+from paxos_des.runtime.logs import as_slot, log_and_index
 from paxos_des.runtime.mistakes import (
     SHORT_US,
     refuse_argument,
@@ -302,12 +303,11 @@ class Runtime:
         else:
             platform.record_emitted(event)
 
-    def learned(self, index: int, value: Any) -> None:
+    def learned(self, index: Any, value: Any) -> None:
         if self.roster.on_action is not None:
             self.roster.on_action()
         if type(index) is not int or not 0 <= index < INDEX_END or value is None:
-            expected = f"an index from 0 to {INDEX_END - 1:,} and a value"
-            refuse_argument("learned", expected, (index, value))
+            index = self._slot_of_logs(index, value)
         platform, known = self.platform, self.roster.last_learned.get(index)
         if known is not None and known[0] is value:
             value = known[1]
@@ -320,7 +320,24 @@ class Runtime:
         else:
             self._record_learned(index, value)
 
-    def _record_learned(self, index: int, value: Any) -> None:
+    def _slot_of_logs(self, index: Any, value: Any) -> Any:
+        """Return a slot that is a text or a tuple, and refuse all else."""
+        expected = f"an index from 0 to {INDEX_END - 1:,} and a value"
+        if not self.roster.may_have_logs:
+            refuse_argument("learned", f"{expected}: Paxos has one log", (index, value))
+        slot = as_slot(index)
+        _, number = log_and_index(slot)
+        if (
+            not isinstance(slot, str | tuple)
+            or value is None
+            or (type(number) is int and number < 0)
+        ):
+            advice = "a log, and an index, can be a text or a tuple of texts and integers"
+            refuse_argument("learned", f"{expected}: {advice}", (index, value))
+        self.roster.has_logs = True
+        return slot
+
+    def _record_learned(self, index: Any, value: Any) -> None:
         self.roster.learned[self.name].setdefault(index, value)
         self.platform.record(LearnEvent, (index, value))
 

@@ -31,6 +31,8 @@ TRACE_FORMAT = "paxos-des-trace"
 TRACE_VERSION = 2
 VERSION_WITH_CLASSES = 3
 """The version of a trace with a user's values: those that checks compare are `values.recorded`."""
+VERSION_WITH_LOGS = 4
+"""The same, with a learned slot that is no integer."""
 Conversion = Literal["all", "added", "needed", "none"]
 """Which data of a protocol is made JSON before msgspec encodes it. Tagged structs need no
 conversion; `added` converts only what is used besides them; `needed`, only what msgspec would not
@@ -148,7 +150,7 @@ class Trace:
     def save(self, path: Path, header: TraceHeader) -> None:
         assert self.recording == "trace", self.recording
         self.flush()
-        if self.conversion == "all":
+        if self.conversion == "all" and header.version < VERSION_WITH_CLASSES:
             header = msgspec.structs.replace(header, version=VERSION_WITH_CLASSES)
         with path.open("wb") as file:
             file.write(self._encoder.encode(header) + b"\n")

@@ -23,6 +23,7 @@ from paxos_des.errors import (
 )
 from paxos_des.names import did_you_mean
 from paxos_des.protocol.history import LeaderHistory
+from paxos_des.runtime.logs import Logs, logs_of
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
@@ -34,7 +35,7 @@ from paxos_des.sim.events import (
     RestartEvent,
     ResumeEvent,
 )
-from paxos_des.sim.trace import Recording, Trace
+from paxos_des.sim.trace import VERSION_WITH_LOGS, Recording, Trace
 from paxos_des.simulation.narrator import Words, narrate
 from paxos_des.simulation.result import (
     ClientRecord,
@@ -178,6 +179,9 @@ class Run:
         How often a `Program` has tolerated each exception, by its class and line.
     leader_histories
         For each leader, the values that it has learned, by slot.
+    logs
+        What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`. The
+        log None has the texts and tuples that name no log. `leader_histories` has none of these.
     stats
         Counts and latencies.
     nemesis
@@ -212,6 +216,8 @@ class Run:
         cluster, suite, choices, collector, self.leader_histories, self._faults = self._simulate(
             record, observe=observe, is_first=True
         )
+        roster = cluster.roster
+        self.logs: Logs = logs_of(roster.learned, roster.names) if roster.has_logs else {}
         self.digest = cluster.trace.digest()
         self.verdicts: dict[str, Verdict] = suite.verdicts
         self.verdict: Verdict = worst(self.verdicts.values())
@@ -272,6 +278,8 @@ class Run:
 
     def _trace_of(self, cluster: Cluster) -> RunTrace:
         header = header_of(self.scenario, self.seed, self.overrides, self.verdicts)
+        if cluster.roster.has_logs:
+            header = msgspec.structs.replace(header, version=VERSION_WITH_LOGS)
         return RunTrace(header, cluster.trace)
 
     @cached_property

@@ -18,11 +18,12 @@ from paxos_des.checks.suite import Suite
 from paxos_des.errors import InputError, TraceError, raise_if_from_outside
 from paxos_des.protocol.trace_types import TraceTypes
 from paxos_des.runtime.commands import Command
+from paxos_des.runtime.logs import as_slot, slot_from_json
 from paxos_des.runtime.messages import Redirect, Reply, Request
 from paxos_des.runtime.timers import Timer
 from paxos_des.scenario.protocols import definition_without_code
-from paxos_des.sim.events import DurableEvent, SendEvent, TraceEvent, event_types
-from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_CLASSES, TraceHeader
+from paxos_des.sim.events import DurableEvent, LearnEvent, SendEvent, TraceEvent, event_types
+from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_LOGS, TraceHeader
 from paxos_des.support.files import short_path
 from paxos_des.support.first_release import compat
 from paxos_des.support.text import stream_lines
@@ -39,6 +40,10 @@ class _Event(msgspec.Struct):
     event: str
 
 
+class _InOneLog(msgspec.Struct):
+    slot: int
+
+
 _event_of = msgspec.json.Decoder(_Event).decode
 Lines = Iterator[tuple[bytes, TraceEvent | None]]
 
@@ -53,7 +58,8 @@ def read_trace(path: Path) -> tuple[TraceHeader, Lines]:
     lines = _lines(path)
     header = _header(next(lines, b""), path)
     protocol = definition_without_code(header.protocol, header.scenario)
-    return header, _entries(lines, path, _EntryDecoder(protocol.trace_types))
+    has_logs = header.version >= VERSION_WITH_LOGS and protocol.conversion == "all"
+    return header, _entries(lines, path, _EntryDecoder(protocol.trace_types, has_logs=has_logs))
 
 
 def _lines(path: Path) -> Iterator[bytes]:
@@ -91,7 +97,7 @@ def _header(line: bytes, path: Path) -> TraceHeader:
         got = "another line" if line else "an empty file"
         message = f"{path}, line 1: {expected}, got {got}"
         raise TraceError(message) from None
-    if header.format != TRACE_FORMAT or header.version not in (TRACE_VERSION, VERSION_WITH_CLASSES):
+    if header.format != TRACE_FORMAT or not TRACE_VERSION <= header.version <= VERSION_WITH_LOGS:
         got = f"format {header.format[:40]!r}, version {header.version}"
         message = f"{path}, line 1: {expected}, got {got}"
         raise TraceError(message)
@@ -120,8 +126,8 @@ def _entries(lines: Iterator[bytes], path: Path, decoder: "_EntryDecoder") -> Li
 class _EntryDecoder:
     """Decodes lines, and converts what events declare as `Any` to the types of the protocol."""
 
-    def __init__(self, types: TraceTypes) -> None:
-        self._types = types
+    def __init__(self, types: TraceTypes, *, has_logs: bool) -> None:
+        self._types, self._has_logs = types, has_logs
         events, known = event_types(), {**_FIELDS, **types.fields}
         self._decoders = {event: msgspec.json.Decoder(kind) for event, kind in events.items()}
         self._fields = {
@@ -145,6 +151,11 @@ class _EntryDecoder:
             name = entry.value.get("type") if isinstance(entry.value, dict) else None
             kind = self._types.stored.get(str(name), Any)
             return replace(entry, value=msgspec.convert(entry.value, kind))
+        if isinstance(entry, LearnEvent) and type(entry.slot) is not int:
+            slot = as_slot(slot_from_json(entry.slot)) if self._has_logs else None
+            if slot is None:
+                msgspec.json.decode(line, type=_InOneLog)  # it raises the error
+            entry = replace(entry, slot=slot)
         fields = self._fields[type(entry)].items()
         return replace(
             entry, **{name: msgspec.convert(getattr(entry, name), kind) for name, kind in fields}

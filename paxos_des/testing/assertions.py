@@ -136,7 +136,8 @@ def add_to_tally(run: Run) -> None:
 
 
 def _has_learned(run: Run) -> bool:
-    return any(vars(run)["leader_histories"].values())  # not a use by the test: see `DrawnRun`
+    found = vars(run)  # not a use by the test: see `DrawnRun`
+    return any(found["leader_histories"].values()) or bool(found["logs"])
 
 
 def refuse_gap(run: Run) -> None:

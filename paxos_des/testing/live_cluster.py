@@ -8,6 +8,7 @@ from paxos_des.cluster.overrides import check_choice
 from paxos_des.errors import InputError, is_at_end, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Slot, Value
+from paxos_des.runtime.logs import Logs, logs_of
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
@@ -67,6 +68,11 @@ class LiveCluster:
             values = [learned[slot] for slot in takewhile(learned.__contains__, count())]
             histories[name] = tuple(self.scenario.definition.effective_values(values))
         return histories
+
+    @property
+    def logs(self) -> Logs:
+        """What was learned in logs with names: see `Run.logs`."""
+        return logs_of(self._learned, self.scenario.leader_names)
 
     @property
     def violations(self) -> tuple[Violation, ...]:

@@ -100,7 +100,9 @@ def _on_failure(run: "DrawnRun", tally: Tally, error: BaseException, *, is_shown
 def _on_pass(run: "DrawnRun", tally: Tally) -> None:
     """Report the violations that a test has not looked at."""
     __tracebackhide__ = True
-    tally.compares_histories |= "leader_histories" in run._used
+    tally.compares_histories |= bool(run._used & {"leader_histories", "logs"})
+    if "leader_histories" in run._used and "logs" not in run._used:
+        tally.misses_logs |= bool(vars(run).get("logs"))
     if run._used & _RESULTS and run.verdicts.get("agreement") == "not checked":
         tally.has_other_results |= run.verdicts.get("something-chosen") != "unknown"
     if run._used & _VIOLATIONS:

@@ -26,6 +26,8 @@ class Tally:
     has_other_results: bool = False
     """Whether a run without learned values had answers or invariants, and these were judged."""
     compares_histories: bool = False
+    misses_logs: bool = False
+    """Whether the test read the histories of a run, and not its logs with names."""
     answered: set[bool] = field(default_factory=set)
     """For runs of a hosted library: whether a request was answered."""
     unused: dict[str, set[str]] = field(default_factory=dict)
@@ -72,6 +74,8 @@ class Tally:
         sentences += self.idle.sentences(share=_FIXED_SHARE)
         if not self.has_learned and (self.compares_histories or not self.has_other_results):
             sentences.append("nothing was learned in any run, so no histories were compared")
+        if self.misses_logs:
+            sentences.append("the test reads run.leader_histories, but some values are in run.logs")
         if self.answered == {False}:
             sentences.append("no request was answered in any run")
         if None not in self.liveness:

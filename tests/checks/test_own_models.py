@@ -335,7 +335,7 @@ class ForgetfulTickets(Tickets):
         self.count = 0
 
 
-OWN = Scenario.named("own")
+OWN = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])
 
 
 @pytest.mark.slow

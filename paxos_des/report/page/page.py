@@ -257,7 +257,7 @@ class _Encoder:
     def _table(self, table: Decisions) -> dict[str, Any]:
         rounds = {cell[1] for cell in table.cells}
         columns = {cell[2] for cell in table.cells} | set(self.voters)
-        rows = {name: row for row, name in enumerate(sorted(rounds, key=round_order))}
+        rows = {name: row for row, name in enumerate(sorted(sorted(rounds), key=round_order))}
         return {
             "rounds": list(rows),
             "columns": sorted(self.nodes[name] for name in columns),

@@ -12,6 +12,7 @@ from paxos_des.report.timeline import FAULTS, TimelineEvent, describe_entry
 from paxos_des.report.value_text import Text, format_value
 from paxos_des.report.wording import Entry
 from paxos_des.runtime.commands import Slot, Value
+from paxos_des.runtime.logs import describe_slot, slot_from_json
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.link_words import join_names
 
@@ -95,8 +96,14 @@ class Reader:
 
     def _read_learned(self, row: int, entry: Entry) -> None:
         slot, node, value = entry["slot"], entry["node"], entry.get("value")
-        self.tables[None].cells.append((row, str(slot), node, "learned", value))
-        self._add(row, "event", f"{node} learns ", format_value(value), f" at index {slot}")
+        self.tables[None].cells.append((row, repr(slot_from_json(slot)), node, "learned", value))
+        self._add(
+            row,
+            "event",
+            f"{node} learns ",
+            format_value(value),
+            f" at {describe_slot(slot, 'index')}",
+        )
 
     def _read_leader(self, row: int, entry: Entry) -> None:
         node, leader = entry["node"], entry["primary"]
