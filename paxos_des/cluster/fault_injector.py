@@ -14,7 +14,7 @@ from paxos_des.names import NodeId
 from paxos_des.protocol.topology import Topology
 from paxos_des.scenario.faults import RULES, Fault, FaultKind, Ways
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
-from paxos_des.sim.events import OUTSIDE_CORE, NemesisEvent, PrimaryEvent
+from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, NemesisEvent, PrimaryEvent
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.sim.storage import RESTART_US
@@ -109,6 +109,7 @@ class FaultInjector:
         self.corrupted: set[tuple[NodeId, int]] = set()  # nodes, each with `records_back`
         self.damaged: set[NodeId] = set()  # nodes whose disks may have lost data
         self._left: dict[int, list[Place]] = {}  # the nodes of faults `leave`, by number
+        self._asking: set[NodeId] | None = None  # clients without an answer since such a fault
 
     @property
     def has_primary(self) -> bool:
@@ -289,8 +290,28 @@ class FaultInjector:
                 ways: Ways = "one" if fault.state in ("mute", "deaf") else "both"
                 self._hold(Fault(0, "cut", link, ways=ways), number)
         for name in self._roles.clients:
-            if getattr(self._machines[name].node, "count", 0):
-                self._harm(Fault(0, "request"), name)
+            has_requests = getattr(self._machines[name].node, "count", 0)
+            if has_requests and self._harm(Fault(0, "request"), name):
+                if self._asking is None:
+                    self._asking = set()
+                    self._trace.observe(CompleteEvent, self._on_complete)
+                self._asking.add(name)
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        """Let a client that does not retry ask until it gets an answer. One request that it gives
+        up may just have gone to a node outside the core.
+        """
+        assert self._asking is not None
+        if entry.outcome != "info":
+            self._asking.discard(entry.node)
+        elif entry.node in self._asking:
+            self._on_request()  # at once, or the run would end
+            self.env.call_at(self.env.now, self._ask_again, self._machines[entry.node])
+
+    def _ask_again(self, machine: Machine) -> None:
+        client: Any = machine.node
+        if not machine.is_idle:
+            client.submit()
 
     def _release(self, it: tuple[int, list[Hold]]) -> None:
         """End the holds of one fault, and undo what nothing else holds."""

@@ -189,7 +189,7 @@ RULES: dict[FaultKind, Rule] = {
                     "The client sends one more request, which can make the run longer."),
     "leave": Rule("leave", "node",
                   "The node stays in a state for good, and need not make progress. Each client "
-                  "then sends one more request.", ("state",), ("peer",)),
+                  "then asks again, until it gets an answer.", ("state",), ("peer",)),
 }  # fmt: skip
 assert set(RULES) == set(get_args(FaultKind)), "a kind without a rule"
 

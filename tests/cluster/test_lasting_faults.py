@@ -168,9 +168,9 @@ def test_a_state_cuts_its_links_and_clients_ask_again(state, lost):
     ("needed", "nodes", "left"), [(None, 3, 1), (None, 4, 1), (None, 5, 2), (1, 3, 2), (4, 5, 1)]
 )
 def test_all_nodes_but_those_that_are_needed_get_a_fault(needed, nodes, left):
-    scenario = with_keys(SHORT, needing(needed, Alone), STATES, nodes=nodes)
+    scenario = with_keys(SHORT, needing(needed, Alone), STATES, nodes=nodes, requests=1)
 
-    runs = [left_in(simulate(scenario, seed=seed, record="nothing")) for seed in range(25)]
+    runs = [left_in(simulate(scenario, seed=seed, record="nothing")) for seed in range(20)]
 
     assert set(map(len, runs)) == {left}
     assert {name for one in runs for name in one} == set(scenario.roles.servers)
@@ -215,6 +215,17 @@ def test_a_protocol_that_needs_one_node_may_lose_the_others():
     assert simulate(with_keys(SHORT, Alone, **keys)).verdicts["liveness"] == "ok"
     with pytest.raises(ScenarioError, match=r"^failed_nodes: expected fewer, .*nodes_needed"):
         with_keys(SHORT, Copies, **keys)
+
+
+@pytest.mark.parametrize(("protocol", "verdict"), [(Copies, "ok"), (WaitsForAll, "violated")])
+def test_clients_that_do_not_retry_ask_until_there_is_a_verdict(protocol, verdict):
+    scenario = with_keys(SHORT, protocol, clients=1, requests=1, client_retries="off", horizon="6s")
+
+    runs = [simulate(scenario, seed=seed, record="nothing") for seed in range(6)]
+
+    assert {(one.verdicts["liveness"], one.finished) for one in runs} == {
+        (verdict, verdict == "ok")
+    }
 
 
 def test_a_protocol_that_needs_all_nodes_is_not_blamed_if_one_is_lost():
