@@ -74,7 +74,7 @@ class Acceptor(Node):
         elif type(message) is Renew:
             self._on_renew(sender, message)
         elif type(message) is QuorumCheck:
-            self.send(sender, QuorumAck())
+            self.send(sender, QuorumAck(message.number))
         elif type(message) is Relayed:
             self.send(message.target, message)
         else:

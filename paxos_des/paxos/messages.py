@@ -155,11 +155,21 @@ class Granted(Message, frozen=True, gc=False):
 
 
 class QuorumCheck(Message, frozen=True, gc=False):
-    """Asks an acceptor for an answer, to find out whether the sender can be primary."""
+    """Asks an acceptor for an answer, to find out whether the sender can be primary. `number`
+    counts its checks.
+    """
+
+    IDENTITY = ()
+
+    number: int
 
 
 class QuorumAck(Message, frozen=True, gc=False):
     """Answers a `QuorumCheck`. It promises nothing."""
+
+    IDENTITY = ()
+
+    number: int
 
 
 class Relayed(Message, frozen=True, gc=False):

@@ -9,11 +9,14 @@ These are the CheckQuorum and PreVote rules of Raft (Ongaro 2014, 6.2 and 9.6):
   lead raises no ballot and sends no heartbeat.
 
 Answers bind nobody, and safety does not depend on them. A late one counts for the current check.
+If its own check has failed, the network is slower than the timeout assumes, and the leader waits
+twice as long from then on. Otherwise no primary might ever stay long enough.
 
 A leader may reach a quorum and still be unable to prepare: a leader that it cannot hear holds the
 lease, or has the only snapshot of truncated slots. Then it catches up through an acceptor.
 """
 
+from collections import deque
 from typing import TYPE_CHECKING
 
 from paxos_des.names import NodeId
@@ -29,6 +32,7 @@ if TYPE_CHECKING:
 CHECK = Timer("check-quorum")
 ATTEMPTS = 8
 """How often a check asks an acceptor. A few lost messages must not end the term of a primary."""
+FAILURES_KEPT = 64
 
 
 class QuorumChecker:
@@ -37,6 +41,8 @@ class QuorumChecker:
     def __init__(self, leader: "Leader") -> None:
         self.leader = leader
         self.wait_us = max(median_us(leader.settings.heartbeat_timeout) // ATTEMPTS, 1)
+        self.number = 0
+        self.failed: deque[int] = deque(maxlen=FAILURES_KEPT)  # checks with this `wait_us`
         self.attempts = 0  # of the current check; 0 if there is none
         self.answered: set[NodeId] = set()
         self.relays = 0
@@ -63,7 +69,11 @@ class QuorumChecker:
     def on_message(self, sender: NodeId, message: QuorumAck | Relayed) -> None:
         if isinstance(message, Relayed):
             self._on_relayed(sender, message.source, message.content)
-        elif self.attempts:
+            return
+        if message.number in self.failed:
+            self.failed.clear()
+            self.wait_us *= 2
+        if self.attempts:
             self.answered.add(sender)
             if self._has_quorum():
                 self.stop()
@@ -77,6 +87,7 @@ class QuorumChecker:
             self._ask()
             return
         self.stop()
+        self.failed.append(self.number)
         if leader.is_primary:
             leader.follow(None)
             leader.primary_ballot = NULL_BALLOT
@@ -86,13 +97,15 @@ class QuorumChecker:
 
     def _begin(self) -> None:
         if not self.attempts:
+            self.number += 1
             self._ask()
 
     def _ask(self) -> None:
         leader = self.leader
         self.attempts += 1
         acceptors = leader.configurations.acceptors_from(leader.learner.first_unlearned)
-        leader.send(tuple(name for name in acceptors if name not in self.answered), QuorumCheck())
+        silent = tuple(name for name in acceptors if name not in self.answered)
+        leader.send(silent, QuorumCheck(self.number))
         leader.set_timer_us(CHECK, self.wait_us)
 
     def _has_quorum(self) -> bool:
