@@ -145,6 +145,8 @@ class CheckContext(msgspec.Struct, frozen=True, kw_only=True):
     """Whether only an answer shows progress. A hosted library learns commands even if its adapter
     fails before each reply.
     """
+    settings: Mapping[str, Any] = {}
+    """The attributes of the scenario that `Obstacles` may name; empty: it names none."""
 
     @property
     def may_truncate(self) -> bool:

@@ -1,6 +1,7 @@
 """The `liveness` check: after the last fault, every request is answered within a deadline.
 
-When it is violated, its message says what the nodes wait for, and what they repeat.
+When it is violated, its message says what the nodes wait for, what they repeat, and which
+setting is in the way.
 """
 
 from collections.abc import Callable, Container, Iterator, Mapping
@@ -9,6 +10,7 @@ from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.checks.check import Check, CheckContext, Observers, Verdict
 from paxos_des.checks.livelock import LivelockDetector
+from paxos_des.checks.obstacles import Obstacles, Stall
 from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId
 from paxos_des.runtime.commands import Command, Slot
@@ -127,6 +129,7 @@ class _Missed(NamedTuple):
     due_us: int
     message: str
     evidence: tuple[int, ...]
+    subject: Command | NodeId
     doing: str = ""
     """What the nodes did until a late answer; empty if there is no answer."""
 
@@ -156,7 +159,9 @@ class Liveness(Check):
 
     name: ClassVar[str] = "liveness"
 
-    def __init__(self, waiting: WaitGraph, context: CheckContext) -> None:
+    def __init__(
+        self, waiting: WaitGraph, context: CheckContext, obstacles: Obstacles | None = None
+    ) -> None:
         assert context.liveness_deadline_us is not None, context
         leaders, deadline_us = context.leaders, context.liveness_deadline_us
         self._deadline_us = deadline_us
@@ -173,7 +178,7 @@ class Liveness(Check):
         self._learned = {name: LearnedPrefix() for name in leaders}
         self._target: Slot = 0
         self._caught_up_us: dict[NodeId, int] = dict.fromkeys(leaders, 0)
-        self._waiting = waiting
+        self._waiting, self._obstacles = waiting, obstacles
         self._livelock = LivelockDetector()
         self._is_unknown = False
 
@@ -213,13 +218,17 @@ class Liveness(Check):
             )
             if not is_over or self._is_unknown:
                 return
-        missed = min(self._missed(end_us), default=None)
+        missed = min(self._missed(end_us), key=lambda one: one[:3], default=None)
         if missed is not None and self._lacks_quorum():
             self._is_unknown = True
         elif missed is not None:
             doing = missed.doing or self._describe_activity(missed, end_us)
             self._waiting.keep_clients({entry.node for entry in self._open.values()})
             reasons = f"{self._waiting.describe(self._learned)} {doing}".lstrip()
+            if self._obstacles is not None:
+                is_over = missed is self._late or missed.subject in self._caught_up_us
+                stall = Stall(missed.due_us, missed.subject, is_over, self._learned)
+                reasons += self._obstacles.explain(stall)
             self.violate(missed.due_us, f"{missed.message}. {reasons}", *missed.evidence)
 
     def _describe_activity(self, missed: _Missed, now_us: int) -> str:
@@ -253,7 +262,7 @@ class Liveness(Check):
                     f"{self._target - 1}"
                 )
                 evidence = (self._fault_number,) if self._fault_number >= 0 else ()
-                yield _Missed(due_us, message, evidence)
+                yield _Missed(due_us, message, evidence, name)
 
     def _unanswered(self, command: Command, due_us: int, *evidence: int) -> _Missed:
         start_us = due_us - self._deadline_us
@@ -263,7 +272,9 @@ class Liveness(Check):
             f"{describe_value(command)} was not answered within "
             f"{format_duration(self._deadline_us)} after {event}, at {format_duration(start_us)}"
         )
-        return _Missed(due_us, message, (*evidence, self._fault_number if is_fault else -1))
+        return _Missed(
+            due_us, message, (*evidence, self._fault_number if is_fault else -1), command
+        )
 
     def _add_state(self, now_us: int) -> None:
         self._livelock.add((self._waiting.state(self._learned), len(self._open)), now_us)

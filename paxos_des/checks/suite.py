@@ -18,6 +18,7 @@ from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.evidence import Evidence
 from paxos_des.checks.linearizability.checker import Linearizability
 from paxos_des.checks.liveness import Liveness, WaitGraph
+from paxos_des.checks.obstacles import Obstacles
 from paxos_des.checks.replicas import ExactlyOnce, InOrderApply
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.errors import InputError
@@ -64,6 +65,8 @@ class Selection(NamedTuple):
 class Suite:
     """The checks of one run or saved trace that can judge any protocol. A subclass adds others."""
 
+    _obstacles: Obstacles | None = None
+
     def __init__(self, context: CheckContext, selection: Selection) -> None:
         names, further, self._usual, keeps_evidence = selection
         known = [check.name for check in further]
@@ -81,6 +84,8 @@ class Suite:
         self._observers = [self._evidence.observers()] if keeps_evidence else []
         self._observers += self._shared_observers(context)
         self._observers += [check.observers() for check in self.checks]
+        if self._obstacles is not None:
+            self._observers.append(self._obstacles.observers())
         if context.may_truncate:
             self._observers.append(self._watermark.observers())
 
@@ -103,11 +108,17 @@ class Suite:
         if context.replica != "none":
             checks.append(Linearizability(context.replica))
         if context.liveness_deadline_us is not None:
-            checks.append(Liveness(self._make_wait_graph(context), context))
+            waiting = self._make_wait_graph(context)
+            if context.settings and "liveness" in self._names:
+                self._obstacles = self._make_obstacles(waiting, context)
+            checks.append(Liveness(waiting, context, self._obstacles))
         return checks
 
     def _make_wait_graph(self, _: CheckContext, /) -> WaitGraph:
         return WaitGraph()
+
+    def _make_obstacles(self, waiting: WaitGraph, context: CheckContext) -> Obstacles:
+        return Obstacles(waiting, context)
 
     def _shared_observers(self, _: CheckContext, /) -> list[Observers]:
         return [{LearnEvent: self._learned.on_learn}]

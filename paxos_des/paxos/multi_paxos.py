@@ -222,12 +222,14 @@ class Paxos(ProtocolDefinition):
 
     def check_context(self, scenario: Scenario) -> CheckContext:
         context = super().check_context(scenario)
+        settings = {**context.settings, **vars(settings_of(scenario)), "voter_sets": context.voters}
         return msgspec.structs.replace(
             context,
             leaders=scenario.leader_names,
             voters=context.voters[:1],
             reconfiguration_lag=cluster_config(scenario).reconfiguration_lag,
             may_apply=scenario.state_machine != "none",
+            settings=settings if self.client is None else {},  # else, its roles may ignore them
         )
 
     def make_suite(

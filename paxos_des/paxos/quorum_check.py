@@ -88,8 +88,10 @@ class QuorumChecker:
             return
         self.stop()
         self.failed.append(self.number)
-        if leader.is_primary:
-            leader.follow(None)
+        was_primary = leader.is_primary
+        if leader.primary is not None:
+            leader.follow(None)  # it cannot know who is primary, so it must not redirect clients
+        if was_primary:
             leader.primary_ballot = NULL_BALLOT
             set_random_timer(leader, SILENCE, leader.settings.heartbeat_timeout)
         else:

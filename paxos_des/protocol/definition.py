@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Self
 
 from paxos_des.checks.check import Check, CheckContext, VoterSet
+from paxos_des.checks.obstacles import SETTINGS_READ
 from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, client_name, invariant_name
@@ -279,6 +280,7 @@ class ProtocolDefinition:
             may_recover=scenario.has_disks,
             may_apply=False,
             needs_answer=bool(self.hosted_packages and scenario.total_requests),
+            settings={name: getattr(scenario, name) for name in SETTINGS_READ},
         )
 
     def make_suite(

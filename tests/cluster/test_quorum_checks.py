@@ -82,7 +82,23 @@ def test_a_leader_that_hears_nobody_does_not_take_over(elections):
     faults = [cut("*", "leader-1", at="0s")]
     keys = {"initial_primaries": ["leader-0"], "elections": elections, "faults": faults}
 
-    assert beliefs(assert_only_the_key_helps(**keys)) == []
+    assert beliefs(assert_only_the_key_helps(**keys)) == [("leader-1", None)]
+
+
+def test_a_leader_that_hears_no_server_stops_redirecting_clients():
+    faults = [cut("leader-*", "leader-0"), cut("acceptor-*", "leader-0")]
+    faults.append({"at": "500ms", "request": "client-0"})
+    scenario = ON.replace(faults=faults, requests=0, first_contact="leader-0", stop_when="horizon")
+    stats = simulate(scenario, seed=1).stats
+
+    assert (stats.answered, stats.messages["Redirect"]) == (1, 0)
+
+
+def test_a_primary_waits_longer_if_answers_take_longer_than_the_timeout():
+    keys = {"delay": "70ms", "heartbeat_interval": "300ms", "failed_leaders": 1, "horizon": "3s"}
+    run = simulate(ON.replace(requests=0, stop_when="horizon", **keys), seed=1)
+
+    assert beliefs(run) == [("leader-1", None), ("leader-1", "leader-1")]
 
 
 def test_a_leader_follows_a_later_primary_that_has_a_lower_ballot():
@@ -168,3 +184,32 @@ def test_the_key_is_not_silently_ignored(keys, why):
 def test_a_wrong_value_is_refused():
     with pytest.raises(ScenarioError, match="check_quorum: expected one of off, on"):
         OFF.replace(check_quorum="yes")
+
+
+STATES = ["crash", "isolated", "mute", "deaf", "one-link"]
+
+
+def lasting(leaves, seed):
+    """Return a scenario with lasting faults. The seed selects its sizes and its elections."""
+    nemesis = {"kinds": ["crash", "cut"], "every": "50ms", "until": "400ms", "leaves": leaves}
+    return Scenario.named("crashes").replace(
+        check_quorum="on",
+        requests=6,
+        nemesis=nemesis,
+        leaders=(2, 3, 5)[seed % 3],
+        acceptors=(3, 5)[seed % 2],
+        elections=("highest-index", "highest-ballot")[seed // 6 % 2],
+        phase1=("stable", "per-slot")[seed // 12 % 2],
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("leaves", [["deaf"], ["one-link"], STATES], ids="-".join)
+def test_only_with_the_key_does_paxos_survive_all_lasting_faults(leaves):
+    def verdicts(**keys):
+        for seed in range(96):
+            scenario = lasting(leaves, seed).replace(horizon="12s", **keys)
+            yield simulate(scenario, seed=seed, record="nothing").verdict
+
+    assert set(verdicts()) == {"ok"}
+    assert "violated" in verdicts(check_quorum="off")

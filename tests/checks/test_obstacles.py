@@ -1,0 +1,192 @@
+"""A violation of `liveness` names the setting that is in the way, and only such a setting."""
+
+import re
+
+import pytest
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.messages import QuorumCheck
+
+PAXOS = Scenario(
+    leaders=2, acceptors=3, heartbeat_interval="50ms", heartbeat_timeout="120ms", delay="1ms",
+    retransmit_timeout="50ms", gap_timeout="100ms", catch_up_interval="100ms", requests=4,
+    max_in_flight=1, think_min="60ms", think_max="60ms", request_timeout="50ms",
+    liveness_deadline="1s", horizon="4s", stop_when="learned",
+)  # fmt: skip
+
+
+def at(time="100ms", **fault):
+    return {"at": time, **fault}
+
+
+def named(scenario):
+    """Return the settings that the violation of a scenario names."""
+    violation = simulate(scenario, seed=1, record="nothing").first_violation
+    assert violation.check == "liveness"
+    return re.findall(r"\. With (?:a )?(\w+)", violation.message)
+
+
+CRASH, NO_QUORUM = [at(crash="leader-1")], [at(cut=["leader-1", "acceptor-*"])]
+MISSES_VOTES = [at("0s", cut=["acceptor-*", "leader-0"], duration="300ms")]
+LEASES = {"state_machine": "register", "operations": {"write": 1, "read": 1}, "reads": "lease"}
+LEFT_BEHIND = [at("0s", fail="leader-0", duration="500ms"), at("500ms", crash="leader-1")]
+CASES = {  # what is wrong, and a change that the message suggests
+    "heartbeats, crash": ({"heartbeats": "off", "faults": CRASH}, {"heartbeats": "on"}),
+    "heartbeats, no primary": (
+        {"heartbeats": "off", "initial_primaries": "none"}, {"heartbeats": "on"},
+    ),
+    "heartbeats, no quorum": (
+        {"heartbeats": "off", "faults": NO_QUORUM}, {"heartbeats": "on", "check_quorum": "on"},
+    ),
+    "heartbeats, behind": ({"heartbeats": "off", "faults": MISSES_VOTES}, {"heartbeats": "on"}),
+    "check_quorum": ({"faults": NO_QUORUM}, {"check_quorum": "on"}),
+    "heartbeat_timeout": (
+        {"heartbeat_timeout": "2s", "faults": CRASH}, {"heartbeat_timeout": "200ms"},
+    ),
+    "heartbeat_timeout, twice": (
+        {"heartbeat_timeout": "600ms", "check_quorum": "on", "faults": NO_QUORUM},
+        {"heartbeat_timeout": "200ms"},
+    ),
+    "heartbeat_interval": (
+        {"heartbeat_interval": "800ms", "heartbeat_timeout": "2s", "faults": MISSES_VOTES},
+        {"heartbeat_interval": "100ms"},
+    ),
+    "lease_duration": (
+        {**LEASES, "lease_duration": "2s", "faults": [at("600ms", crash="leader-1")],
+         "requests": 12},
+        {"lease_duration": "100ms"},
+    ),
+    "max_slots": ({"max_slots": 2, "stop_when": "answered"}, {"max_slots": "unbounded"}),
+    "batch_wait": ({"batch_size": 2, "batch_wait": "1500ms"}, {"batch_wait": "1ms"}),
+    "retransmit_timeout": (
+        {"retransmit_timeout": "1s", "faults": [NO_QUORUM[0] | {"duration": "50ms"}]},
+        {"retransmit_timeout": "100ms"},
+    ),
+    "catch_up_interval": (
+        {"catch_up_interval": "2s", "stop_when": "horizon", "faults": [
+            at("0s", crash="leader-0", duration="300ms"),
+            at("250ms", cut=["leader-0", "leader-1"], duration="100ms"),
+        ]},
+        {"catch_up_interval": "100ms"},
+    ),
+    "backoff_max": (
+        {"initial_primaries": "all", "heartbeats": "off", "first_contact": "leader-0",
+         "backoff_min": "2s", "backoff_max": "2s", "request_timeout": "3s",
+         "faults": [at("10ms", crash="leader-1")]},
+        {"backoff_min": "20ms", "backoff_max": "20ms"},
+    ),
+    "peer_timeout": (
+        {"state_machine": "kv", "snapshot_interval": 1, "peer_timeout": "100ms",
+         "faults": LEFT_BEHIND, "stop_when": "horizon"},
+        {"peer_timeout": "1s"},
+    ),
+    "request_timeout": ({"request_timeout": "2s", "faults": CRASH}, {"request_timeout": "50ms"}),
+    "request_timeout_max": (
+        {"request_timeout_max": "4s", "horizon": "6s",
+         "faults": [at(cut=["client-0", "leader-*"], duration="1800ms")]},
+        {"request_timeout_max": "100ms"},
+    ),
+    "drop": ({"drop": 1.0}, {"drop": 0.01}),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_the_setting_is_named_and_the_advice_helps(case):
+    wrong, advice = CASES[case]
+    scenario = PAXOS.replace(**wrong)
+
+    assert named(scenario) == [case.partition(",")[0]]
+    assert simulate(scenario.replace(**advice), seed=1, record="nothing").verdict == "ok"
+
+
+def test_each_of_two_settings_is_named():
+    scenario = PAXOS.replace(heartbeat_timeout="2s", request_timeout="2s", faults=CRASH)
+
+    assert named(scenario) == ["heartbeat_timeout", "request_timeout"]
+
+
+class NeverAnswers(Leader):
+    def answer(self, name):
+        pass
+
+    def _reply(self, name):
+        pass
+
+
+class StaysBack(Leader):
+    def follow(self, primary):
+        if self.name == "leader-1" or primary != self.name:
+            super().follow(primary)
+
+
+LONG = (
+    "heartbeat_timeout", "request_timeout", "retransmit_timeout", "gap_timeout", "backoff_max",
+    "catch_up_interval",
+)  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"heartbeats": "off"},
+        {"max_slots": 1, "stop_when": "answered"},
+        {"client_retries": "off", "requests": 30},
+        {"check_quorum": "on", "faults": CRASH},
+        {"faults": [at(cut=["leader-0", "acceptor-*"])]},
+        {"quorums": "flexible 3 1", "faults": [at(cut=["leader-1", "acceptor-0"])]},
+        {**LEASES, "lease_duration": "2s", "operations": {"write": 1}},
+        dict.fromkeys(LONG, "2s"),
+    ],
+    ids="-".join,
+)
+def test_no_setting_is_blamed_for_a_leader_that_never_answers(keys):
+    assert named(PAXOS.replace(protocol=NeverAnswers, horizon="2500ms", **keys)) == []
+
+
+def test_no_setting_is_blamed_for_a_leader_that_does_not_take_over():
+    assert named(PAXOS.replace(protocol=StaysBack, faults=CRASH, horizon="1200ms")) == []
+
+
+class IgnoresChecks(Acceptor):
+    def on_message(self, sender, message):
+        if not isinstance(message, QuorumCheck):
+            super().on_message(sender, message)
+
+
+def test_acceptors_that_do_not_answer_quorum_checks_are_named():
+    scenario = PAXOS.replace(protocol=IgnoresChecks, horizon="1500ms")
+
+    assert named(scenario.replace(check_quorum="on")) == ["check_quorum"]
+    assert simulate(scenario, seed=1).verdict == "ok"
+
+
+class Answers(Node):
+    def on_request(self, request):
+        self.reply(request, None)
+
+
+class Ignores(Node):
+    def on_request(self, request):
+        pass
+
+
+OWN = Scenario(
+    protocol=Answers, requests=30, max_in_flight=1, request_timeout="50ms", delay="1ms",
+    liveness_deadline="1s", horizon="3s", faults=[at("0s", crash="node-0")],
+)  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("wrong", "advice"),
+    [
+        ({"request_timeout": "2s"}, {"request_timeout": "50ms"}),
+        ({"request_timeout": "4s", "client_retries": "off"}, {"request_timeout": "50ms"}),
+        ({"client_retries": "off", "first_contact": "node-0"}, {"client_retries": "on"}),
+    ],
+)
+def test_settings_of_clients_are_named_with_any_protocol(wrong, advice):
+    assert named(OWN.replace(**wrong)) == list(advice)
+    assert simulate(OWN.replace(**wrong | advice), seed=1).verdict == "ok"
+    assert named(OWN.replace(protocol=Ignores, **wrong | {"first_contact": "node-1"})) == []
