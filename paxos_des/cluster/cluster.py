@@ -228,6 +228,8 @@ class Cluster:
         for machine in self.machines.values():
             machine.break_cycles()
         self.stop_condition.break_cycles()
+        if self.fault_injector is not None:
+            self.fault_injector.break_cycles()
         if self.eventually is not None:
             self.eventually.break_cycles()
         self.network.break_cycles()

@@ -308,6 +308,12 @@ class FaultInjector:
             self._on_request()  # at once, or the run would end
             self.env.call_at(self.env.now, self._ask_again, self._machines[entry.node])
 
+    def break_cycles(self) -> None:
+        """Break reference cycles: see `Cluster.break_cycles`."""
+        if self._asking is not None:
+            self._trace.observers[CompleteEvent].remove(self._on_complete)
+            self._asking = None
+
     def _ask_again(self, machine: Machine) -> None:
         client: Any = machine.node
         if not machine.is_idle:
