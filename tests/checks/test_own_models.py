@@ -17,6 +17,7 @@ from pages import DOCS, blocks
 from shell import assert_refuses, in_process
 
 from paxos_des import UNKNOWN, Node, Scenario, simulate
+from paxos_des.checks.linearizability import search
 from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.errors import ScenarioError
@@ -100,6 +101,69 @@ def test_verdicts_and_counterexamples_are_those_of_brute_force(seeds):
             for place in proof:
                 assert by_brute_force(with_outcomes_of(history, proof - {place}), table), seed
     assert 0.25 < verdicts.count("ok") / len(verdicts) < 0.75
+
+
+@pytest.fixture
+def _only_guesses(monkeypatch):
+    """As for a model with many states, no operation is known to be a read before the search."""
+    monkeypatch.setattr(search, "_TRIES_MAX", 0)
+
+
+@pytest.mark.usefixtures("_only_guesses")
+@pytest.mark.parametrize(
+    "seeds", [range(300), pytest.param(range(300, 3_000), marks=pytest.mark.slow)]
+)
+def test_a_guess_of_which_operations_only_read_changes_no_verdict(seeds):
+    for seed in seeds:
+        chance = random.Random(seed)  # noqa: S311
+        table = random_machine(chance)
+        table[None, "b"] = [(result, None) for result, _ in table[None, "b"]]  # seems to read
+        history = random_history(chance, table)
+
+        found = check_linearizability(history, model_of(table))
+
+        assert found.verdict == ("ok" if by_brute_force(history, table) else "violated"), seed
+
+
+def counter(total, operation):
+    after = None if operation == "reset" else total
+    after = (total or 0) + 1 if operation == "add" else after
+    return after, after
+
+
+def test_many_reads_of_a_counter_at_once_take_few_steps():
+    chance = random.Random(4)  # noqa: S311
+    total, history = None, []
+    for number, end in enumerate(chance.sample(range(1, 61), 60)):
+        operation = chance.choice(["add", "read"])
+        total, result = counter(total, operation)
+        history.append(ClientOperation("client-0", number, operation, 0, end, result))
+
+    assert check_linearizability(history, counter, steps_max=500).verdict == "ok"
+
+
+@pytest.mark.usefixtures("_only_guesses")
+def test_a_wrong_guess_leaves_all_steps_to_the_exact_search():
+    history = [
+        ClientOperation("a", 0, "reset", 0, 9, None),  # changes nothing yet, but is needed later
+        ClientOperation("b", 0, "add", 1, 2, 1),
+        ClientOperation("b", 1, "read", 3, 4, None),
+    ]
+
+    found = check_linearizability(history, counter)
+
+    assert found.verdict == "ok"
+    assert check_linearizability(history, counter, steps_max=found.steps) == found
+
+
+@pytest.mark.usefixtures("_only_guesses")
+def test_an_error_of_the_model_that_only_a_guess_meets_changes_no_verdict():
+    def stack(size, operation):
+        return (1 if operation == "push" else size - 1), None
+
+    history = [ClientOperation("a", 0, "push", 0, 1), ClientOperation("b", 0, "pop", 0, 2)]
+
+    assert check_linearizability(history, stack).verdict == "ok"
 
 
 def in_turn(*calls):

@@ -14,11 +14,16 @@ next states, each is a choice. These rules make the search faster, and lose no s
 - Values that nobody observes are the same value.
 - A configuration fails if one failed that was the same but had used fewer operations with unknown
   outcome.
+
+A user's model may have too many states to tell which operations change nothing. So a shorter search
+comes first, which guesses that. A wrong guess only loses solutions: an order that this search finds
+is right, and nothing else of it counts.
 """
 
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, Literal, NamedTuple
 
@@ -38,6 +43,8 @@ from paxos_des.values import state_key, value_key
 
 _TRIES_MAX = 500
 """How often a user's model is asked before the search, to find operations that only read."""
+_GUESSING_SHARE = 4
+"""The search that guesses may take the steps of the exact one, divided by this."""
 _UNOBSERVED = msgspec.Raw(b"?")
 """A value that no operation observes. Its text is not JSON, so it equals no other value."""
 
@@ -106,6 +113,7 @@ class _Object:
         self._states = [state]
         self._numbers = {state_key(state): 0}
         self._after: dict[tuple[int, int], tuple[int, ...]] = {}
+        self._changing: set[int] = set()  # the kinds that have changed a state so far
         known: dict[tuple[object, bytes, bool], int] = {}
         # A number for each operation. Those that do the same have the same one.
         self.kinds: list[int] = []
@@ -121,6 +129,11 @@ class _Object:
     def after(self, index: int, state: int) -> tuple[int, ...]:
         """Return the states that may follow an operation."""
         return self._after_kind(self.kinds[index], state)
+
+    def seems_to_read(self, index: int, state: int) -> bool:
+        """Whether an operation has its result in a state, and has changed no state so far."""
+        kind = self.kinds[index]
+        return kind not in self._changing and self._after_kind(kind, state) == (state,)
 
     def kinds_of_reads(self) -> set[int]:
         """Return the operations that change no state in which they can have their result, such as a
@@ -138,6 +151,8 @@ class _Object:
         if after is None:
             found = self._step(self._states[state], self._outcomes[kind])
             after = self._after[kind, state] = tuple(dict.fromkeys(map(self._number, found)))
+            if after and after != (state,):
+                self._changing.add(kind)
         return after
 
     def _number(self, state: object) -> int:
@@ -281,6 +296,8 @@ class Search:
     ) -> None:
         found = _object_of(model, actions, operations, hidden)
         self._after = found.after
+        self._seems_to_read = found.seems_to_read
+        self._may_guess = callable(model.kind)
         self._kinds = found.kinds
         self._operations = operations
         # For each completion: its operation, and the open operations that change nothing, and those
@@ -322,7 +339,19 @@ class Search:
                 self._unknown[found.kinds[index]].append(index)
 
     def run(self, steps_max: int) -> SearchResult:
-        """Search with a depth-first strategy, in at most `steps_max` steps."""
+        """Search in at most `steps_max` steps. Those of a guess that fails do not count."""
+        if self._may_guess:
+            with suppress(ScenarioError):  # the exact search may never ask the model the same
+                found = self._search(steps_max // _GUESSING_SHARE, self._guessed_choices)
+                if found.verdict == "ok":
+                    return found
+            self._failed.clear()
+        return self._search(steps_max, self._choices)
+
+    def _search(
+        self, steps_max: int, choices: Callable[[_Configuration], Iterator[_Configuration]]
+    ) -> SearchResult:
+        """Search with a depth-first strategy."""
         path: list[tuple[_Configuration, Iterator[_Configuration]]] = []
         at: _Configuration | None = _Configuration(0, frozenset(), frozenset(), 0)
         steps = furthest = 0
@@ -334,7 +363,7 @@ class Search:
             if at.place == len(self._completed):
                 return SearchResult("ok", steps, at.place)
             furthest = max(furthest, at.place)
-            path.append((at, iter(()) if self._has_failed(at) else self._choices(at)))
+            path.append((at, iter(()) if self._has_failed(at) else choices(at)))
             at = None
             while path and at is None:
                 at = next(path[-1][1], None)
@@ -358,6 +387,13 @@ class Search:
             done -= {self._completed[place]}
             place += 1
         return _Configuration(place, done, used, state, without)
+
+    def _guessed_choices(self, at: _Configuration) -> Iterator[_Configuration]:
+        """Leave no choice while there are operations that seem to change nothing."""
+        waiting = (index for index in self._changes[at.place] if index not in at.done)
+        if reads := [index for index in waiting if self._seems_to_read(index, at.state)]:
+            return iter([_Configuration(at.place, at.done.union(reads), at.used, at.state)])
+        return self._choices(at)
 
     def _choices(self, at: _Configuration) -> Iterator[_Configuration]:
         """Yield the configurations that may follow, the most promising ones first."""
