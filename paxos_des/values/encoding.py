@@ -16,6 +16,11 @@ from paxos_des.values.classes import (
     fields_of,
     is_of_package,
 )
+from paxos_des.values.copies import IS_CONSTANT
+
+_LONG = 4
+"""The elements of a shorter sequence are often made for one message, and not worth keeping."""
+_KEPT_BYTES_MAX = 2**22
 
 
 def to_json(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
@@ -83,8 +88,39 @@ def _write_identity(kind: Any) -> str:
 
 
 def to_table(value: object) -> Any:
-    """Return a message or an event as JSON that begins with its type."""
+    """Return a message or an event as JSON that begins with its type. Parts of it may be encoded
+    already, so it is only good for an encoder.
+    """
     return _TABLES[type(value)](value)
+
+
+class _EncodedElements:
+    """The JSON of elements that cannot change: an entry of a log is sent many times, and encoded
+    once. They are known by `id`, since equal values such as 1 and True may have different JSON.
+    """
+
+    def __init__(self) -> None:
+        self._encoded: dict[int, msgspec.Raw] = {}
+        self._elements: list[object] = []  # kept alive, so that no other object gets the same `id`
+        self._bytes = 0
+
+    def to_json(self, value: Any) -> Any:
+        if type(value) not in (tuple, list) or len(value) < _LONG or type(value[-1]) in SCALARS:
+            return to_json(value)
+        known = self._encoded.get
+        return [known(id(one)) or self._add(one) for one in value]
+
+    def _add(self, element: object) -> Any:
+        if not IS_CONSTANT[type(element)](element):
+            return to_json(element)
+        if self._bytes > _KEPT_BYTES_MAX:
+            self._encoded.clear()
+            self._elements.clear()
+            self._bytes = 0
+        encoded = self._encoded[id(element)] = msgspec.Raw(msgspec.json.encode(to_json(element)))
+        self._elements.append(element)
+        self._bytes += len(encoded) + 64  # or short elements could be millions
+        return encoded
 
 
 def _write_table(kind: Any) -> str:
@@ -107,4 +143,6 @@ def _free_name(field: str) -> str:
 
 
 _IDENTITIES = FunctionsByClass(_write_identity, simple=SIMPLE, to_json=to_json, encodable=encodable)
-_TABLES = FunctionsByClass(_write_table, texts=SIMPLE - {int}, to_json=to_json, has_json=_has_json)
+_TABLES = FunctionsByClass(
+    _write_table, texts=SIMPLE - {int}, to_json=_EncodedElements().to_json, has_json=_has_json
+)
