@@ -1,6 +1,6 @@
 """The acceptor, Paxos's memory (phases 1b and 2b)."""
 
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node
 from paxos_des.paxos.messages import (
     Accept,
@@ -74,7 +74,9 @@ class Acceptor(Node):
         elif type(message) is Renew:
             self._on_renew(sender, message)
         elif type(message) is QuorumCheck:
-            self.send(sender, QuorumAck(message.number))
+            # While another leader has the lease, the sender would only keep clients from it.
+            if self.lease_holder in (None, NOBODY, index_of(sender)):
+                self.send(sender, QuorumAck(message.number))
         elif type(message) is Relayed:
             self.send(message.target, message)
         else:

@@ -12,8 +12,9 @@ Answers bind nobody, and safety does not depend on them. A late one counts for t
 If its own check has failed, the network is slower than the timeout assumes, and the leader waits
 twice as long from then on. Otherwise no primary might ever stay long enough.
 
-A leader may reach a quorum and still be unable to prepare: a leader that it cannot hear holds the
-lease, or has the only snapshot of truncated slots. Then it catches up through an acceptor.
+An acceptor does not answer while another leader has its lease. A leader that cannot hear the holder
+of the lease, or of the only snapshot of truncated slots, cannot learn old slots by phase 1. So it
+catches up through an acceptor.
 """
 
 from collections import deque
@@ -95,7 +96,7 @@ class QuorumChecker:
             leader.primary_ballot = NULL_BALLOT
             set_random_timer(leader, SILENCE, leader.settings.heartbeat_timeout)
         else:
-            self._catch_up()  # the acceptors may have changed
+            self._catch_up()
 
     def _begin(self) -> None:
         if not self.attempts:

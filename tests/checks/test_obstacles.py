@@ -58,6 +58,11 @@ CASES = {  # what is wrong, and a change that the message suggests
          "requests": 12},
         {"lease_duration": "100ms"},
     ),
+    "lease_duration, checked": (
+        {**LEASES, "lease_duration": "2s", "faults": [at("600ms", crash="leader-1")],
+         "requests": 12, "check_quorum": "on"},
+        {"lease_duration": "100ms"},
+    ),
     "max_slots": ({"max_slots": 2, "stop_when": "answered"}, {"max_slots": "unbounded"}),
     "batch_wait": ({"batch_size": 2, "batch_wait": "1500ms"}, {"batch_wait": "1ms"}),
     "retransmit_timeout": (

@@ -160,6 +160,13 @@ def test_a_leader_that_cannot_prepare_catches_up_through_an_acceptor(keys):
     assert run.stats.messages["Relayed"]
 
 
+def test_no_leader_takes_over_from_one_that_renews_its_lease():
+    faults = [cut("leader-0", "leader-1", ways="both")]
+    run = simulate(ON.replace(faults=faults, stop_when="horizon", **LEASES), seed=1)
+
+    assert beliefs(run) == [("leader-0", None)]
+
+
 def test_without_the_key_nothing_new_is_written():
     assert "check_quorum" not in OFF.to_dict()
     assert "QuorumCheck" not in simulate(OFF, seed=1).stats.messages

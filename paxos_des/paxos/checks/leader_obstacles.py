@@ -35,6 +35,7 @@ _TIMERS = {
     "catch-up": ("catch_up_interval_us", "did not ask for what it has missed in time"),
 }
 """By timer: the setting of its time, and what a leader does when it fires."""
+_OLD_LEASE = "an old lease did not end in time"
 
 
 class LeaderObstacles(Obstacles):
@@ -48,6 +49,7 @@ class LeaderObstacles(Obstacles):
         super().__init__(waiting, context)
         self._leaders, self._quorums = context.leaders, quorums
         self._prepared: dict[NodeId, Ballot] = {}
+        self._granted_us: dict[NodeId, int] = {}  # the last lease of each leader
         self._seen: set[type] = set()
         self._in_log: set[tuple[NodeId, int]] = set()
         self._truncated_below = 0
@@ -151,9 +153,18 @@ class LeaderObstacles(Obstacles):
                 f'With check_quorum = "off", {heard[0]} stays primary without a quorum, and its '
                 f'heartbeats keep {able[0]} from taking over: set check_quorum = "on".'
             )
+        return self._of_slow_takeover(stall, able, must_step_down=not down.keys() >= set(led))
+
+    def _of_slow_takeover(
+        self, stall: Stall, able: list[NodeId], *, must_step_down: bool
+    ) -> str | None:
+        it = self._settings
+        ages_us = (stall.due_us - us for name, us in self._granted_us.items() if name not in able)
+        if it["check_quorum"] == "on" and any(0 < us <= it["lease_duration_us"] for us in ages_us):
+            return self._too_long("lease_duration_us", _OLD_LEASE)
         timeout = it["heartbeat_timeout"]
         wait_us = timeout.high_us if isinstance(timeout, Uniform) else median_us(timeout)
-        if it["check_quorum"] == "on" and any(name not in down for name in led):
+        if it["check_quorum"] == "on" and must_step_down:
             wait_us += it["heartbeat_interval_us"] + median_us(timeout)
         if stall.due_us - self._fault_us > wait_us:
             return None
@@ -166,7 +177,7 @@ class LeaderObstacles(Obstacles):
         is_waiting = self._leased_us <= stall.due_us <= self._prepared_us
         may_last = stall.due_us - self._leased_us <= self._settings["lease_duration_us"]
         if is_waiting and may_last:
-            return self._too_long("lease_duration_us", "an old lease did not end in time")
+            return self._too_long("lease_duration_us", _OLD_LEASE)
         return None
 
     def _of_timers(self, stall: Stall, able: list[NodeId]) -> str | None:
@@ -237,7 +248,8 @@ class LeaderObstacles(Obstacles):
         if self._leased_us < inf:
             self._prepared_us = min(self._prepared_us, entry.time_us)
 
-    def _on_granted(self, _: SendEvent) -> None:
+    def _on_granted(self, entry: SendEvent) -> None:
+        self._granted_us |= dict.fromkeys(entry.to, entry.time_us)
         if self._prepared_us == inf:
             self._leased_us = inf
 
