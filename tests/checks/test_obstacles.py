@@ -42,6 +42,10 @@ CASES = {  # what is wrong, and a change that the message suggests
     ),
     "heartbeats, behind": ({"heartbeats": "off", "faults": MISSES_VOTES}, {"heartbeats": "on"}),
     "check_quorum": ({"faults": NO_QUORUM}, {"check_quorum": "on"}),
+    "check_quorum, deaf rival": (
+        {"initial_primaries": ["leader-0"], "faults": [at("0s", cut=["*", "leader-1"])]},
+        {"check_quorum": "on"},
+    ),
     "heartbeat_timeout": (
         {"heartbeat_timeout": "2s", "faults": CRASH}, {"heartbeat_timeout": "200ms"},
     ),

@@ -63,6 +63,7 @@ class LeaderObstacles(Obstacles):
         """Forget what has happened before the last fault."""
         beliefs = self._waiting.beliefs
         self._led_us = {name: self._fault_us for name in beliefs if beliefs[name] == name}
+        self._left_us: dict[NodeId, int] = {}  # when a primary has given way, if it is not back
         self._asked: dict[NodeId, tuple[int, str]] = {}  # to catch up: when first, by which timer
         self._leased_us: float = inf  # the first refusal because of a lease that is not renewed
         self._prepared_us: float = inf  # the end of the next phase 1
@@ -134,7 +135,12 @@ class LeaderObstacles(Obstacles):
                 'With check_quorum = "on", acceptors have to answer QuorumCheck, and these do '
                 'not: pass it to Acceptor.on_message, or set check_quorum = "off".'
             )
-        led = [name for name, at_us in self._led_us.items() if at_us <= stall.due_us]
+        led = [
+            name
+            for name, at_us in self._led_us.items()
+            if at_us <= stall.due_us
+            and self._left_us.get(name, inf) > stall.due_us - self._deadline_us // 2
+        ]
         if any(name in able or self._can_go_on(name) for name in led):
             return None
         heard = [
@@ -153,7 +159,9 @@ class LeaderObstacles(Obstacles):
                 f'With check_quorum = "off", {heard[0]} stays primary without a quorum, and its '
                 f'heartbeats keep {able[0]} from taking over: set check_quorum = "on".'
             )
-        return self._of_slow_takeover(stall, able, must_step_down=not down.keys() >= set(led))
+        return self._of_slow_takeover(
+            stall, able, must_step_down=bool(self._led_us.keys() - set(down) - set(able))
+        )
 
     def _of_slow_takeover(
         self, stall: Stall, able: list[NodeId], *, must_step_down: bool
@@ -233,6 +241,9 @@ class LeaderObstacles(Obstacles):
     def _on_primary(self, entry: PrimaryEvent) -> None:
         if entry.primary == entry.node:
             self._led_us.setdefault(entry.node, entry.time_us)
+            self._left_us.pop(entry.node, None)
+        elif entry.node in self._led_us:
+            self._left_us.setdefault(entry.node, entry.time_us)
 
     def _on_seen(self, entry: SendEvent) -> None:
         self._seen.add(type(entry.message))
