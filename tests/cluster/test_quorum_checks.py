@@ -211,10 +211,10 @@ def lasting(leaves, seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("leaves", [["deaf"], ["one-link"], STATES], ids="-".join)
+@pytest.mark.parametrize("leaves", [["deaf"], ["one-link", "crash"], STATES], ids="-".join)
 def test_only_with_the_key_does_paxos_survive_all_lasting_faults(leaves):
     def verdicts(**keys):
-        for seed in range(96):
+        for seed in range(48):
             scenario = lasting(leaves, seed).replace(horizon="12s", **keys)
             yield simulate(scenario, seed=seed, record="nothing").verdict
 

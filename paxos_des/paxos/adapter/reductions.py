@@ -73,6 +73,7 @@ REDUCTIONS = Reductions(
         {"snapshot_interval": "never"},
         NO_STATE_MACHINE | {"reads": "log", "snapshot_interval": "never"},
         {"batch_size": 1},
+        {"check_quorum": "off"},
         {"heartbeats": "off"},
         {"failed_acceptors": 0},
         {"failed_leaders": 0},
