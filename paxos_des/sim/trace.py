@@ -191,11 +191,13 @@ def _to_json(event: TraceEvent) -> TraceEvent:
     if type(event) is SendEvent:
         message = to_table(event.message)
         return SendEvent(event.index, event.time_us, event.node, event.to, message, event.delays_us)
+    if _USERS_OWN.isdisjoint(event.__struct_fields__):
+        return event
     found = {
         name: (to_table if name in ("message", "what") else to_json)(getattr(event, name))
         for name in _USERS_OWN.intersection(event.__struct_fields__)
     }
-    return msgspec.structs.replace(event, **found) if found else event
+    return msgspec.structs.replace(event, **found)
 
 
 def _added_to_json(event: TraceEvent) -> TraceEvent:

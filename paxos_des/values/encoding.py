@@ -3,6 +3,7 @@
 # ruff: noqa: ANN401 - data of any protocol
 
 from collections import deque
+from collections.abc import Iterable
 from enum import Enum
 from typing import Any
 
@@ -30,6 +31,8 @@ def to_json(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
     kind: Any = type(value)
     if kind in SCALARS:
         return value if kind is not int or value in INTEGERS else str(value)
+    if kind is tuple:  # the most common case; subclasses follow
+        return list(map(to_json, value))
     names, _ = fields_of(kind)
     if names is not None:
         if isinstance(value, msgspec.Struct) and _has_json(value):
@@ -100,25 +103,29 @@ class _EncodedElements:
     """
 
     def __init__(self) -> None:
-        self._encoded: dict[int, msgspec.Raw] = {}
-        self._elements: list[object] = []  # kept alive, so that no other object gets the same `id`
+        # An element is kept alive beside its JSON, so that no other object gets the same `id`.
+        self._known: dict[int, tuple[msgspec.Raw, object]] = {}
         self._bytes = 0
 
     def to_json(self, value: Any) -> Any:
-        if type(value) not in (tuple, list) or len(value) < _LONG or type(value[-1]) in SCALARS:
+        if type(value) is not tuple and type(value) is not list:
             return to_json(value)
-        known = self._encoded.get
-        return [known(id(one)) or self._add(one) for one in value]
+        if len(value) < _LONG or type(value[-1]) in SCALARS:
+            return list(map(to_json, value))
+        return self._of_elements(value)
+
+    def _of_elements(self, elements: Iterable[object]) -> list[Any]:
+        find = self._known.get
+        return [known[0] if (known := find(id(one))) else self._add(one) for one in elements]
 
     def _add(self, element: object) -> Any:
         if not IS_CONSTANT[type(element)](element):
             return to_json(element)
         if self._bytes > _KEPT_BYTES_MAX:
-            self._encoded.clear()
-            self._elements.clear()
+            self._known.clear()
             self._bytes = 0
-        encoded = self._encoded[id(element)] = msgspec.Raw(msgspec.json.encode(to_json(element)))
-        self._elements.append(element)
+        encoded = msgspec.Raw(msgspec.json.encode(to_json(element)))
+        self._known[id(element)] = encoded, element
         self._bytes += len(encoded) + 64  # or short elements could be millions
         return encoded
 
@@ -128,7 +135,8 @@ def _write_table(kind: Any) -> str:
     if names is None:
         return f"{{'type': {kind.__name__!r}, 'value': to_json(it)}}"
     items = [
-        f"{_free_name(name)!r}: it.{name} if type(it.{name}) in texts else to_json(it.{name})"
+        f"{_free_name(name)!r}: part if (kind := type(part := it.{name})) in texts or kind is int "
+        f"and {INTEGERS.start} <= part < {INTEGERS.stop} else to_json(part)"
         for name in names
     ]
     table = "{" + ", ".join((f"'type': {kind.__name__!r}", *items)) + "}"

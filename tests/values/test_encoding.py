@@ -10,8 +10,8 @@ from paxos_des.values import encoding
 from paxos_des.values.encoding import to_json, to_table
 
 
-def assert_same_json(elements):
-    message = Box(elements)
+def assert_same_json(content):
+    message = Box(content)
 
     found = msgspec.json.encode(to_table(message))
 
@@ -24,6 +24,11 @@ def test_elements_of_all_kinds_have_the_same_json_each_time(sequence):
 
     for _ in range(2):
         assert_same_json(sequence(elements))
+
+
+def test_a_field_has_the_same_json_as_elsewhere():
+    for field in (*DIFFERENT, -(2**63) - 1, -(2**63), 2**64 - 1, 2**64):
+        assert_same_json(field)
 
 
 def test_equal_elements_keep_their_own_json():
