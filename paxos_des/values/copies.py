@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from copy import copy, deepcopy
 from enum import Enum
 from functools import cached_property
+from operator import is_
 from typing import Any
 
 import msgspec
@@ -27,6 +28,9 @@ _CONSTANTS: dict[int, object] = {}
 """By `id`, parts of values that cannot change: an entry of a log is sent many times, and examined
 once. They are kept alive here, so that no other object gets the same `id`."""
 _CONSTANTS_MAX = 2**12
+_LONG = 64
+_LAST_LONG: list[tuple[object, ...]] = [()]
+"""The last long tuple that cannot change. The next one is often the same log, with more entries."""
 
 
 def _are_constant(parts: Iterable[object]) -> bool:
@@ -42,12 +46,22 @@ def _are_constant(parts: Iterable[object]) -> bool:
     return True
 
 
+def _is_long_constant(parts: tuple[object, ...]) -> bool:
+    known = _LAST_LONG[0]
+    if not _are_constant(parts[len(known) :] if all(map(is_, parts, known)) else parts):
+        return False
+    _LAST_LONG[0] = parts
+    return True
+
+
 def _write_test(kind: Any) -> str:
     if issubclass(kind, msgspec.Struct) and is_of_package(kind) and kind.__struct_config__.frozen:
         CONSTANT_STRUCTS.add(kind)
     if kind in CONSTANT_STRUCTS or kind in SCALARS or issubclass(kind, Enum):
         return "True"
-    if kind in (tuple, frozenset):
+    if kind is tuple:
+        return f"are_constant(it) if len(it) < {_LONG} else is_long_constant(it)"
+    if kind is frozenset:
         return "are_constant(it)"
     names, is_frozen = fields_of(kind)
     attributes = (one for base in kind.__mro__ for one in vars(base).values())
@@ -60,7 +74,9 @@ def _write_test(kind: Any) -> str:
     return " and ".join(tests) or "True"
 
 
-IS_CONSTANT = FunctionsByClass(_write_test, scalars=SCALARS, are_constant=_are_constant)
+IS_CONSTANT = FunctionsByClass(
+    _write_test, scalars=SCALARS, are_constant=_are_constant, is_long_constant=_is_long_constant
+)
 """For a class: the function that returns whether no part of an object can change."""
 
 

@@ -151,3 +151,15 @@ def test_attributes_beside_the_fields_are_copied():
 def test_a_type_that_cannot_be_kept_is_refused(content):
     with pytest.raises(TypeError, match=r"^send\.content: expected None, a bool"):
         copy_of(Frozen(content), "send")
+
+
+@pytest.mark.parametrize("place", [0, 50, 99, 100])
+def test_a_long_tuple_that_is_equal_to_a_constant_one_is_copied_if_it_can_change(place):
+    log = tuple(frozenset({number}) for number in range(101))
+    other = (*log[:place], {place}, *log[place + 1 :])
+    start = log[:100]
+
+    assert copy_of(start) is start
+    for _ in range(2):
+        assert copy_of(other)[place] is not other[place]
+    assert copy_of(log) is log
