@@ -11,6 +11,7 @@ from paxos_des.runtime.own_methods import uses_name
 
 SHORT_US = 10_000_000
 """A timer that is shorter may be longer than the run; a longer one is a mistake then."""
+_CONTAINERS = (list, dict, set, bytearray, deque)
 
 
 def refuse_argument(where: str, expected: str, found: object) -> NoReturn:
@@ -35,19 +36,20 @@ def refuse_shared_state(kind: type[Node]) -> None:
     """Explain attributes of a class that all of its nodes would share."""
     for one in kind.__mro__[: kind.__mro__.index(Node)]:
         for name, value in vars(one).items():
-            is_setting = name.startswith("__") or name in (
-                "invariants",
-                "operations",
-                "timer_loops",
-            )
-            is_setting |= name == "params" and isinstance(value, dict)
-            is_setting |= name == "eventually" and not uses_name(kind, name)
-            if isinstance(value, (list, dict, set, bytearray, deque)) and not is_setting:
+            if isinstance(value, _CONTAINERS) and not _is_setting(kind, name, value):
                 message = (
                     f"{kind.__name__}.{name}: expected attributes that belong to one node, got a "
                     f"{type(value).__name__} that all nodes share: create it in on_start"
                 )
                 raise TypeError(message)
+
+
+def _is_setting(kind: type[Node], name: str, value: object) -> bool:
+    if name == "params":
+        return isinstance(value, dict)
+    if name == "eventually":
+        return not uses_name(kind, name)
+    return name.startswith("__") or name in ("invariants", "operations", "timer_loops")
 
 
 def refuse_wrong_time(timer: object, low_us: int, high_us: int, horizon_us: int) -> None:

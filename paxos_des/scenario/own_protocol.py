@@ -9,7 +9,7 @@ import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout, suppress
-from functools import reduce
+from functools import lru_cache, reduce
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
 from inspect import getattr_static, isfunction, signature
@@ -118,10 +118,16 @@ def class_names(protocol: str) -> dict[str, str]:
     """
     if ":" not in protocol:
         return {}
-    parts = _CLASS_END.sub("\\1\0", protocol).split("\0") if _GROUP.match(protocol) else []
-    if not parts or (len(parts) == 1 and os.path.isfile(file_named(_place_of(protocol)))):  # noqa: PTH113 - never raises
+    groups = _groups_in(protocol)
+    if not groups or (len(groups) == 1 and os.path.isfile(file_named(_place_of(protocol)))):  # noqa: PTH113 - never raises
         return {ONLY_GROUP: protocol.strip()}
-    return {group: name.strip() for group, _, name in (part.partition("=") for part in parts)}
+    return dict(groups)
+
+
+@lru_cache(maxsize=256)  # each run asks about ten times
+def _groups_in(protocol: str) -> tuple[tuple[str, str], ...]:
+    parts = _CLASS_END.sub("\\1\0", protocol).split("\0") if _GROUP.match(protocol) else []
+    return tuple((group, name.strip()) for group, _, name in (one.partition("=") for one in parts))
 
 
 def _place_of(name: str) -> str:

@@ -26,6 +26,7 @@ Hashes = dict[str, str | None]
 """The hashes of files; None if it is not known which content is in use."""
 
 
+@cache  # each variant of a scenario asks for all modules
 def is_installed(file: str) -> bool:
     """Whether a file is part of Python, of an installed package, or of this package."""
     folders = (f"{os.sep}{name}-packages{os.sep}" for name in ("site", "dist"))
