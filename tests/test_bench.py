@@ -28,7 +28,7 @@ def test_the_quick_form_prints_every_row(
     rows: list[dict[str, Any]] = json.loads(path.read_text(encoding="utf-8"))[1:]
     measured = [row for row in rows if row["row"] != "growth"]
     assert code == 0
-    assert len(measured) == 8 + bool(find_spec("musil"))
+    assert len(measured) == 10 + 2 * bool(find_spec("musil"))
     assert any(line.startswith("| start, and") for line in lines)
     for row in measured:
         assert any(line.startswith(f"| {row['row']} |") for line in lines), row

@@ -7,7 +7,7 @@ from importlib.metadata import version
 from importlib.util import find_spec
 from typing import Literal
 
-from experiments.bench import plain_simpy, work
+from experiments.bench import plain_simpy, short_run, work
 from experiments.bench.commands import COMMANDS
 from experiments.bench.measure import Sample, Spread, Work, beside_bare
 from experiments.bench.ring import ring_on_musil, ring_on_paxos_des
@@ -83,7 +83,7 @@ class Row:
 
 
 def rows_of(sizes: Sizes) -> tuple[Row, ...]:
-    return (*_plain_rows(sizes), *_own_rows(sizes))
+    return (*_plain_rows(sizes), *_own_rows(sizes), *_short_rows(sizes))
 
 
 def _plain_rows(sizes: Sizes) -> Iterator[Row]:
@@ -134,3 +134,19 @@ def _own_rows(sizes: Sizes) -> Iterator[Row]:
         reading="cost",
         sample=partial(beside_bare, partial(work.duels, sizes.seeds), timeouts=sizes.timeouts),
     )
+
+
+def _short_rows(sizes: Sizes) -> Iterator[Row]:
+    works = {
+        "paxos_des: checks and digest": short_run.short_runs_on_paxos_des,
+        "stock SimPy": short_run.short_runs_on_simpy,
+    }
+    if find_spec("musil"):
+        works[f"musil {version('musil')}"] = short_run.short_runs_on_musil
+    for name, measured in works.items():
+        yield Row(
+            name=f"a short run of an own protocol, on {name}",
+            unit="runs",
+            reading="cost",
+            sample=partial(beside_bare, partial(measured, sizes.seeds), timeouts=sizes.timeouts),
+        )
