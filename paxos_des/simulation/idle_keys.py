@@ -13,6 +13,7 @@ from paxos_des.protocol.definition import KeyNeed
 from paxos_des.protocol.nodes_needed import declared_count
 from paxos_des.protocol.partitions import Link
 from paxos_des.runtime.messages import Request
+from paxos_des.runtime.own_methods import eventually_of
 from paxos_des.scenario.faults import NEEDS_DISK
 from paxos_des.scenario.rules import LinkRule
 from paxos_des.scenario.scenario import Scenario
@@ -80,6 +81,9 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
     yield from _doubts_about_nodes_needed(it)
     yield from _doubts_about_eventually(it) if it.definition.eventually else ()
+    if not it.definition.kinds and it.definition.conversion in ("added", "needed"):
+        why = "a function makes the node (give the protocol its class instead)"
+        yield Doubt("eventually of a role", why, _knows_eventually)
     for key in asked.keys & {"fsync"}:  # clients store their requests
         rest = " on the nodes" if it.total_requests else ""
         yield Doubt(key, NOTHING_STORED, partial(has_stored, it.roles.servers), rest)
@@ -219,6 +223,11 @@ def _is_bounded(cluster: Cluster) -> bool:
 
 def _has_judged(cluster: Cluster) -> bool:
     return cluster.eventually is None or cluster.eventually.has_judged
+
+
+def _knows_eventually(cluster: Cluster) -> bool:
+    known = set(cluster.scenario.definition.eventually)
+    return all(known.issuperset(eventually_of(type(one.node))) for one in cluster.machines.values())
 
 
 def _has_sent(cluster: Cluster) -> bool:

@@ -16,6 +16,8 @@ from paxos_des.explore import explore
 from paxos_des.failure import Failure
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.scenario.protocols import registered
 from paxos_des.shrink.shrink import shrink
 from paxos_des.sweep import sweep
 from paxos_des.testing import LiveCluster, UntestedWarning, assert_safe, runs, scenarios
@@ -330,6 +332,14 @@ def test_a_core_of_one_node_gets_a_warning():
 
     with pytest.warns(UntestedWarning, match="eventually has no effect beyond a single node"):
         simulate(Scenario.named("lasting").replace(protocol=alone, requests=1))
+
+
+def test_a_role_that_a_function_makes_gets_a_warning():
+    kind = having(never, base=Leader)
+    made = MULTI_PAXOS.replace("made", leader=lambda *given: kind(*given))  # noqa: PLW0108
+
+    with registered(made), pytest.warns(UntestedWarning, match="eventually of a role has no"):
+        simulate(Scenario(protocol="made", **SMALL))
 
 
 def test_the_deadline_has_an_effect_without_requests():
