@@ -168,7 +168,9 @@ class CommonKeys:
     grace_period_us: DurationOrZero = 0
     """Time for which the run continues after the condition of `stop_when` holds."""
     liveness_deadline_us: Duration | None = None
-    """Time after the last fault within which all requests must be answered."""
+    """Time after the last fault within which all requests must be answered. The functions of
+    `Node.eventually` have as long after the last fault and the last answer.
+    """
     stop_when: Literal["answered", "learned", "horizon"] = "answered"
     """What ends the run: all requests `answered`, all values `learned`, or only the `horizon`."""
 

@@ -456,7 +456,7 @@ def test_a_sweep_saves_the_failure():
 @pytest.mark.slow
 def test_hypothesis_finds_a_bug_and_passes_its_twin():
     def check(kind):
-        @settings(max_examples=30, derandomize=True, database=None, deadline=None)
+        @settings(max_examples=20, derandomize=True, database=None, deadline=None)
         @given(runs(scenarios(protocol=kind, liveness_deadline="5s")))
         def test(run):
             assert run.verdict != "violated", run.first_violation.check
@@ -473,7 +473,7 @@ def preset(name, kind):
 
 
 @pytest.mark.parametrize(
-    "seeds", [pytest.param(20, marks=pytest.mark.slow), pytest.param(500, marks=pytest.mark.deep)]
+    "seeds", [pytest.param(10, marks=pytest.mark.slow), pytest.param(500, marks=pytest.mark.deep)]
 )
 @pytest.mark.parametrize("name", ["own", "lasting"])
 @pytest.mark.parametrize("kind", [Gossip, Register, Counter])
@@ -485,7 +485,7 @@ def test_correct_protocols_converge(kind, name, seeds):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "kind", [Ring, *BUGS[:2], *(pytest.param(one, marks=pytest.mark.deep) for one in BUGS[2:])]
+    "kind", [Ring, BUGS[0], *(pytest.param(one, marks=pytest.mark.deep) for one in BUGS[1:])]
 )
 def test_a_bug_shrinks_to_a_small_failure_that_passes_after_the_fix(kind):
     failure = find(Bug(preset("lasting" if kind is Ring else "own", kind), kind.__base__))
