@@ -144,6 +144,8 @@ class EventuallyWatch:
 
     def _look(self) -> None:
         """Call the functions between events, in the process of a node, which the guard watches."""
+        if self._env.now >= self._due_us:
+            self._cores = None  # a user's process may have cut a link, which adds no event
         for core in self._find_cores()[:1]:
             self._cluster.machines[core[0]].handle(partial(self._call_functions, is_event=False))
 

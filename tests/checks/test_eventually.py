@@ -8,6 +8,7 @@ import pytest
 from converging import BUGS, Counter, Gossip, Register, Ring, TellsOnce, converged
 from fixes import Bug, assert_needs_its_bug, find
 from hypothesis import given, settings
+from hypothesis.stateful import run_state_machine_as_test
 from shell import ROOT, assert_refuses, in_process
 
 from paxos_des import Node, Program, Scenario, simulate
@@ -20,7 +21,14 @@ from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.scenario.protocols import registered
 from paxos_des.shrink.shrink import shrink
 from paxos_des.sweep import sweep
-from paxos_des.testing import LiveCluster, UntestedWarning, assert_safe, runs, scenarios
+from paxos_des.testing import (
+    ClusterMachine,
+    LiveCluster,
+    UntestedWarning,
+    assert_safe,
+    runs,
+    scenarios,
+)
 
 FILE = ROOT / "tests" / "converging.py"
 SMALL = {"clients": 1, "requests": 1, "delay": "1ms", "liveness_deadline": "1s", "horizon": "5s"}
@@ -205,6 +213,17 @@ def test_either_end_of_a_cut_link_may_be_left_out(name):
 
     faults = [{"at": "0s", "cut": ["node-0", "node-1"]}]
     assert run_of(having(has_leader), faults=faults).verdict == "ok"
+
+
+def test_a_node_that_a_users_process_cuts_off_is_left_out():
+    def cut(network):
+        for name in ("node-0", "node-2"):
+            network.set_faults(name, "node-1", is_cut=True)
+
+    def extend(cluster):
+        cluster.env.call_at(500, cut, cluster.network)
+
+    assert simulate(Scenario(protocol=Gossip, **SMALL), schedule=(), extend=extend).verdict == "ok"
 
 
 def test_it_is_unknown_if_too_few_nodes_are_left():
@@ -427,6 +446,18 @@ def test_a_live_cluster_judges_it_when_asked(kind, checks):
     assert [one.check for one in cluster.judge()] == checks
     assert [one.check for one in cluster.to_run().violations] == checks
     assert_safe(cluster.to_run())
+
+
+@pytest.mark.slow
+def test_a_state_machine_warns_of_a_violation():
+    class Machine(ClusterMachine):
+        scenario = Scenario(protocol=having(never), **SMALL | {"liveness_deadline": "1ms"})
+
+    few = settings(max_examples=10, stateful_step_count=5, derandomize=True, database=None)
+    with pytest.warns(UntestedWarning) as caught:
+        run_state_machine_as_test(Machine, settings=few)
+
+    assert any("passes, but never is violated" in str(one.message) for one in caught)
 
 
 def test_shrinking_keeps_the_requests_that_a_function_counts():
