@@ -143,7 +143,13 @@ FUZZ = LazyCommand(
     "Try many schedules of a scenario, and shrink each distinct failure.",
     [
         options.SCENARIO,
-        Option(["--seeds"], type=options.seeds, required=True, metavar="A:B", help=_SEEDS),
+        Option(["--seeds"], type=options.seeds, metavar="A:B", help=_SEEDS),
+        Option(
+            ["--max-seconds"],
+            type=options.seconds,
+            metavar="S",
+            help="Stop after S seconds. Without --seeds, go on until then.",
+        ),
         PROTOCOL,
         Option(
             ["--strategy"], default="coverage-guided", metavar="NAME", help="How to pick schedules."
@@ -159,6 +165,7 @@ FUZZ = LazyCommand(
             metavar="K",
             help="Stop after K distinct failures.",
         ),
+        Option(["--no-shrink"], is_flag=True, help="Save failures as they are found."),
         PLUGIN,
     ],
     example="paxos-des fuzz duel --protocol accept-below-promise --seeds 0:1000 --out found",

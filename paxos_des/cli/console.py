@@ -163,6 +163,10 @@ def rate(number: float, seconds: float) -> str:
     return f"{per_second:,.0f}" if per_second >= 10 else f"{per_second:.2g}"  # noqa: PLR2004
 
 
+def _done_of(done: int, total: int | None) -> str:
+    return f"{done:,}" if total is None else f"{done:,} of {total:,}"
+
+
 class Progress:
     """Tells on standard error how far a command is: every half minute, if that is no terminal."""
 
@@ -171,15 +175,15 @@ class Progress:
         self._began_s = self._told_s = time.monotonic()
         self._done_before: int | None = None
 
-    def show(self, done: int, total: int, words: str) -> None:
-        """Show how much is done, how much there is to do, and what else to say."""
+    def show(self, done: int, total: int | None, words: str) -> None:
+        """Show how much is done, how much there is to do if that is known, and what else to say."""
         now_s = time.monotonic()
         if self._done_before is None:  # what was done before counts for no rate
             self._done_before = done
         if now_s - self._told_s >= TELL_EVERY_S:
             self._told_s = now_s
             speed = rate(done - self._done_before, now_s - self._began_s)
-            self.tell(f"{words}, {speed} {self._unit}/s, {done:,} of {total:,}")
+            self.tell(f"{words}, {speed} {self._unit}/s, {_done_of(done, total)}")
 
     def tell(self, text: str) -> None:
         """Write a line that stays."""
@@ -211,12 +215,12 @@ def progress(unit: str) -> Iterator[Progress]:
     )
 
     class AtTerminal(Progress):
-        def show(self, done: int, total: int, words: str) -> None:
+        def show(self, done: int, total: int | None, words: str) -> None:
             if not line.tasks:  # what was done before counts for no rate
                 line.add_task("", total=total, completed=done)
             (task,) = line.tasks
             speed = "" if task.speed is None else f", {rate(task.speed, 1)} {unit}/s"
-            text = f"{words}{speed}, {done:,} of {total:,}"
+            text = f"{words}{speed}, {_done_of(done, total)}"
             line.update(task.id, completed=done, total=total, description=text, refresh=True)
 
         def tell(self, text: str) -> None:

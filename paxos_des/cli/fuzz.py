@@ -1,6 +1,7 @@
 """`paxos-des fuzz`: try many schedules of a scenario."""
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -8,6 +9,7 @@ from paxos_des import __version__
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.console import (
     EXIT_CODES,
+    Progress,
     Row,
     print_command,
     print_json,
@@ -24,6 +26,7 @@ from paxos_des.cli.files import (
     scenario_of,
     words_of_scenario,
 )
+from paxos_des.errors import InputError
 from paxos_des.failure.shell_commands import file_command, shell_command
 from paxos_des.failure.tokens import token_of
 from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
@@ -39,12 +42,17 @@ OVERRIDES_SHOWN = 12
 """Overrides of a failure that are printed; its file has all."""
 UNSEEN_MAX = 0.1
 """If a new behaviour is more likely than this, more seeds are worth their time."""
+_ENDS = {
+    "max-seconds": "the time of --max-seconds is up",
+    "interrupted": "it was interrupted",
+    "gap": "in the last of them: {gap}",
+}
 
 
 def fuzz(  # noqa: PLR0913 - one for each option
     *,
     scenario: str | None,
-    seeds: range,
+    seeds: range | None,
     protocol: str | None,
     strategy: str,
     checks: Sequence[str],
@@ -53,36 +61,48 @@ def fuzz(  # noqa: PLR0913 - one for each option
     dask: str | None,
     out: Path | None,
     max_failures: int | None,
+    max_seconds: float | None,
+    no_shrink: bool,
     as_json: bool,
 ) -> int:
+    if seeds is None and max_seconds is None:
+        message = "missing option --seeds. Try 'paxos-des fuzz --help', or add --max-seconds S"
+        raise InputError(message)
     wanted = scenario_of(scenario, settings, protocol)
     out = results_folder(out)
-    with progress("schedules") as line, requested_executor(dask, jobs, line.tell) as executor:
-
-        def on_progress(now: FuzzProgress) -> None:
-            shrinking = " (shrinking)" if now.is_shrinking else ""
-            words = f"{pluralize(now.failures, 'failure')}{shrinking}"
-            line.show(now.schedules, len(seeds), words)
-
-        report = fuzz_scenario(
-            wanted,
-            seeds,
-            strategy=strategy,
-            checks=tuple(checks) or CHECKS,
-            jobs=jobs if executor is None else count_workers(executor),
-            executor=executor,
-            max_failures=max_failures,
-            folder=out,
-            save=save_with_test,
-            on_progress=on_progress,
-            tell=line.tell,
-        )
     words = words_of_scenario(scenario, settings, protocol, wanted)
-    if as_json:
-        print_json(_document(report, out, words))
-    else:
-        _write(report, out, words)
+    reports: list[FuzzReport] = []  # one, also after Ctrl-C
+    try:
+        with progress("schedules") as line, requested_executor(dask, jobs, line.tell) as executor:
+            report = fuzz_scenario(
+                wanted,
+                seeds,
+                strategy=strategy,
+                checks=tuple(checks) or CHECKS,
+                jobs=jobs if executor is None else count_workers(executor),
+                executor=executor,
+                max_failures=max_failures,
+                max_seconds=max_seconds,
+                shrink=not no_shrink,
+                folder=out,
+                save=save_with_test,
+                on_progress=partial(_show_progress, line, len(seeds) if seeds else None),
+                tell=line.tell,
+                on_interrupt=reports.append,
+            )
+            reports.append(report)
+    finally:
+        for one in reports:
+            if as_json:
+                print_json(_document(one, out, words))
+            else:
+                _write(one, out, words)
     return EXIT_CODES[report.verdict]
+
+
+def _show_progress(line: Progress, total: int | None, now: FuzzProgress) -> None:
+    shrinking = " (shrinking)" if now.is_shrinking else ""
+    line.show(now.schedules, total, f"{pluralize(now.failures, 'failure')}{shrinking}")
 
 
 def _write(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> None:
@@ -105,7 +125,7 @@ def _write(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> Non
             print_command("To share it in one line", f"paxos-des replay {token}")
     if report.bugs and folder is None:
         print_text("", "The failures are not saved. To save them, add --out DIR.")
-    if not report.violated:
+    if report.schedules and not report.violated:
         print_text("", "What this says about other schedules:")
         print_table([("-", sentence) for sentence in _confidence(report)])
 
@@ -119,11 +139,15 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     done, asked = report.schedules, len(report.seeds)
     ok = done - report.violated - report.unknown
     early = f" of {asked:,}" if done < asked else ""
-    early += ", stopped at the last failure" if early and report.gap is None else ""
+    early += (
+        ", stopped at the last failure"
+        if early and report.ended in ("max-failures", "runaway")
+        else ""
+    )
     verdicts = f"{ok:,} ok, {report.violated:,} violated, {report.unknown:,} unknown"
     yield "schedules", f"{done:,}{early}: {verdicts}"
-    if report.gap is not None:
-        yield "ended", f"in the last of them: {report.gap}"
+    if report.ended in _ENDS:
+        yield "ended", _ENDS[report.ended].format(gap=report.gap)
     for check, seeds in report.undecided.items():
         runs = f"{pluralize(len(seeds), 'schedule')}, first with seed {seeds[0]}"
         why = why_unknown(check, report.scenario)
@@ -151,7 +175,8 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
     if report.not_shrunk:
         left = ", ".join(f"{count:,} of {check}" for check, count in report.not_shrunk.items())
-        yield "not shrunk", f"{left}: earlier ones were all the same"
+        end = ", or the search had ended" if report.ended in _ENDS else ""
+        yield "not shrunk", f"{left}: earlier ones were all the same{end}"
     if report.not_reproduced:
         failures = pluralize(len(report.not_reproduced), "failure")
         seed, reason = next(iter(report.not_reproduced.items()))
@@ -209,7 +234,9 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
     if faults:
         yield "faults", f"{len(faults):,} of the scenario"
         yield from (("", f"- {fault}") for fault in faults[:OVERRIDES_SHOWN])
-    yield "schedule", f"{overrides}, {bug.report.before:,} before shrinking{core}{more}"
+    is_as_found = bug.report.is_unfinished and failure.original is None
+    before = "as found" if is_as_found else f"{bug.report.before:,} before shrinking"
+    yield "schedule", f"{overrides}, {before}{core}{more}"
     yield from (("", f"- {override}") for override in schedule[:OVERRIDES_SHOWN])
     if len(failure.schedule) > OVERRIDES_SHOWN:
         yield "", f"- and {len(failure.schedule) - OVERRIDES_SHOWN:,} more"
@@ -261,6 +288,7 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "never_ran": report.never_ran,
         "errors": report.errors,
         "gap": report.gap,
+        "ended": report.ended,
         "behaviours": report.behaviours,
         "behaviours_once": report.once,
         "failures": [

@@ -4,6 +4,8 @@ Click turns the ValueError of a type into an error message that starts with the 
 """
 
 from collections.abc import Callable
+from contextlib import suppress
+from math import inf
 from pathlib import Path
 from textwrap import wrap
 
@@ -30,6 +32,14 @@ def count(text: str) -> int:
         message = f"expected an integer from 1, got {short_repr(text)}"
         raise ValueError(message)
     return int(text)
+
+
+def seconds(text: str) -> float:
+    with suppress(ValueError):
+        if 0 < float(text) < inf:
+            return float(text)
+    message = f"expected a number of seconds above 0, got {short_repr(text)}"
+    raise ValueError(message)
 
 
 def seeds(text: str) -> range:

@@ -9,26 +9,28 @@ interrupted and continued. `coverage-guided` learns within rounds of seeds, so i
 rounds.
 """
 
+import sys
 import time
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Collection, Generator
 from concurrent.futures import Executor, Future
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field
+from math import inf
+from numbers import Real
 from pathlib import Path
 
 import msgspec
-import numpy as np
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, current_checks, make_check_suite
-from paxos_des.errors import InputError, NotSimulatedError, mismatch
+from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
 from paxos_des.failure import Failure, check_size
+from paxos_des.fuzz.counts import count_chunks
 from paxos_des.fuzz.journal import Journal
 from paxos_des.fuzz.report import Bug, FuzzProgress, FuzzReport
 from paxos_des.fuzz.strategies import DEFAULT, STRATEGIES
 from paxos_des.fuzz.worker import (
-    BYTES_PER_BEHAVIOUR,
     Chunk,
     Finding,
     FuzzConfig,
@@ -59,28 +61,34 @@ GAP_DIVISOR = 2
 """After n failures, n / 2 are skipped. So about 30 of the first 100,000 are shrunk."""
 NOT_SHRUNK = "not-shrunk"
 """The folder for failures as they were found."""
+LAST_SHRINK_S = 1.0
+"""A failure that is found just before `max_seconds` is shrunk for so long."""
+ALL_SEEDS = range(sys.maxsize)
 
 
 def fuzz(  # noqa: PLR0913 - each is an option of its own
     scenario: Scenario,
-    seeds: range,
+    seeds: range | None = None,
     *,
     strategy: str = DEFAULT,
     checks: Collection[str] = CHECKS,
     jobs: int | None = 1,
     executor: Executor | None = None,
     max_failures: int | None = None,
+    max_seconds: float | None = None,
+    shrink: bool = True,
     folder: Path | None = None,
     save: Callable[[Failure, Path], object] = Failure.save,
     on_progress: Callable[[FuzzProgress], object] = bool,
     tell: Callable[[str], object] = str,
+    on_interrupt: Callable[[FuzzReport], object] = bool,
 ) -> FuzzReport:
     """Try a schedule for each seed, shrink the failures, and report each bug once.
 
     Parameters
     ----------
     seeds
-        A range with step 1.
+        A range with step 1. None: from 0 on, until `max_seconds` have passed.
     strategy
         Name of the strategy that chooses the schedules.
     checks
@@ -94,6 +102,10 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         of its workers.
     max_failures
         Stop after so many distinct failures; None: try all seeds.
+    max_seconds
+        Stop searching and shrinking after so many seconds of real time. At least one seed is tried.
+    shrink
+        False: report and save failures as they are found.
     folder
         Where failures and the journal are saved. If the folder has a journal of the same run and
         the same code, the run continues where it stopped.
@@ -103,6 +115,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         Called after each chunk of seeds, and before a failure is shrunk.
     tell
         Called with a sentence when something happens: a failure was found and saved, or shrunk.
+    on_interrupt
+        Called after Ctrl-C with the report of what was done. Then the KeyboardInterrupt is raised.
 
     Raises
     ------
@@ -113,6 +127,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         If a hosted library uses something that is not simulated, before any bug is found.
     """
     stop_import()
+    began_s, seeds = time.monotonic(), _seeds_to_try(seeds, max_seconds)
     starts_alone = jobs is None and executor is None
     jobs = usable_cores() if jobs is None else jobs
     checks, folder = current_checks(scenario, checks), results_folder(folder)
@@ -146,9 +161,13 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         fuzzer = _Fuzzer(
             config=config, worker=worker, journal=journal, folder=folder, save=save,
             on_progress=on_progress, tell=tell, report=report, executor=executor,
-            starts_alone=starts_alone,
+            starts_alone=starts_alone, shrinks=shrink, max_failures=max_failures,
+            deadline_s=began_s + (max_seconds or inf),
         )  # fmt: skip
-        report = fuzzer.run(max_failures)
+        report = fuzzer.run()
+    if fuzzer.interrupt is not None:
+        on_interrupt(report)
+        raise fuzzer.interrupt
     idle.warn()
     return report
 
@@ -159,6 +178,15 @@ def results_folder(folder: Path | None) -> Path | None:
         if folder is not None and (journal := folder / "hunt.jsonl").is_file():
             folder = compat("old_failures").folder_after_hunt(journal)
     return folder
+
+
+def _seeds_to_try(seeds: range | None, max_seconds: float | None) -> range:
+    if max_seconds is None:
+        if seeds is None:
+            raise InputError(mismatch("seeds", "a range, or max_seconds", "neither"))
+    elif type(max_seconds) is bool or not (isinstance(max_seconds, Real) and 0 < max_seconds < inf):
+        raise InputError(mismatch("max_seconds", "a number above 0", short_repr(max_seconds)))
+    return ALL_SEEDS if seeds is None else seeds
 
 
 def _check_arguments(scenario: Scenario, seeds: range, checks: Collection[str], jobs: int) -> None:
@@ -209,30 +237,58 @@ class _Fuzzer:
     report: FuzzReport
     executor: Executor | None
     starts_alone: bool
+    shrinks: bool
+    max_failures: int | None
+    deadline_s: float  # on the clock `time.monotonic`
     bugs: dict[str, Bug] = field(default_factory=dict)
     throttles: defaultdict[str, ShrinkThrottle] = field(
         default_factory=lambda: defaultdict(ShrinkThrottle)
     )
-    behaviours: list[bytes] = field(default_factory=list)
-    has_run_away: bool = False
+    chunks: list[Chunk] = field(default_factory=list)  # those that count, without schedules
+    last_seed: int | None = None  # whose failure or gap has ended the search
+    repeated: Counter[str] = field(default_factory=Counter)  # failures, by check
+    interrupt: KeyboardInterrupt | None = None
 
-    def run(self, max_failures: int | None) -> FuzzReport:
+    def run(self) -> FuzzReport:
         began_s, report = time.perf_counter(), self.report
-        with closing(self._chunks()) as chunks:
-            for chunk in chunks:
-                if self._process(chunk, max_failures):
-                    break
-                self._notify()
-        self._notify()
-        if not self.has_run_away and report.gap is None:
-            # The last seed, as by then this process has kept most from earlier runs.
-            report.difference = self.worker.why_not_reproducible(report.seeds[report.schedules - 1])
-        behaviours = np.frombuffer(b"".join(self.behaviours), np.uint64)
-        _, counts = np.unique(behaviours, return_counts=True)
-        report.behaviours, report.once = len(counts), int(np.count_nonzero(counts == 1))
+        try:
+            self._search()
+        except KeyboardInterrupt as error:
+            self.interrupt, report.ended = error, "interrupted"
+        report.not_shrunk = count_chunks(report, self.chunks, self._stop) - self.repeated
+        for chunk in self.chunks:
+            self.worker.watch.keep(chunk.doubts)
+        if self.last_seed is not None:
+            report.never_ran = ()
+        if report.seeds == ALL_SEEDS:
+            report.seeds = range(report.schedules)
         report.bugs = tuple(self.bugs.values())
         report.seconds = time.perf_counter() - began_s
         return report
+
+    def _search(self) -> None:
+        with closing(self._chunks()) as chunks:
+            for chunk in chunks:
+                self._process(chunk)
+                if self.last_seed is not None:
+                    break
+                self._notify()
+        self._notify()
+        if self.report.ended not in ("runaway", "gap"):
+            # The last seed, as by then this process has kept most from earlier runs.
+            self.report.difference = self.worker.why_not_reproducible(self._stop - 1)
+
+    @property
+    def _stop(self) -> int:
+        """The first seed that does not count yet."""
+        if self.last_seed is not None:
+            return self.last_seed + 1
+        seeds = self.report.seeds
+        return min(self.chunks[-1].stop, seeds.stop) if self.chunks else seeds.start
+
+    @property
+    def _is_late(self) -> bool:
+        return time.monotonic() >= self.deadline_s
 
     def _chunks(self) -> Generator[Chunk]:
         """Yield the results of all seeds in their order: first those from the journal."""
@@ -243,11 +299,23 @@ class _Fuzzer:
         untried = seeds[self.report.before :]
         if not untried:
             return
+        if self.deadline_s < inf:
+            began_s = time.monotonic()
+            if not self._is_late:  # or a short search would never get further than the last one
+                self.worker.catch_up(untried.start)
+                self.deadline_s += time.monotonic() - began_s
+            elif self.chunks:
+                self.report.ended = "max-seconds"
+                return
+            self.worker.ends_at = time.time() + self.deadline_s - time.monotonic()
         with closing(self._try(untried)) as new:
             for chunk in new:
                 if self.journal is not None:
                     self.journal.add(chunk)
                 yield chunk
+                if chunk.stop < seeds.stop and (chunk.is_late or self._is_late):
+                    self.report.ended = "max-seconds"
+                    return
 
     def _try(self, seeds: range) -> Generator[Chunk]:
         """Yield the results of some seeds, from this process or from workers."""
@@ -274,11 +342,13 @@ class _Fuzzer:
     def _try_in_workers(self, seeds: range) -> Generator[Chunk]:
         """Yield the results of some seeds in their order; workers try them in any order."""
         scenario, jobs = self.config.scenario, self.report.jobs
-        begun = seeds[: self._left_in_round(seeds.start) if self.starts_alone else 0]
+        has_learned = self.starts_alone or self.deadline_s < inf
+        begun = seeds[: self._left_in_round(seeds.start) if has_learned else 0]
+        remote = RemoteWorker(self.config, self.worker.ends_at)
         size, unsent, files = 1, seeds[len(begun) :], hashes_of(scenario.protocol)
         results: deque[Future[Chunk]] = deque()
         try:
-            with worker_pool(RemoteWorker(self.config), [scenario], jobs, self.executor) as submit:
+            with worker_pool(remote, [scenario], jobs, self.executor) as submit:
                 while seeds:
                     while unsent and len(results) < jobs * CHUNKS_AHEAD:
                         count = size + self._left_in_round(unsent.start + size)
@@ -286,6 +356,8 @@ class _Fuzzer:
                         unsent = unsent[count:]
                     yield from _try_here(self.worker, begun)
                     seeds, begun = seeds[len(begun) :], range(0)
+                    if not seeds:
+                        break
                     chunk = results.popleft().result()
                     size, seeds = _next_size(chunk), range(chunk.stop, seeds.stop)
                     # The worker has run the code of this process, whatever its own files hold.
@@ -303,63 +375,45 @@ class _Fuzzer:
             self.report.jobs = 1
             yield from _try_here(self.worker, seeds)
 
-    def _process(self, chunk: Chunk, max_failures: int | None) -> bool:
-        """Process the results of a chunk; return whether the search is over."""
-        report = self.report
-        stop, is_over = min(chunk.stop, report.seeds.stop), False
+    def _process(self, chunk: Chunk) -> None:
+        """Keep the results of a chunk, and process its failures, until one ends the search."""
+        plain = [msgspec.structs.replace(one, replay=None) for one in chunk.findings]
+        self.chunks.append(msgspec.structs.replace(chunk, findings=plain))
         for finding in chunk.findings:
-            if finding.seed >= stop:
+            if finding.seed >= self._stop:
                 break
+            if finding.gap is not None:
+                if not self.bugs:  # a gap is an error, unless a bug came before it
+                    raise NotSimulatedError(finding.gap)
+                self.last_seed, self.report.ended = finding.seed, "gap"
             if finding.check is None:
-                self._process_unknown(finding)
-                is_over = finding.gap is not None
                 continue
-            report.violated += 1
-            is_next = self.throttles[finding.check].is_next() or finding.is_runaway
-            if not is_next or (whole := self.worker.with_schedule(finding)).replay is None:
-                report.not_shrunk[finding.check] += 1
-                continue
-            self._process_failure(whole, finding.check)
+            if self.throttles[finding.check].is_next() or finding.is_runaway:
+                self._process_failure(finding, finding.check)
             if finding.is_runaway:
-                self.has_run_away = True
+                self.last_seed, self.report.ended = finding.seed, "runaway"
                 self.tell(f"seed {finding.seed}: the search ends here: each such run takes seconds")
-            if finding.is_runaway or len(self.bugs) == max_failures:
-                stop, is_over = finding.seed + 1, True
-        self.behaviours.append(chunk.behaviours[: BYTES_PER_BEHAVIOUR * (stop - chunk.start)])
-        report.steps = max(report.steps, chunk.steps)
-        report.unanswered += chunk.unanswered.count("1", 0, stop - chunk.start)
-        for counts in (counts for seed, counts in chunk.tolerated.items() if seed < stop):
-            report.tolerated.update(counts)
-        self.worker.watch.keep(chunk.doubts)
-        earlier = report.never_ran if report.schedules else chunk.never_ran
-        report.never_ran = (
-            () if is_over else tuple(one for one in earlier if one in chunk.never_ran)
-        )
-        for check, digits in chunk.skipped.items():
-            report.skipped += Counter({check: digits.count("1", 0, stop - chunk.start)})
-        report.schedules = stop - report.seeds.start
-        return is_over
-
-    def _process_unknown(self, finding: Finding) -> None:
-        """Count a schedule without a verdict. A gap is an error, unless a bug came before it."""
-        report = self.report
-        if finding.gap is not None and not self.bugs:
-            raise NotSimulatedError(finding.gap)
-        report.unknown += 1
-        report.gap = finding.gap
-        for check in finding.undecided:
-            report.undecided.setdefault(check, []).append(finding.seed)
-        report.errors += [] if finding.error is None else [(finding.seed, finding.error)]
+            elif self.bugs and len(self.bugs) == self.max_failures:
+                self.last_seed, self.report.ended = finding.seed, "max-failures"
 
     def _process_failure(self, finding: Finding, check: str) -> None:
         """Add a failure to the bugs. Shrink it, unless an earlier run has done so."""
         report = None if self.journal is None else self.journal.shrunk.get(finding.seed)
-        if report is not None and report.check == check:
+        if report and report.check == check and not (report.is_unfinished and self.shrinks):
             failure = self._load(report)
             if failure is not None or not self._is_new(report):
                 self._add(report, failure)
                 return
-        report, failure = self._shrink(finding, check)
+        if self._is_late and self._has_bug(check):
+            self.report.ended = "max-seconds"
+        elif (whole := self.worker.with_schedule(finding)).replay is not None:
+            self._repeat(whole, check)
+
+    def _has_bug(self, check: str) -> bool:
+        return any(bug.report.check == check for bug in self.bugs.values())
+
+    def _note(self, report: ShrinkReport, failure: Failure | None = None) -> None:
+        """Do what `_add` does, for a result of this run."""
         if self.journal is not None:
             self.journal.add(report)
             self.journal.sync()
@@ -368,6 +422,7 @@ class _Fuzzer:
     def _add(self, report: ShrinkReport, failure: Failure | None) -> None:
         """Count a failure that was shrunk. `failure` is required if the signature is new."""
         self.throttles[report.check].on_signature(is_new=self._is_new(report))
+        self.repeated[report.check] += 1
         if report.signature is None:
             self.report.not_reproduced[report.seed] = report.reason
         elif report.signature in self.bugs:
@@ -380,35 +435,67 @@ class _Fuzzer:
                 found, report.seed
             )
 
-    def _shrink(self, finding: Finding, check: str) -> tuple[ShrinkReport, Failure | None]:
+    def _repeat(self, finding: Finding, check: str) -> None:
         """Repeat a failure, save it, tell it, and shrink it, unless its bug is known."""
         seed, failure = finding.seed, self.worker.repeat(finding)
         note = self.report.about_seed(seed)
         if isinstance(failure, str):
             self.tell(f"seed {seed}: {check} was violated, but not again: {failure}{note}")
-            return ShrinkReport(seed, check, reason=failure), None
-        if not failure.scenario.definition.is_asynchronous and signature(failure) in self.bugs:
-            return ShrinkReport(seed, check, signature(failure)), None  # see `signature`
+            self._note(ShrinkReport(seed, check, reason=failure))
+            return
+        found = ShrinkReport(
+            seed, check, signature(failure, by_cause=True), before=len(failure.schedule),
+            is_unfinished=True,
+        )  # fmt: skip
+        needs_shrinking = self.shrinks and failure.scenario.definition.is_asynchronous
+        if not (needs_shrinking or self._is_new(found)):  # see `signature`
+            self._note(ShrinkReport(seed, check, found.signature, is_unfinished=not self.shrinks))
+            return
         at = ""
         if self.folder is not None:
             file = self.folder / NOT_SHRUNK / f"{check}-seed-{seed}.json"
             file.parent.mkdir(exist_ok=True)
             failure.save(file)
             at = f" ({file})"
-        self.tell(f"seed {seed}: {check} is violated: {failure.message}{note}{at}")
-        self._notify(is_shrinking=True)
-        report, shrunk = shrink_within_budget(failure)
-        after = f"the same bug as before, {report.signature}"
-        if self._is_new(report):
-            after = f"shrunk to {pluralize(len(shrunk.failure.schedule), 'override')}"
-            if self.folder is not None:
-                file = self.folder / report.file
-                self.save(shrunk.failure, file)
-                after += f" ({file})"
-        self.tell(f"seed {seed}: {after}")
+        try:
+            self.tell(f"seed {seed}: {check} is violated: {failure.message}{note}{at}")
+            self._shrink(failure, found)
+        except KeyboardInterrupt:
+            if self._is_new(found) and not (needs_shrinking and self._has_bug(check)):
+                if self.folder is not None:
+                    failure.save(self.folder / found.file)
+                self._add(found, failure)
+            raise
+
+    def _shrink(self, failure: Failure, found: ShrinkReport) -> None:
+        """Shrink a failure as far as there is time, save it if its bug is new, and count it."""
+        self._notify(is_shrinking=self.shrinks)
+        deadline_s = max(self.deadline_s, time.monotonic() + LAST_SHRINK_S) if self.shrinks else 0
+        report, shrunk = shrink_within_budget(failure, deadline_s)
+        if not self.shrinks:
+            report = found
+        elif report.is_unfinished:
+            self.report.ended = "max-seconds"
+        # Until they are shrunk, two failures of one bug may have different signatures.
+        is_doubtful = self.shrinks and report.is_unfinished and self._has_bug(report.check)
+        if is_doubtful and failure.scenario.definition.is_asynchronous:
+            self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
+        else:
+            self._save_and_tell(report, shrunk.failure)
+            self._note(report, shrunk.failure)
         if shrunk.was_interrupted:
             raise KeyboardInterrupt
-        return report, shrunk.failure
+
+    def _save_and_tell(self, report: ShrinkReport, failure: Failure) -> None:
+        after = f"the same bug as before, {report.signature}"
+        if self._is_new(report):
+            done = "shrunk to" if self.shrinks else "not shrunk, with"
+            after = f"{done} {pluralize(len(failure.schedule), 'override')}"
+            if self.folder is not None:
+                file = self.folder / report.file
+                self.save(failure, file)
+                after += f" ({file})"
+        self.tell(f"seed {report.seed}: {after}")
 
     def _is_new(self, report: ShrinkReport) -> bool:
         return report.signature is not None and report.signature not in self.bugs
@@ -423,7 +510,8 @@ class _Fuzzer:
             return None
 
     def _notify(self, *, is_shrinking: bool = False) -> None:
-        self.on_progress(FuzzProgress(self.report.schedules, len(self.bugs), is_shrinking))
+        schedules = self._stop - self.report.seeds.start
+        self.on_progress(FuzzProgress(schedules, len(self.bugs), is_shrinking))
 
 
 def _try_here(worker: Worker, seeds: range) -> Generator[Chunk]:

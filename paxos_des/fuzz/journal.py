@@ -35,7 +35,7 @@ def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
     """Return the first line: what is fuzzed. The last seed is not in it, because it may change."""
     return {
         "format": "paxos-des-fuzz",
-        "version": 6,
+        "version": 7,
         **config.scenario.to_dict(),
         "strategy": config.strategy,
         "checks": list(config.checks),
@@ -162,7 +162,10 @@ class Journal:
             written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
             if name == "code":
                 self.has_other_code = written != wanted or wanted is None
-            elif (name, written) in (("version", 4), ("version", 5), ("varied", None)):
+            elif (name == "version" and written in (4, 5, 6)) or (name, written) == (
+                "varied",
+                None,
+            ):
                 continue  # other code wrote it, so its results are computed again
             elif written != wanted:
                 values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"

@@ -10,7 +10,7 @@ it show a behaviour that no schedule has shown? See Good, *The Population Freque
 from collections import Counter
 from dataclasses import dataclass, field
 from math import exp, expm1, log, log1p
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from paxos_des.checks.check import Verdict
 from paxos_des.failure import Failure
@@ -81,7 +81,7 @@ class FuzzReport:
     scenario: Scenario
     strategy: str
     checks: tuple[str, ...]
-    seeds: range  # that were requested; `schedules` of them were tried
+    seeds: range  # that were requested, or else tried; `schedules` of them were tried
     jobs: int
     before: int  # schedules that an earlier run with the same journal had tried
     schedules: int = 0
@@ -102,7 +102,8 @@ class FuzzReport:
     steps: int = 0  # events in the longest run
     bugs: tuple[Bug, ...] = ()  # in the order in which they were found
     not_shrunk: Counter[str] = field(default_factory=Counter)
-    """By check: number of failures that were skipped, because earlier ones were all known bugs."""
+    """By check: number of failures that were skipped, because earlier ones were all known bugs, or
+    because the search has ended."""
     not_reproduced: dict[int, str] = field(default_factory=dict)
     """By seed: why its failure did not occur again on replay."""
     difference: str | None = None
@@ -112,6 +113,8 @@ class FuzzReport:
     """Functions of the user's protocol that no schedule called; empty after `max_failures`."""
     gap: str | None = None
     """The `Run.gap` of the last schedule, if that has ended the search after a bug was found."""
+    ended: Literal["max-failures", "max-seconds", "interrupted", "runaway", "gap"] | None = None
+    """What has ended the search or its shrinking early, if anything."""
 
     @property
     def varied(self) -> list[str]:
@@ -161,13 +164,14 @@ class FuzzReport:
         """One verdict for all schedules.
 
         It is "violated" if a failure could be replayed. It is "unknown" if none could, a schedule
-        is not reproducible, an assertion failed, all verdicts are unknown, or a check that was
-        selected by name was never checked. Else, it is "ok".
+        is not reproducible, an assertion failed, all verdicts are unknown, a check that was
+        selected by name was never checked, or the search was interrupted. Else, it is "ok".
         """
         if self.bugs:
             return "violated"
         is_skipped = any(self.skipped[check] == self.schedules for check in self.named_checks)
         is_unknown = self.violated or self.difference or self.errors or is_skipped
+        is_unknown = is_unknown or self.ended == "interrupted"
         return "unknown" if is_unknown or self.unknown == self.schedules else "ok"
 
     @property
@@ -191,7 +195,7 @@ class FuzzReport:
 
         This is the Good-Turing estimate: the share of schedules whose behaviour was seen once.
         """
-        return self.once / self.schedules
+        return self.once / self.schedules if self.schedules else 1.0
 
     @property
     def depths(self) -> tuple[PctGuarantee, ...]:

@@ -2,9 +2,11 @@
 
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, fields
 from functools import cached_property
+from math import inf
 from typing import Annotated, Any
 
 import msgspec
@@ -90,6 +92,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
     doubts: list[str] = []  # likewise: see `SettingsWatch`
+    is_late: bool = False  # the time of the search was up, so it may end before its last seed
 
     def __post_init__(self) -> None:
         """Reject what this package did not write: msgspec raises a ValidationError."""
@@ -114,6 +117,7 @@ class ShrinkReport(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="l
     reason: str = ""
     before: int = 0
     is_minimal: bool = False
+    is_unfinished: bool = False  # shrinking was left out or cut short, so a later run does it
 
     @property
     def file(self) -> str:
@@ -122,11 +126,11 @@ class ShrinkReport(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="l
 
 class Worker:
     """Runs the schedules of one strategy. It is an InputError if that does not exist, or cannot
-    explore the scenario.
+    explore the scenario. Once `time.time` reaches `ends_at`, a chunk ends with its current seed.
     """
 
-    def __init__(self, config: FuzzConfig) -> None:
-        self._config = config
+    def __init__(self, config: FuzzConfig, ends_at: float = inf) -> None:
+        self._config, self.ends_at = config, ends_at
         self._strategy = make_strategy(config.strategy, config.scenario, config.checks)
         self._failures: dict[str, int] = {}
         self._is_users = bool(user_modules(config.scenario.protocol))
@@ -150,10 +154,9 @@ class Worker:
 
     def try_seeds(self, seeds: range) -> Chunk:
         """Run the schedules of some seeds. The results do not depend on earlier calls."""
+        self.catch_up(seeds.start)
         with self._unused.watching(), self.watch.watching(), quiet_nodes():
-            if seeds.start != self._next_seed and (done := self.place_in_round(seeds.start)):
-                self._try(range(seeds.start - done, seeds.start))  # to learn from them again
-            chunk = self._try(seeds)
+            chunk = self._try(seeds, self.ends_at)
         self._next_seed = chunk.stop
         return msgspec.structs.replace(
             chunk,
@@ -161,6 +164,13 @@ class Worker:
             never_ran=self._unused.names,
             doubts=self.watch.sentences,
         )
+
+    def catch_up(self, seed: int) -> None:
+        """Learn from the earlier seeds of a round, unless they were the last ones to be tried."""
+        if seed != self._next_seed and (done := self.place_in_round(seed)):
+            with self._unused.watching(), self.watch.watching(), quiet_nodes():
+                self._try(range(seed - done, seed))
+        self._next_seed = seed
 
     def attempt_again(self, seed: int) -> tuple[Attempt | ScheduledRun, tuple[Choice, ...]]:
         """Return what a search has tried for a seed, and the schedule that it would save."""
@@ -183,17 +193,24 @@ class Worker:
         """Return on how many seeds before it the schedule of a seed depends."""
         return (seed - self._config.first_seed) % self.round_size
 
-    def _try(self, seeds: range) -> Chunk:
+    def _begin_each(self, seeds: range, ends_at: float) -> Iterator[int]:
+        """Prepare the strategy for each seed, and yield it; after `ends_at`, only the first."""
+        for seed in seeds:
+            if self._learner is not None and self.place_in_round(seed) == 0:
+                self._learner.start_round()
+                self._failures.clear()
+            yield seed
+            if time.time() >= ends_at:
+                return
+
+    def _try(self, seeds: range, ends_at: float = inf) -> Chunk:
         began_s = time.perf_counter()
         behaviours = bytearray()
         findings: list[Finding] = []
         steps, unanswered = 0, set[int]()
         skipped: dict[str, set[int]] = {}
         tolerated: dict[int, dict[str, int]] = {}
-        for seed in seeds:
-            if self._learner is not None and self.place_in_round(seed) == 0:
-                self._learner.start_round()
-                self._failures.clear()
+        for seed in self._begin_each(seeds, ends_at):
             try:
                 attempt = self._strategy.attempt(seed)
             except AssertionError as error:
@@ -204,7 +221,6 @@ class Worker:
             except NotSimulatedError as error:
                 findings.append(Finding(seed, gap=str(error)))
                 behaviours += bytes(BYTES_PER_BEHAVIOUR)
-                seeds = range(seeds.start, seed + 1)
                 break
             behaviours += attempt.behaviour.to_bytes(BYTES_PER_BEHAVIOUR, "little")
             steps = max(steps, attempt.steps)
@@ -217,8 +233,8 @@ class Worker:
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
                 if findings[-1].is_runaway:
-                    seeds = range(seeds.start, seed + 1)
                     break
+        seeds = seeds[: len(behaviours) // BYTES_PER_BEHAVIOUR]
         return Chunk(
             start=seeds.start,
             stop=seeds.stop,
@@ -227,6 +243,7 @@ class Worker:
             behaviours=bytes(behaviours),
             findings=findings,
             tolerated=tolerated,
+            is_late=time.time() >= ends_at,
             unanswered="".join("01"[seed in unanswered] for seed in seeds).rstrip("0"),
             skipped={
                 check: "".join("01"[seed in found] for seed in seeds)
@@ -304,18 +321,20 @@ def _with_replay(seed: int, check: str | None, attempt: Attempt | ScheduledRun) 
     return Finding(seed, check, (attempt.scenario.to_dict(), schedule))
 
 
-def shrink_within_budget(failure: Failure) -> tuple[ShrinkReport, Shrunk]:
-    """Shrink a failure, for at most `SHRINK_S`."""
+def shrink_within_budget(failure: Failure, deadline_s: float = inf) -> tuple[ShrinkReport, Shrunk]:
+    """Shrink a failure, for at most `SHRINK_S`, and until `time.monotonic` reaches a deadline."""
     if is_runaway(failure.message):
-        shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S)
+        shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S, deadline_s=deadline_s)
     else:
-        shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S)
+        shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S, deadline_s=deadline_s)
+    is_late = not shrunk.is_minimal and time.monotonic() >= deadline_s
     report = ShrinkReport(
         failure.found["seed"],
         failure.check,
         signature(shrunk.failure),
         before=len(failure.schedule),
         is_minimal=shrunk.is_minimal,
+        is_unfinished=is_late or shrunk.was_interrupted,
     )
     return report, shrunk
 
@@ -323,7 +342,8 @@ def shrink_within_budget(failure: Failure) -> tuple[ShrinkReport, Shrunk]:
 class RemoteWorker:
     """Tries seeds with a `Worker` that it makes in the process where it is first called."""
 
-    def __init__(self, config: FuzzConfig) -> None:
+    def __init__(self, config: FuzzConfig, ends_at: float = inf) -> None:
+        self._ends_at = ends_at
         self._fields = {one.name: getattr(config, one.name) for one in fields(config)}
         self._scenario = self._fields.pop("scenario").to_dict()
         self._given_keys = sorted(config.scenario.given_keys)
@@ -331,9 +351,8 @@ class RemoteWorker:
     @cached_property
     def _worker(self) -> Worker:
         scenario = Scenario.from_dict(self._scenario, where="scenario")
-        return Worker(
-            FuzzConfig(scenario=scenario.with_given_keys(self._given_keys), **self._fields)
-        )
+        config = FuzzConfig(scenario=scenario.with_given_keys(self._given_keys), **self._fields)
+        return Worker(config, self._ends_at)
 
     def __call__(self, seeds: range) -> Chunk:
         return self._worker.try_seeds(seeds)

@@ -127,17 +127,19 @@ def shrink(
     runs_max: int | None = None,
     events_max: int | None = None,
     seconds_max: float | None = None,
+    deadline_s: float = inf,
 ) -> Shrunk:
     """Make a failure as small as possible; only the violated check is run.
 
-    If the maximum number of runs, of simulated events or of seconds of CPU time is reached, or the
-    user presses Ctrl-C, the best result so far is returned. If the schedule does not violate the
-    check, it is an InputError.
+    If the maximum number of runs, of simulated events or of seconds of CPU time is reached, if
+    `time.monotonic` reaches `deadline_s`, or if the user presses Ctrl-C, the best result so far is
+    returned. If the schedule does not violate the check, it is an InputError.
     """
     found = failure.original or failure
     if failure.scenario.default_seed is None and is_stall(found.scenario, found):
         failure = _with_random_times(failure)
     shrinker = _Shrinker(Oracle(failure, runs_max, seconds_max, events_max))
+    shrinker.oracle.deadline_s = deadline_s
     is_minimal = was_interrupted = False
     guesses = is_runaway(failure.message)
     guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
@@ -184,15 +186,16 @@ def _with_random_times(failure: Failure) -> Failure:
     return failure
 
 
-def signature(failure: Failure) -> str:
+def signature(failure: Failure, *, by_cause: bool = False) -> str:
     """Return the name of the check, and a hash of what is left of a failure without node names,
     slots, times and values. It is the same in every process.
 
     Failures with the same signature count as one bug. This is a heuristic: two bugs may have the
-    same signature, and one bug may have several.
+    same signature, and one bug may have several. `by_cause` is for failures that are not shrunk: it
+    uses only their message.
     """
     parts: list[Any] = [failure.scenario.protocol, sorted(set(map(_label, failure.schedule)))]
-    if not failure.scenario.definition.is_asynchronous:  # its schedules shrink to many forms
+    if by_cause or not failure.scenario.definition.is_asynchronous:  # it shrinks to many forms
         parts[1] = cause_of(failure.message)
     elif failure.core is not None:
         parts = [failure.scenario.protocol, _core_labels(failure.core)]

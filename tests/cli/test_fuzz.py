@@ -107,9 +107,10 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
 
     monkeypatch.setattr(Oracle, "still_fails", interrupted)
     arguments = (*BROKEN, "--seeds", "0:200", "--check", "agreement", "--out", str(tmp_path))
-    code, _, complaint = in_process(*arguments)
+    code, printed, complaint = in_process(*arguments)
 
     assert code == 130
+    assert "1 distinct" in printed
     found, smaller, end = complaint.splitlines()
     assert found.startswith("seed 0: agreement is violated: slot 0")
     assert smaller.startswith("seed 0: shrunk to ")
@@ -176,7 +177,8 @@ def test_an_interrupt_at_a_terminal_ends_it_in_one_line_and_it_goes_on(tmp_path:
         is_begun, *RIGHT, "--seeds", "0:100000000", "--jobs", "2", *folder
     )
 
-    assert (code, printed) == (130, "")
+    assert code == 130
+    assert re.search(r"^ended +it was interrupted$", printed, re.MULTILINE)
     assert said.rpartition("\r")[0].endswith("paxos-des: interrupted")
     assert "Traceback" not in said
     code, printed, complaint = in_process(*RIGHT, "--seeds", "0:16", *folder)

@@ -1,0 +1,45 @@
+"""Adds up the results of a search when it has ended, so that no interrupt leaves them half done."""
+
+from collections import Counter
+from collections.abc import Sequence
+
+import numpy as np
+
+from paxos_des.fuzz.report import FuzzReport
+from paxos_des.fuzz.worker import BYTES_PER_BEHAVIOUR, Chunk, Finding
+
+
+def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Counter[str]:
+    """Add the results of the seeds before `stop` to a report. Return the violations by check."""
+    violated: Counter[str] = Counter()
+    behaviours = bytearray()
+    for chunk in chunks:
+        size = min(chunk.stop, stop) - chunk.start
+        for finding in (one for one in chunk.findings if one.seed < stop):
+            if finding.check is None:
+                _count_unknown(report, finding)
+            else:
+                violated[finding.check] += 1
+        behaviours += chunk.behaviours[: BYTES_PER_BEHAVIOUR * size]
+        report.steps = max(report.steps, chunk.steps)
+        report.unanswered += chunk.unanswered.count("1", 0, size)
+        for counts in (counts for seed, counts in chunk.tolerated.items() if seed < stop):
+            report.tolerated.update(counts)
+        earlier = report.never_ran if report.schedules else chunk.never_ran
+        report.never_ran = tuple(one for one in earlier if one in chunk.never_ran)
+        for check, digits in chunk.skipped.items():
+            report.skipped += Counter({check: digits.count("1", 0, size)})
+        report.schedules += size
+    report.violated = violated.total()
+    _, counts_of_each = np.unique(np.frombuffer(behaviours, np.uint64), return_counts=True)
+    report.behaviours = len(counts_of_each)
+    report.once = int(np.count_nonzero(counts_of_each == 1))
+    return violated
+
+
+def _count_unknown(report: FuzzReport, finding: Finding) -> None:
+    report.unknown += 1
+    report.gap = finding.gap
+    for check in finding.undecided:
+        report.undecided.setdefault(check, []).append(finding.seed)
+    report.errors += [] if finding.error is None else [(finding.seed, finding.error)]
