@@ -52,8 +52,8 @@ class Runtime:
 
     __slots__ = (
         "_at_once", "_has_run", "_opens_requests", "has_made_node", "has_started", "inbox",
-        "leader", "loop_timers", "name", "node", "on_end", "platform", "roster", "timer_names",
-        "watched",
+        "is_ours", "leader", "loop_timers", "name", "node", "on_end", "platform", "roster",
+        "timer_names", "watched",
     )  # fmt: skip
 
     def __init__(self, create: NodeFactory, platform: Platform, roster: Roster) -> None:
@@ -77,10 +77,12 @@ class Runtime:
         if roster.params:
             GIVEN_PARAMS.set(roster.params)
         node = create()
+        # Whether this package defines the class of the node, and so there are no mistakes to find.
+        self.is_ours = is_of_package(type(node) if isinstance(node, Node) else node)
         if not isinstance(node, Node):
             self.has_made_node = self._has_run = self._opens_requests = True
             node = node.__new__(node)
-        elif not is_of_package(type(node)):
+        elif not self.is_ours:
             self._has_run, self._opens_requests, _ = own_methods(type(node))  # type: ignore[arg-type]
         node.name, node.host = self.name, self
         if self.has_made_node or not hasattr(node, "nodes"):
@@ -102,7 +104,7 @@ class Runtime:
 
     def start(self, *, is_restart: bool = False) -> None:
         node = self.node
-        if not (is_restart or is_of_package(type(node))):
+        if not (is_restart or self.is_ours):
             refuse_shared_state(type(node))
         if self.has_made_node:
             node.__init__()  # type: ignore[misc] # with a name, a host and what was stored
@@ -120,8 +122,7 @@ class Runtime:
         """Find the timers of all loops, except those that `on_timer` passes to `wake_loop`. In a
         subclass of a role, it does so for the role's loops.
         """
-        node = self.node
-        is_users = not is_of_package(type(node))
+        node, is_users = self.node, not self.is_ours
         if is_users and own_methods(type(node)).wakes_loops:  # type: ignore[arg-type] # it is hashable
             return
         for _, steps in node.timer_loops:

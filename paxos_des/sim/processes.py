@@ -61,6 +61,9 @@ class Processes:
         """Handle one message or timer after another: the main process."""
         machine = self._machine
         env, trace, runtime = machine.env, machine.network.trace, machine.runtime
+        # While these are empty, `Runtime.on_message` only passes a message on to a role of ours.
+        roster, watched = runtime.roster, runtime.watched
+        copied, is_role = roster.copied_types, runtime.is_ours and not runtime.has_made_node
         inbox = Event(env)
         while True:
             waiting = inbox.callbacks
@@ -75,7 +78,11 @@ class Processes:
             else:
                 inbox = Event(env)
             try:
-                if type(item) is SendEvent or type(item) is DuplicateEvent:
+                if is_role and type(item) is SendEvent and not (copied or roster.is_watched):
+                    runtime.node.on_message(item.node, item.message)
+                    if watched:
+                        runtime.after_event()
+                elif type(item) is SendEvent or type(item) is DuplicateEvent:
                     runtime.on_message(item.node, item.message)
                 elif type(item) is partial:
                     item()
