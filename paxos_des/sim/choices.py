@@ -162,7 +162,10 @@ class SeededRandom:
 
     def block(self, streams: NDArray[np.uint64], start: int, size: int) -> NDArray[np.uint64]:
         """Return `size` bits from number `start` on, for each stream: shape (…, size)."""
-        starts = _mix_block(streams ^ np.uint64(self.root))
+        if streams.ndim == 1:  # those of one link are too few for NumPy
+            starts = np.array([_mix(self.root ^ one) for one in streams.tolist()], np.uint64)
+        else:
+            starts = _mix_block(streams ^ np.uint64(self.root))
         return _mix_block(starts[..., np.newaxis] + _steps(start, size))
 
 

@@ -257,7 +257,7 @@ class Empirical:
 Delay = Constant | Uniform | Exponential | Lognormal | Bimodal | Quantiles | Empirical
 
 
-_32 = np.uint64(32)
+_32, _SHARE_MAX = np.uint64(32), np.uint64(2**32 - 1)
 
 
 class QuantileFunction:
@@ -286,11 +286,11 @@ class QuantileFunction:
             delays: NDArray[np.int64] = shares.view(np.int64)
             delays += self._lows_array[0]
             return delays
-        index = np.searchsorted(self._starts_array, bits, side="right") - 1
+        index = self._starts_array.searchsorted(bits, side="right") - 1
         shares = (bits - self._starts_array[index]) // self._units_array[index]
-        np.minimum(shares, np.uint64(2**32 - 1), out=shares)
-        beyond = (self._spans_array[index] * shares) >> np.uint64(32)
-        return self._lows_array[index] + beyond.astype(np.int64)
+        np.minimum(shares, _SHARE_MAX, out=shares)
+        beyond = (self._spans_array[index] * shares) >> _32
+        return self._lows_array[index] + beyond.view(np.int64)
 
     def sample(self, bits: int) -> int:
         """Return the delay for 64 bits: the same as `sample_many`."""
