@@ -4,7 +4,7 @@ A client that waits for its timeout does not notice when the cluster works again
 recover at different times then have the same long time without an answer. But a table cannot tell
 this from a key that has no effect. So a few runs of such points are repeated with *eager* clients,
 which ask again very soon. The effect is hidden if these see a difference with every seed, and the
-table shows less than half of it.
+table shows little of it.
 """
 
 from collections import defaultdict
@@ -30,7 +30,7 @@ T = TypeVar("T")
 SEEDS = 4
 TRIED_MAX = 5
 """Of each varied column: how many values are tried, beside how many values of the other columns."""
-SOONER, RETRIES_MAX = 400, 20_000
+SOONER, RETRIES_MAX = 400, 5_000
 """By which factor eager clients ask again sooner, and how often they may do so in a run."""
 RESOLUTION = 8
 """A difference counts from so many timeouts of eager clients: they ask one node after another."""
@@ -79,18 +79,21 @@ class TimeoutProbe:
         for pair in combinations(line, 2):
             found_us: list[tuple[int, int]] = []
             seen_us = [self._means[number][NO_ANSWER] for number in pair]
+            least_us = max(RESOLUTION * timeout_us, 2 * abs(seen_us[0] - seen_us[1]))
+            if least_us >= max(seen_us):
+                continue
             for seed in range(first, first + SEEDS):
                 one_us, other_us = (self._eager(number, seed, timeout_us) for number in pair)
                 if one_us is None or other_us is None:
                     break
                 found_us.append((one_us, other_us))
                 is_alike = (one_us < other_us) == (found_us[0][0] < found_us[0][1])
-                least_us = max(RESOLUTION * timeout_us, 2 * abs(seen_us[0] - seen_us[1]))
                 if not is_alike or abs(one_us - other_us) <= least_us:
                     break
             else:
                 eager_us = [fmean(times_us) for times_us in zip(*found_us, strict=True)]
-                return self._sentence(column, pair, seen_us, eager_us)
+                if _is_due_to_timeout(seen_us, eager_us):
+                    return self._sentence(column, pair, seen_us, eager_us)
         return None
 
     def _eager_timeout_us(self, number: int) -> int:
@@ -134,6 +137,15 @@ class TimeoutProbe:
             f"(set a request_timeout far below "
             f"{format_duration(points[0].scenario.request_timeout_us)})"
         )
+
+
+def _is_due_to_timeout(seen_us: list[float], eager_us: list[float]) -> bool:
+    """Return whether the timeout removes a difference, or makes up most of the shorter wait. If
+    eager clients wait longer than others, they have overloaded the cluster.
+    """
+    is_gone = 10 * abs(seen_us[0] - seen_us[1]) < abs(eager_us[0] - eager_us[1])
+    is_sooner = max(eager_us) <= 1.1 * max(seen_us)
+    return is_sooner and (is_gone or 2 * min(eager_us) < min(seen_us))
 
 
 def _some(items: list[T]) -> list[T]:

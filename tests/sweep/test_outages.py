@@ -4,10 +4,10 @@ import json
 import warnings
 
 import pytest
-from shell import in_process
+from shell import ROOT, in_process
 
 from paxos_des import Node, Scenario
-from paxos_des.sweep import sweep
+from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.intervals import compare, estimates, summarize
 from paxos_des.sweep.plot import plot_service
 from paxos_des.sweep.provenance import provenance
@@ -120,7 +120,8 @@ CUT = {"at": "500ms", "cut": ["client-0", "*"], "duration": "3s"}
         (RECOVERY, {"faults": [*CLOSED.faults, CUT]}, []),  # the fault hides it
         (RECOVERY, {"arrivals": "open", "max_in_flight": "all", "think_min": "0us",
                     "think_max": "0us"}, []),  # new requests show it
-        ({"params.recovery": [0.4, 9]}, {"horizon": "15s"}, []),
+        ({"params.recovery": [2.2, 3.6]}, {}, ["params.recovery"]),  # both end at one retry
+        ({"params.recovery": [3.8, 9]}, {"horizon": "15s"}, []),
         ({"params.color": [0, 1]}, {}, []),
         ({"request_timeout": ["1s", "2s"]}, {}, []),
     ],
@@ -131,6 +132,22 @@ def test_a_sweep_warns_only_if_the_timeout_hides_a_key(vary, keys, hidden):
 
     said = [str(one.message).partition(":")[0] for one in caught if "hides" in str(one.message)]
     assert said == [f"the clients' timeout hides the effect of {key}" for key in hidden]
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("error:the clients' timeout")
+@pytest.mark.parametrize(
+    ("name", "keys", "runs"),
+    [
+        ("adversarial-pump/program-of-2009", {}, 1),  # eager clients overload the pump
+        ("heartbeat-timeouts/crash", {"clocks": [{"node": "leader-0", "rate": 1.5}]}, 4),
+    ],
+)
+def test_long_waits_with_other_reasons_get_no_warning(name, keys, runs):
+    plan = read_plan(ROOT / "experiments" / f"{name}.toml")
+    table = sweep(**plan | {"scenario": plan["scenario"].replace(**keys), "replications": runs})
+
+    assert table["no_answer_us"].max() > plan["scenario"].request_timeout_us
 
 
 @pytest.mark.slow
