@@ -142,7 +142,11 @@ def _draw_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario], tally: Ta
         schedule = _schedule_of(scenario, seed)
         # What is left of the first division is divided again: a schedule may have 1,000 overrides.
         for groups in (is_kept[:GROUPS], is_kept[GROUPS:]):
-            schedule = tuple(one for index, one in enumerate(schedule) if groups[index % GROUPS])
+            schedule = tuple(
+                one
+                for index, one in enumerate(schedule)
+                if groups[index % GROUPS] or one.key.kind == "failed"  # the nemesis relied on it
+            )
         return _run_of_part(scenario, seed, schedule)
     run: Run = DrawnRun(scenario, seed, (), "digest", CHECKS, None)
     if form == 1:

@@ -170,7 +170,7 @@ class NeedsThird(Leaderless):
 def test_a_bug_that_needs_a_certain_failed_node_is_found_shrunk_and_fixed(at):
     scenario = Scenario(
         protocol=NeedsThird, nodes=5, requests=6, failed_nodes=1, failed_order="random",
-        failed_at=at, liveness_deadline="10s", horizon="20s", request_timeout="300ms",
+        failed_at=at, liveness_deadline="2s", horizon="3s", request_timeout="300ms",
     )  # fmt: skip
     failure = find(Bug(scenario, Leaderless), seeds=50)
 
