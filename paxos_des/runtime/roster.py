@@ -53,9 +53,10 @@ class Roster:
         if is_key and (targets := self._targets.get(to)):
             return targets
         names = {to} if isinstance(to, str) else set(to)
-        for name in sorted(names, key=str):
-            self.require_known("send", name)
-        targets = tuple(name for name in self.names if name in names)
+        targets = tuple(filter(names.__contains__, self.names))
+        if len(targets) != len(names):
+            for name in sorted(names, key=str):
+                self.require_known("send", name)
         if is_key:
             self._targets[to] = targets
         return targets

@@ -118,6 +118,8 @@ class IdleSettings:
 
     def sentences(self, *, are_runs_over: bool = True, share: float = 0) -> list[str]:
         """Return what is new about the settings that at least a `share` of the scenarios have."""
+        if not any(watch.open for watch in self.watches):  # as after most runs
+            return []
         asked, idle = Counter[str](), Counter[str]()
         first: dict[str, Doubt] = {}
         for watch in self.watches:

@@ -67,7 +67,11 @@ def _write_test(kind: Any) -> str:
     attributes = (one for base in kind.__mro__ for one in vars(base).values())
     if not is_frozen or any(isinstance(one, cached_property) for one in attributes):
         return "False"
-    tests = [f"(type(it.{name}) in scalars or are_constant((it.{name},)))" for name in names or ()]
+    tests = [
+        f"(type(part := it.{name}) in scalars or are_constant("
+        f"part if type(part) is tuple and len(part) < {_LONG} else (part,)))"
+        for name in names or ()
+    ]
     has_only_fields = "__dataclass_fields__" in vars(kind) and not hasattr(kind, "__post_init__")
     if kind.__dictoffset__ and not has_only_fields:
         tests.append("are_constant(vars(it).values())")
