@@ -150,6 +150,14 @@ def tolerated_rows(counts: Mapping[str, int]) -> list[Row]:
     return [("tolerated", f"{counts[what]:,} {what}") for what in ordered]
 
 
+def reached_rows(counts: Mapping[str, int], unit: str) -> list[Row]:
+    """Return a row for each mark, with how many of a unit it has."""
+    return [
+        ("reached", f"{name}: {count:,} {unit}{'s' * (count != 1)}")
+        for name, count in sorted(counts.items())
+    ]
+
+
 def print_violations(violations: Iterable[Violation]) -> None:
     for one in violations:
         print_text("", f"{one.check} is violated at {format_duration(one.time_us)}: {one.message}")

@@ -17,6 +17,7 @@ from paxos_des.cli.console import (
     print_text,
     progress,
     rate,
+    reached_rows,
     tolerated_rows,
 )
 from paxos_des.cli.files import (
@@ -35,7 +36,7 @@ from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
-from paxos_des.simulation.untested import why_skipped, why_unknown
+from paxos_des.simulation.untested import mark_hint, why_skipped, why_unknown
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
 OVERRIDES_SHOWN = 12
@@ -162,6 +163,7 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
     yield from tolerated_rows(report.tolerated)
+    yield from _marks(report)
     if report.varied:
         yield "varied", ", ".join(report.varied)
     if report.never_ran:
@@ -191,6 +193,13 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         runs = pluralize(len(report.errors), "schedule")
         first = f"first with seed {seed}: {message}{report.about_seed(seed)}"
         yield "errors", f"an assertion failed in {runs}, {first}"
+
+
+def _marks(report: FuzzReport) -> Iterator[Row]:
+    yield from reached_rows(report.reached, "schedule")
+    for name in report.never_reached:
+        hint = mark_hint(name, report.scenario, report.reached)
+        yield "never reached", f"{name}, which is in must_reach{hint}"
 
 
 def _skipped(report: FuzzReport) -> Iterator[Row]:
@@ -284,6 +293,8 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "not_checked": report.skipped,
         "not_tried": report.not_tried,
         "tolerated": report.tolerated,
+        "reached": dict(sorted(report.reached.items())),
+        "never_reached": report.never_reached,
         "varied": report.varied,
         "never_ran": report.never_ran,
         "errors": report.errors,

@@ -18,6 +18,7 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
     print_violations,
+    reached_rows,
     tolerated_rows,
     verdict_rows,
 )
@@ -168,6 +169,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     if stats.unanswered:
         yield "unanswered", pluralize(stats.unanswered, "request")
     yield from tolerated_rows(done.tolerated)
+    yield from reached_rows(done.reached, "time")
     yield from _histories(done)
     yield from _logs(done)
     yield "messages", messages
@@ -260,6 +262,7 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
         "violations": done.violations,
         "gap": done.gap,
         "tolerated": done.tolerated,
+        "reached": done.reached,
         "chosen": stats.chosen,
         "answered": stats.answered,
         "unanswered": stats.unanswered,

@@ -131,6 +131,9 @@ class Probe:
     def random_seed(self) -> int:
         self._unsupported("it draws random numbers")
 
+    def chance(self, *_: Any) -> bool:
+        self._unsupported("it calls chance")
+
     def start_process(self, *_: Any, **__: Any) -> NoReturn:
         self._unsupported("it has a process, whose state cannot be compared")
 

@@ -130,6 +130,7 @@ class Scope:
                 f"{name}, which needs a deadline"
                 for name in self.scenario.definition.eventually_names
             ),
+            *(f"whether {name} is reached" for name in self.scenario.definition.must_reach),
             "all other checks, such as linearizability and liveness",
         )
 

@@ -339,7 +339,9 @@ def with_default_seed(failure: Failure) -> Failure:
 
 
 def _has_range(choice: Choice, scenario: Scenario) -> bool:
-    """Return whether another `default_seed` may draw another delay for a message or an fsync."""
+    """Return whether another `default_seed` may change a chance, a delay or an fsync."""
+    if choice.key.kind == "chance":
+        return True
     if choice.key.kind in ("delay", "duplicate-delay"):
         return not isinstance(scenario.link_model(*choice.key.place).delay, Constant)
     return choice.key.kind == "fsync" and not isinstance(scenario.fsync, Constant)

@@ -76,16 +76,20 @@ def _reads_clock(code: object) -> bool:
 
 
 class Continuation(NamedTuple):
-    """From a time on, a run draws its default times with another seed."""
+    """From a time on, a run draws its default times with another seed. Without `draws_chances`,
+    only overrides make a chance true, so a failure keeps those that its bug needs.
+    """
 
     from_us: int
     seed: int
+    draws_chances: bool = True
 
     def extend(self, cluster: Cluster) -> None:
         def begin(_: None) -> None:
             cluster.choices.defaults = SeededRandom(self.seed)
             cluster.network.draw_anew()
 
+        cluster.choices.draws_default_chances = self.draws_chances
         cluster.env.call_at(self.from_us, begin, None)
 
 
@@ -100,7 +104,7 @@ def continuations(
     deadline_us = scenario.liveness_deadline_us if check in deadline_checks(scenario) else None
     from_us = last_fault_us if deadline_us is None else violated_us - deadline_us
     for number in range(1, CONTINUATIONS + 1):
-        yield Continuation(from_us, -number)  # no `default_seed` is negative
+        yield Continuation(from_us, -number, number > 1)  # no `default_seed` is negative
 
 
 def is_dead(run: Run, violation: Violation) -> bool:

@@ -29,6 +29,9 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
         report.never_ran = tuple(one for one in earlier if one in chunk.never_ran)
         for check, digits in chunk.skipped.items():
             report.skipped += Counter({check: digits.count("1", 0, size)})
+        for name, digits in chunk.reached.items():
+            if count := digits.count("1", 0, size):
+                report.reached[name] += count
         report.schedules += size
     report.violated = violated.total()
     _, counts_of_each = np.unique(np.frombuffer(behaviours, np.uint64), return_counts=True)

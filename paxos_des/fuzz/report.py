@@ -95,6 +95,8 @@ class FuzzReport:
     """By check: number of schedules in which its verdict was "not checked"."""
     tolerated: Counter[str] = field(default_factory=Counter)
     """How often a `Program` has tolerated each exception, by its class and line."""
+    reached: Counter[str] = field(default_factory=Counter)
+    """By mark: number of schedules that have reached it. See `Node.reached`."""
     errors: list[tuple[int, str]] = field(default_factory=list)
     """Seeds under which an assertion failed, each with its message. They count as unknown too."""
     behaviours: int = 0  # distinct ones
@@ -120,6 +122,11 @@ class FuzzReport:
     def varied(self) -> list[str]:
         """The keys of the scenario that differ between schedules."""
         return varied_keys(self.scenario, self.strategy)
+
+    @property
+    def never_reached(self) -> list[str]:
+        """The marks in `Node.must_reach` that no schedule has reached."""
+        return [name for name in self.scenario.definition.must_reach if not self.reached[name]]
 
     @property
     def not_tried(self) -> list[str]:
@@ -165,13 +172,14 @@ class FuzzReport:
 
         It is "violated" if a failure could be replayed. It is "unknown" if none could, a schedule
         is not reproducible, an assertion failed, all verdicts are unknown, a check that was
-        selected by name was never checked, or the search was interrupted. Else, it is "ok".
+        selected by name was never checked, a required mark was never reached, or the search was
+        interrupted. Else, it is "ok".
         """
         if self.bugs:
             return "violated"
         is_skipped = any(self.skipped[check] == self.schedules for check in self.named_checks)
-        is_unknown = self.violated or self.difference or self.errors or is_skipped
-        is_unknown = is_unknown or self.ended == "interrupted"
+        is_open = is_skipped or self.never_reached or self.ended == "interrupted"
+        is_unknown = self.violated or self.difference or self.errors or is_open
         return "unknown" if is_unknown or self.unknown == self.schedules else "ok"
 
     @property

@@ -2,7 +2,7 @@
 
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, fields
 from functools import cached_property
@@ -89,6 +89,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     of the same worker."""
     skipped: dict[str, str] = {}
     """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
+    reached: dict[str, str] = {}  # likewise by mark, without the last zeros
     tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
     doubts: list[str] = []  # likewise: see `SettingsWatch`
@@ -209,6 +210,7 @@ class Worker:
         findings: list[Finding] = []
         steps, unanswered = 0, set[int]()
         skipped: dict[str, set[int]] = {}
+        reached: dict[str, set[int]] = {}
         tolerated: dict[int, dict[str, int]] = {}
         for seed in self._begin_each(seeds, ends_at):
             try:
@@ -228,8 +230,8 @@ class Worker:
                 unanswered.add(seed)
             if isinstance(attempt, Attempt) and attempt.tolerated:
                 tolerated[seed] = dict(attempt.tolerated)
-            for check in self._skipped(attempt):
-                skipped.setdefault(check, set()).add(seed)
+            _add_seed(seed, skipped, self._skipped(attempt))
+            _add_seed(seed, reached, attempt.reached)
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
                 if findings[-1].is_runaway:
@@ -243,12 +245,10 @@ class Worker:
             behaviours=bytes(behaviours),
             findings=findings,
             tolerated=tolerated,
+            reached={name: _digits(found, seeds).rstrip("0") for name, found in reached.items()},
             is_late=time.time() >= ends_at,
-            unanswered="".join("01"[seed in unanswered] for seed in seeds).rstrip("0"),
-            skipped={
-                check: "".join("01"[seed in found] for seed in seeds)
-                for check, found in skipped.items()
-            },
+            unanswered=_digits(unanswered, seeds).rstrip("0"),
+            skipped={check: _digits(found, seeds) for check, found in skipped.items()},
         )
 
     def _skipped(self, attempt: Attempt | ScheduledRun) -> list[str]:
@@ -314,6 +314,15 @@ class Worker:
 
     def _request(self, seed: int) -> RunRequest:
         return RunRequest.of(self._config.scenario, seed=seed, checks=self._config.checks)
+
+
+def _add_seed(seed: int, seeds_by_name: dict[str, set[int]], names: Iterable[str]) -> None:
+    for name in names:
+        seeds_by_name.setdefault(name, set()).add(seed)
+
+
+def _digits(found: set[int], seeds: range) -> str:
+    return "".join("01"[seed in found] for seed in seeds)
 
 
 def _with_replay(seed: int, check: str | None, attempt: Attempt | ScheduledRun) -> Finding:

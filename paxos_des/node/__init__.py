@@ -9,10 +9,10 @@ from functools import cached_property
 from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
 
-from paxos_des.node.host import AnsweringHost, DrawingHost, Host, ProcessHost
+from paxos_des.node.host import AnsweringHost, DrawingHost, Host, ProcessHost, SearchHost
+from paxos_des.node.newer_members import gives_way
 from paxos_des.node.params import has_params, params_of_new_node
 from paxos_des.node.storage import Change, Storage, StoredLog, StoredMap, Write
-from paxos_des.node.wall_clock import WallClock
 
 __all__ = [
     "Change",
@@ -119,6 +119,8 @@ class Node:
     eventually
         Functions like `invariants`. Each has to hold at some moment within `liveness_deadline`
         after the last fault and the last answer. They get the nodes that run and reach each other.
+    must_reach
+        Names of marks that some schedule of a search has to reach: see `reached`.
     model
         What clients may see: a function that returns, for a state and an operation, the next state
         and the result. With a third parameter for the result, it yields each state that may follow
@@ -151,7 +153,8 @@ class Node:
     operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
     nodes_needed: ClassVar[int | str | None] = None
     timer_loops: Sequence[TimerLoop] = ()
-    wall_clock = WallClock()
+    must_reach: ClassVar[Sequence[str]] = gives_way(cast("Any", staticmethod(cast("Any", ()))))
+    wall_clock = cast("float", gives_way(property(lambda node: node.host.wall_us() / 1_000_000)))
     on_nothing: Any = None
     """A method without parameters that is called when an adversarial pump has no message."""
 
@@ -281,6 +284,18 @@ class Node:
     def believes(self, leader: str | None) -> None:
         """Report whom this node takes for the leader; None if it knows of none."""
         self.host.believes(leader)
+
+    @gives_way
+    def reached(self, name: str) -> None:
+        """Mark that the run has come here. `fuzz` counts the schedules that do."""
+        cast("SearchHost", self.host).reached(name)
+
+    @gives_way
+    def chance(self, name: str, probability: float) -> bool:
+        """Return whether to take a rare path. It is a choice of the schedule: true with this
+        probability in the run of a seed, and false by default.
+        """
+        return cast("SearchHost", self.host).chance(name, probability)
 
     @property
     def now(self) -> float:

@@ -46,6 +46,14 @@ class AnsweringHost(Host, Protocol):
     def redirect(self, request: "Request", node: str) -> None: ...
 
 
+class SearchHost(Host, Protocol):
+    """Also takes what steers a search."""
+
+    def reached(self, name: str) -> None: ...
+
+    def chance(self, name: str, probability: float) -> bool: ...
+
+
 class ProcessHost(Host, Protocol):
     """Also runs processes."""
 

@@ -24,7 +24,7 @@ from paxos_des.protocol.reductions import Reductions
 from paxos_des.protocol.scenario_space import Keys, Space, space_of_nodes
 from paxos_des.protocol.topology import Names, Topology
 from paxos_des.protocol.trace_types import TraceTypes
-from paxos_des.runtime.own_methods import eventually_of
+from paxos_des.runtime.own_methods import eventually_of, must_reach_of
 from paxos_des.sim.trace import Conversion, Trace
 
 if TYPE_CHECKING:
@@ -255,6 +255,11 @@ class ProtocolDefinition:
     @property
     def eventually_names(self) -> tuple[str, ...]:
         return tuple(dict.fromkeys(map(invariant_name, self.eventually)))
+
+    @property
+    def must_reach(self) -> tuple[str, ...]:
+        """The marks that its classes list in `must_reach`."""
+        return tuple(dict.fromkeys(one for kind in self.classes for one in must_reach_of(kind)))
 
     def invariants_among(self, names: list[str]) -> list[str]:
         """Return which checks of a saved trace are invariants, and no `further_checks`."""

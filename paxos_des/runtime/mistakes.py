@@ -7,7 +7,7 @@ from typing import NoReturn
 
 from paxos_des.errors import mismatch, short_repr
 from paxos_des.node import Node, Request
-from paxos_des.runtime.own_methods import uses_name
+from paxos_des.runtime.own_methods import must_reach_of, uses_name
 
 SHORT_US = 10_000_000
 """A timer that is shorter may be longer than the run; a longer one is a mistake then."""
@@ -21,6 +21,11 @@ def refuse_argument(where: str, expected: str, found: object) -> NoReturn:
 def refuse_no_request(where: str, found: object) -> None:
     if not isinstance(found, Request) or not str(found.client).startswith("client-"):
         refuse_argument(where, "the request that on_request got", found)
+
+
+def refuse_no_name(where: str, found: object) -> None:
+    if not (isinstance(found, str) and found):
+        refuse_argument(where, "a text as the name", found)
 
 
 def refuse_result(handler: Callable[..., object], found: object) -> None:
@@ -49,6 +54,8 @@ def _is_setting(kind: type[Node], name: str, value: object) -> bool:
         return isinstance(value, dict)
     if name == "eventually":
         return not uses_name(kind, name)
+    if name == "must_reach":
+        return bool(must_reach_of(kind)) or not uses_name(kind, name)
     return name.startswith("__") or name in ("invariants", "operations", "timer_loops")
 
 

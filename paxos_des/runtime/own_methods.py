@@ -5,11 +5,13 @@ leaves a method alone if the class calls it itself.
 """
 
 from collections.abc import Callable, Iterator
+from collections.abc import Set as AbstractSet
 from functools import lru_cache
 from inspect import isfunction, signature, unwrap
 from types import CodeType
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
+from paxos_des.node import Node
 from paxos_des.values.classes import is_of_package
 
 
@@ -51,6 +53,30 @@ def eventually_of(kind: type) -> tuple[Callable[..., object], ...]:
     found = getattr(kind, "eventually", ())
     is_list = isinstance(found, list | tuple) and bool(found) and all(map(isfunction, found))
     return tuple(found) if is_list and not uses_name(kind, "eventually") else ()
+
+
+def must_reach_of(kind: type) -> tuple[str, ...]:
+    """Return the marks that a class lists in `must_reach`; none if that is something else."""
+    found = getattr(kind, "must_reach", ())
+    if not (is_list_of_names(found) and found):
+        return ()
+    functions = (*getattr(kind, "invariants", ()), *eventually_of(kind))
+    is_read = uses_name(kind, "must_reach") or any(
+        "must_reach" in _names_in(it) for it in functions
+    )
+    if is_read and not sets_marks(kind):
+        return ()
+    return tuple(map(str.__str__, sorted(found) if isinstance(found, AbstractSet) else found))
+
+
+def is_list_of_names(found: object) -> bool:
+    is_list = isinstance(found, list | tuple | AbstractSet)
+    return is_list and all(isinstance(one, str) and one for one in cast("list[object]", found))
+
+
+def sets_marks(kind: type) -> bool:
+    """Return whether the methods of a class call `Node.reached`."""
+    return getattr(kind, "reached", None) is Node.reached and uses_name(kind, "reached")
 
 
 def uses_name(kind: type, name: str) -> bool:

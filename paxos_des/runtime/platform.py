@@ -44,6 +44,8 @@ class Platform(Protocol):
 
     def random_seed(self) -> int | str: ...
 
+    def chance(self, name: str, probability: float) -> bool: ...
+
     def wake(self, timer: Timer) -> None:
         """Run one round of a `TimerLoop`; without processes, by `node.run_loop_once`."""
 

@@ -29,6 +29,8 @@ class Roster:
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.
         self.learned: defaultdict[NodeId, dict[Any, Any]] = defaultdict(dict)
+        self.reached: dict[str, int] = {}  # how often, by the name of a mark
+        self.first_reached_us: dict[str, int] = {}
         self.may_have_logs = True  # the checks of Paxos know only one
         self.has_logs = False  # a node has reported a slot that is no integer
         # By index, a value and how it is recorded. Most nodes learn the same constant object.

@@ -10,6 +10,7 @@ raised as an exception, like any other exception in a node.
 import sys
 from collections.abc import Callable, Iterable
 from contextvars import copy_context
+from numbers import Real
 from typing import Any
 
 from paxos_des.names import NodeId
@@ -22,6 +23,7 @@ from paxos_des.runtime.logs import as_slot, log_and_index
 from paxos_des.runtime.mistakes import (
     SHORT_US,
     refuse_argument,
+    refuse_no_name,
     refuse_no_request,
     refuse_result,
     refuse_shared_state,
@@ -357,6 +359,21 @@ class Runtime:
 
     def random_seed(self) -> int | str:
         return self.platform.random_seed()
+
+    def reached(self, name: str) -> None:
+        refuse_no_name("reached", name)
+        roster, name = self.roster, str.__str__(name)  # the value of an enum
+        roster.reached[name] = roster.reached.get(name, 0) + 1
+        roster.first_reached_us.setdefault(name, self.platform.true_time_us())
+
+    def chance(self, name: str, probability: float) -> bool:
+        refuse_no_name("chance", name)
+        is_number = type(probability) is float or (
+            isinstance(probability, Real) and type(probability) is not bool
+        )
+        if not (is_number and 0 <= probability <= 1):
+            refuse_argument("chance", "a probability from 0 to 1", probability)
+        return self.platform.chance(str.__str__(name), float(probability))
 
     def wake(self, timer: object) -> None:
         self.platform.wake(self.timer_names.timer_of(timer))

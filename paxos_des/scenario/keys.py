@@ -54,7 +54,8 @@ class CommonKeys:
     default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
     """In a run without a seed, times that have no override are drawn with this number, and so is
     `Node.random`. Without it, delays are the median, and timers fire at their earliest time. It
-    adds no loss and no fault. Failures with a deadline have one.
+    adds no loss and no fault, and draws a `Node.chance` only after it was false unusually often.
+    Failures with a deadline have one.
     """
     handler_cpu_limit_us: Duration = 3_000_000
     """CPU time after which a handler of your own protocol counts as endless."""

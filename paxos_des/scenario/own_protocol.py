@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
-from paxos_des.runtime.own_methods import eventually_of, uses_name
+from paxos_des.runtime.own_methods import eventually_of, is_list_of_names, sets_marks, uses_name
 from paxos_des.runtime.roster import further_arguments
 from paxos_des.scenario.parse import read_text, reject, text, written_as
 
@@ -206,6 +206,10 @@ def _check_settings(kind: type[Node]) -> None:
     if not isinstance(kind.invariants, list | tuple) or not all(map(isfunction, kind.invariants)):
         reject(f"{kind.__name__}.invariants", kind.invariants, "a list of functions")
     _check_eventually(kind)
+    marks = getattr(kind, "must_reach", ())
+    is_own = callable(marks) or uses_name(kind, "must_reach") or not sets_marks(kind)
+    if not (is_own or is_list_of_names(marks)):
+        reject(f"{kind.__name__}.must_reach", marks, "a list of names")
     if not isinstance(kind.operations, list | tuple):
         try:
             signature(kind.operations).bind("random", "client", "number")  # type: ignore[arg-type]

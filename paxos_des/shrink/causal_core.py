@@ -89,7 +89,9 @@ class CausalCoreSearch:
         self.scenario = scenario
         self._check, self._cause = failure.check, cause_of(failure.message)
         self._requests = tuple(
-            one for one in failure.schedule if one.key.kind in ("operation", "random", "failed")
+            one
+            for one in failure.schedule
+            if one.key.kind in ("operation", "random", "failed", "chance")
         )
         self.runs_max = runs_max
         self._ends_at_s = ends_at_s

@@ -28,8 +28,9 @@ class StallCutter:
         self._oracle = oracle
 
     def remove_times(self, failing: FailingSchedule) -> FailingSchedule:
-        """Leave all times to `default_seed`."""
-        left = tuple(one for one in failing.schedule if one.key.kind not in _DRAWN)
+        """Leave all times to `default_seed`, and all chances that were false."""
+        kept = (one for one in failing.schedule if one.key.kind not in _DRAWN)
+        left = tuple(one for one in kept if one.key.kind != "chance" or one.answer)
         return self._with_any_seed(failing.scenario, left, 2 * TRIES) or failing
 
     def remove_losses(self, failing: FailingSchedule) -> FailingSchedule:

@@ -25,7 +25,7 @@ from paxos_des.support.files import convert_json
 Kind = Literal[
     "drop", "duplicate", "delay", "duplicate-delay", "tie", "duplicate-tie",
     "timer", "delivery", "fsync", "torn-write", "fsync-fails", "misdirected", "corrupt",
-    "nemesis", "fault", "operation", "random", "cost", "failed",
+    "nemesis", "fault", "operation", "random", "cost", "failed", "chance",
 ]  # fmt: skip
 KINDS: tuple[Kind, ...] = get_args(Kind)
 NODE_CHOICE_KINDS = frozenset(KINDS[KINDS.index("timer") :])
@@ -43,6 +43,9 @@ ANSWER_MAX = 2**53
 
 RecordChoices = Literal["nothing", "schedule", "decisions"]
 """`schedule`: the answers that are not the default, which replay the run. `decisions`: all."""
+
+UNLIKELY = 0.001
+"""With `defaults`, a chance is false by default only while that is more likely than this."""
 
 _GOLDEN = 0x9E3779B97F4A7C15
 _MASK = 2**64 - 1
@@ -200,6 +203,7 @@ class ChoiceSource:
     """
 
     defaults: SeededRandom | None = None  # see the key `default_seed`
+    draws_default_chances = True  # see `chance`
     keeps_ranges = False  # an override stays unused if it would move a timer out of its range
     is_mistimed = False  # an override has done so
 
@@ -211,7 +215,7 @@ class ChoiceSource:
         remember: RecordChoices = "nothing",
     ) -> None:
         self.random = None if seed is None else SeededRandom(seed)
-        self.operations = self.random  # a scheduled run may draw operations, and nothing else
+        self.operations = self.random  # a scheduled run draws only operations and chances
         overrides = tuple(schedule)
         self.origin = seed, overrides
         self._overrides = {one.key.unordered(): one for one in overrides if not one.key.number}
@@ -233,6 +237,7 @@ class ChoiceSource:
         self._category_counts: dict[tuple[tuple[NodeId, ...], str], int] = {}
         self._numbers: dict[tuple[tuple[NodeId, ...], str, int], int] = {}
         self._counts: dict[int, int] = {}
+        self._all_false: dict[str, float] = {}  # by chance: the probability of that so far
 
     @property
     def injected_faults(self) -> tuple[Choice, ...]:
@@ -379,6 +384,28 @@ class ChoiceSource:
         name = self.name_next((node,), {"life": life})
         return int(self.answer("random", (node,), name, drawn, default))
 
+    def chance(self, node: NodeId, name: str, probability: float) -> bool:
+        """Choose whether a node takes a rare path. No override makes an impossible one happen.
+
+        The default is false. But progress may rely on a chance that is true at some time. So with
+        `defaults`, it is drawn from when a run would hardly have had only false answers.
+        """
+        place, below = (node,), probability_threshold(probability)
+        stream = stream_id("chance", place, name)
+        number, default = self.count(stream), False
+        if self.defaults is not None and self.draws_default_chances:
+            self._all_false[name] = self._all_false.get(name, 1.0) * (1 - probability)
+            default = (
+                self._all_false[name] < UNLIKELY and self.defaults.bits(stream, number) < below
+            )
+        random = self.random or self.operations
+        drawn = default if random is None else random.bits(stream, number) < below
+        if self._remember == "nothing" and not self.has_keys(place):
+            return drawn
+        what = canonical_json({"chance": name})
+        key = ChoiceKey("chance", place, what, self.next_occurrence(place, what))
+        return bool(self.resolve(key, drawn, default, among=None if below else (False,)))
+
     def draw(
         self, sample: Callable[[int], int], stream: int, number: int, usual: int
     ) -> tuple[int, int]:
@@ -395,8 +422,10 @@ _Number = tuple[tuple[NodeId, ...], str, int]
 
 
 def category_of(what: str) -> str:
-    """Return what is numbered together: messages of one type, timers, or writes."""
+    """Return what is numbered together: messages of one type, one chance, timers, or writes."""
     first, _, rest = what.partition(":")
+    if first == '{"chance"':
+        return what
     return rest.partition(",")[0].rstrip("}") if first == '{"type"' else first
 
 
@@ -444,7 +473,7 @@ _TEXTS: dict[Kind, str] = {
 def _checked_answer(kind: Kind, found: Any, where: str) -> Answer:  # noqa: ANN401
     if kind in _TEXTS:
         is_valid, expected = isinstance(found, str), _TEXTS[kind]
-    elif kind in ("drop", "duplicate", "fsync-fails", "failed"):
+    elif kind in ("drop", "duplicate", "fsync-fails", "failed", "chance"):
         is_valid, expected = isinstance(found, bool), "true or false"
     else:
         is_valid = type(found) is int and 0 <= found <= ANSWER_MAX

@@ -151,8 +151,11 @@ def describe(decision: Choice) -> str:
             sentence = f"let {node}'s pump deliver {picked}{_after(what)}{again}"
         case "nemesis" | "fault":
             sentence = _fault(key, what, str(answer))
-        case "random" | "failed":
-            sentence = _OF_NODES[key.kind].format(node=node, answer=answer, be=_BE[bool(answer)])
+        case "random" | "failed" | "chance":
+            sentence = _OF_NODES[key.kind].format(
+                node=node, answer=str(answer).lower(), be=_BE[bool(answer)], again=again,
+                chance=what.get("chance"),
+            )  # fmt: skip
         case "operation":
             sentence = f"let {node}'s request {what.get('sequence')} be {answer}{again}"
         case "fsync":
@@ -199,6 +202,7 @@ _ON_LINKS: dict[Kind, str] = {
 _OF_NODES: dict[Kind, str] = {
     "random": "let {node}'s random numbers have seed {answer}",
     "failed": "let {node} {be} one of the failed nodes",
+    "chance": 'let {node}\'s chance "{chance}" be {answer}{again}',
 }
 _BE = ("not be", "be")
 _ON_DISKS: dict[Kind, str] = {

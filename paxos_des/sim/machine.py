@@ -201,6 +201,9 @@ class Machine:
         seed = self.choices.random_seed(self.name, self._lives)
         return f"{self.name}/{self._lives}" if not seed and self.has_own_default_seed else seed
 
+    def chance(self, name: str, probability: float) -> bool:
+        return self.choices.chance(self.name, name, probability)
+
     def report_durable(self, write: Write) -> None:
         """Add to the trace that a write is durable."""
         self._handled_us = self.env._now

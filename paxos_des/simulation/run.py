@@ -177,6 +177,8 @@ class Run:
         None. The run has ended there, and no check is "ok".
     tolerated
         How often a `Program` has tolerated each exception, by its class and line.
+    reached
+        How often nodes have reached each mark: see `Node.reached`.
     leader_histories
         For each leader, the values that it has learned, by slot.
     logs
@@ -223,6 +225,7 @@ class Run:
         self.verdict: Verdict = worst(self.verdicts.values())
         self.gap: str | None = suite.gap
         self.tolerated: dict[str, int] = collector.tolerated
+        self.reached: dict[str, int] = roster.reached
         self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
         self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)
         self._is_mistimed = choices.is_mistimed

@@ -123,10 +123,11 @@ class ScheduledRun:
     verdict: Verdict
     violation: Violation | None  # the first one, without its trace entries
     behaviour: int  # a hash of what happened: see `TraceSignature`
-    operations: tuple[Choice, ...]  # the overrides for what clients requested
+    operations: tuple[Choice, ...]  # the overrides for what clients requested, and for chances
     env: ScheduledEnvironment  # knows which events there were
     verdicts: dict[str, Verdict] = field(default_factory=dict)
     ends_in_time: bool = False  # the events that are left after the last step happen, too
+    reached: dict[str, int] = field(default_factory=dict)  # see `Run`
 
     @property
     def end_us(self) -> int:
@@ -186,7 +187,7 @@ def run_scheduled(
 
     The run ends when it reaches its stop condition or horizon, when a check is violated, when the
     scheduler picks nothing or no event is enabled, or after `steps_max` events (by default, see
-    `steps_of`). The seed is that of the clients' operations; nothing else is random. `extend` is
+    `steps_of`). The seed is that of operations and chances; nothing else is random. `extend` is
     called with the cluster before it starts. A scheduler that `is_scripted` can run any protocol.
 
     If an invariant is violated only at the end, the verdict is that of a run with the same steps,
@@ -212,8 +213,9 @@ def run_scheduled(
     violation = next(iter(suite.violations), None)
     operations = tuple(choices.remembered)
     run = ScheduledRun(
-        scenario, suite.verdict, violation, signature.digest(), operations, env, suite.verdicts
-    )
+        scenario, suite.verdict, violation, signature.digest(), operations, env, suite.verdicts,
+        reached=simulation.cluster.roster.reached,
+    )  # fmt: skip
     if violation is None or not is_at_end(violation.message):
         return run
     # The invariant may only have failed because the steps ran out, and events were left undone.
@@ -227,7 +229,7 @@ def run_scheduled(
 def scheduled_choices(
     scenario: Scenario, seed: int | None = None, operations: Iterable[Choice] = ()
 ) -> ChoiceSource:
-    """Return the choices of a scheduled run: only the clients' operations and the failed nodes are
+    """Return the choices of a scheduled run: only operations, chances and the failed nodes are
     random, or given by overrides. They are recorded. The scheduler decides everything else.
     """
     choices = ChoiceSource(None, operations, remember="schedule")

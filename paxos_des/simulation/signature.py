@@ -12,6 +12,7 @@ from paxos_des.sim.events import CrashEvent, EmitEvent, LearnEvent
 class TraceSignature:
     """Observes a run, and summarizes it as the sequence of steps of each node: its learned
     slots, notes and crashes, and the steps that the protocol reports, such as promises and votes.
+    The marks that were reached count, too.
 
     Times, values and messages are left out. So are the order of steps on different nodes, and the
     order in which a leader received promises and votes. This makes signatures useful for counting:
@@ -21,10 +22,11 @@ class TraceSignature:
 
     def __init__(self) -> None:
         self._steps: dict[str, list[Any]] = {}
+        self._reached: dict[str, int] = {}
 
     def observe(self, cluster: Cluster) -> None:
         """Observe a cluster that has not started. Pass it to `simulate` as `extend`."""
-        trace = cluster.trace
+        trace, self._reached = cluster.trace, cluster.roster.reached
         trace.observe(LearnEvent, self._on_learn)
         trace.observe(CrashEvent, self._on_crash)
         trace.observe(EmitEvent, self._on_note)
@@ -32,7 +34,7 @@ class TraceSignature:
 
     def digest(self) -> int:
         """Return a 64-bit hash, which is the same in every process."""
-        text = msgspec.json.encode(sorted(self._steps.items()))
+        text = msgspec.json.encode([*sorted(self._steps.items()), *sorted(self._reached)])
         return int.from_bytes(blake2b(text, digest_size=8).digest(), "little")
 
     def _on_learn(self, entry: LearnEvent) -> None:

@@ -10,6 +10,7 @@ from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError, raise_if_from_outside
+from paxos_des.names import did_you_mean
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.simulation.idle_faults import doubts_about_faults
@@ -148,6 +149,11 @@ def _sentence_about(subjects: list[str], doubt: Doubt) -> str:
         subjects[SUBJECTS_SHOWN - 1 :] = [f"{len(subjects) - SUBJECTS_SHOWN + 1} more"]
     why = doubt.why.replace("it needs", "they need")
     return f"{', '.join(subjects[:-1])} and {subjects[-1]} have no effect{doubt.rest}: {why}"
+
+
+def mark_hint(name: str, scenario: Scenario, reached: Iterable[str]) -> str:
+    """Return the mark that a name of `must_reach` may be a typo of, as a half-sentence."""
+    return did_you_mean(name, sorted(set(reached) - set(scenario.definition.must_reach)))
 
 
 def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str:

@@ -132,7 +132,7 @@ def assert_histories_agree(run: Run) -> None:
 
 def add_to_tally(run: Run) -> None:
     if is_trial() and "verdicts" in vars(run):  # a `SmallestRun` has none yet
-        current_tally().add(run.scenario, run.verdicts, has_learned=_has_learned(run))
+        current_tally().add(run.scenario, run.verdicts, run.reached, has_learned=_has_learned(run))
 
 
 def _has_learned(run: Run) -> bool:

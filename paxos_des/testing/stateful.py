@@ -127,7 +127,8 @@ class ClusterMachine(RuleBasedStateMachine):
             current_tally().add_ignored(violations[0])  # it is one of progress
         has_learned = any(self.cluster._learned.values())
         verdicts = self.cluster._suite.verdicts
-        current_tally().add(self.cluster.scenario, verdicts, has_learned=has_learned)
+        reached = self.cluster.cluster.roster.reached
+        current_tally().add(self.cluster.scenario, verdicts, reached, has_learned=has_learned)
         given = self.scenario.given_keys - {"params"}  # reads of these are not watched
         watch = SettingsWatch(self.cluster.scenario.with_given_keys(given), is_extended=True)
         watch.look(self.cluster.cluster)

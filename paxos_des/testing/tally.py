@@ -2,14 +2,20 @@
 
 import warnings
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from time import process_time
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.simulation.untested import IdleSettings, UntestedWarning, unused_classes, why_skipped
+from paxos_des.simulation.untested import (
+    IdleSettings,
+    UntestedWarning,
+    mark_hint,
+    unused_classes,
+    why_skipped,
+)
 from paxos_des.testing.engine import per_test
 
 _SAY_NOTHING = ("no-exceptions", "something-chosen", "liveness")
@@ -32,6 +38,9 @@ class Tally:
     """For runs of a hosted library: whether a request was answered."""
     unused: dict[str, set[str]] = field(default_factory=dict)
     """By protocol, a sentence for each class that no run has used."""
+    required: dict[str, Scenario] = field(default_factory=dict)
+    """The marks in `must_reach`, each with a scenario that has it."""
+    reached: set[str] = field(default_factory=set)
     idle: IdleSettings = field(default_factory=IdleSettings)
     liveness: set[str | None] = field(default_factory=set)
     """For runs with a deadline: why the check was skipped, or None."""
@@ -45,8 +54,15 @@ class Tally:
     has_run_away: bool = False
 
     def add(
-        self, scenario: Scenario, verdicts: Mapping[str, Verdict], *, has_learned: bool
+        self,
+        scenario: Scenario,
+        verdicts: Mapping[str, Verdict],
+        reached: Iterable[str],
+        *,
+        has_learned: bool,
     ) -> None:
+        self.required |= dict.fromkeys(scenario.definition.must_reach, scenario)
+        self.reached.update(reached)
         self.has_learned |= has_learned
         if verdicts.get("agreement") == "not checked":
             judged = (one for name, one in verdicts.items() if name not in _SAY_NOTHING)
@@ -74,6 +90,11 @@ class Tally:
         sentences += self.idle.sentences(share=_FIXED_SHARE)
         if not self.has_learned and (self.compares_histories or not self.has_other_results):
             sentences.append("nothing was learned in any run, so no histories were compared")
+        sentences += [
+            f"no run reached {name!r}, which is in must_reach{mark_hint(name, one, self.reached)}"
+            for name, one in self.required.items()
+            if name not in self.reached
+        ]
         if self.misses_logs:
             sentences.append("the test reads run.leader_histories, but some values are in run.logs")
         if self.answered == {False}:

@@ -1,8 +1,9 @@
 """Coverage guidance in the timed network, for protocols whose timers have to fire on time.
 
 Coverage is a set of *patterns*: three steps in a row of one node. A step is the type of a message
-that it sends, a timer, or a crash. A guided run repeats an earlier run up to a rare pattern, and
-continues with other random numbers. So the scenario could have produced it by chance.
+that it sends, a timer, or a crash. Each mark is a pattern, too. A guided run repeats an earlier run
+up to a rare pattern, and continues with other random numbers. So the scenario could have produced
+it by chance.
 """
 
 from dataclasses import dataclass
@@ -20,7 +21,7 @@ from paxos_des.sim.events import CrashEvent, TimerEvent, TraceEvent
 CANDIDATES = 8
 """So many patterns are drawn, and the rarest is continued."""
 
-Pattern = tuple[type | None, ...]
+Pattern = tuple[type | None, ...] | str
 Branches = tuple[tuple[int, int], ...]
 """Times in µs, each with the seed from then on."""
 
@@ -53,13 +54,17 @@ class Branching:
 
     def attempt(self, scenario: Scenario, seed: int, branches: Branches = ()) -> Attempt:
         reached: dict[Pattern, int] = {}
+        marks: dict[str, int] = {}
 
         def extend(cluster: Cluster) -> None:
             _observe_patterns(cluster, reached)
+            cluster.roster.first_reached_us = marks
             for time_us, other in branches:
                 cluster.env.call_at(time_us, partial(use_random, cluster), SeededRandom(other))
 
         attempt = RandomDelays(scenario, self._checks).attempt(seed, extend)
+        for name, time_us in marks.items():
+            reached[name] = time_us + 1  # a chance of the same moment may have led to it
         # Continuing a failure finds it again. Branches of branches add up bad luck, until a
         # correct protocol misses a deadline.
         if attempt.violation is None and not (branches and has_deadline(scenario)):

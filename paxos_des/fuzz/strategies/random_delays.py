@@ -24,6 +24,7 @@ class Attempt:
     unanswered: int = 0  # requests
     verdicts: Mapping[str, Verdict] = field(default_factory=dict)
     tolerated: Mapping[str, int] = field(default_factory=dict)  # see `Run`
+    reached: Mapping[str, int] = field(default_factory=dict)  # likewise
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,4 +60,5 @@ class RandomDelays:
             run.stats.unanswered,
             run.verdicts,
             run.tolerated,
+            run.reached,
         )

@@ -306,8 +306,8 @@ class Story:
         return before
 
 
-_NO_FAULTS = ("operation", "timer", "delay", "duplicate-delay", "fsync", "cost", "random")
-"""Kinds of override that change a request or a time. Others are faults."""
+_NO_FAULTS = ("operation", "timer", "delay", "duplicate-delay", "fsync", "cost", "random", "chance")
+"""Kinds of override that change a request, a time or a node's own draw. Others are faults."""
 _SHOWS = {"timer": "timer", "fsync": "durable", "operation": "invoke"}
 """By kind of override: the event in which its effect shows."""
 

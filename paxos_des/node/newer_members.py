@@ -1,0 +1,54 @@
+"""Newer members of `Node`, which give way to a user's attribute of the same name."""
+
+import dis
+from functools import lru_cache
+from inspect import unwrap
+from itertools import pairwise
+from types import CodeType
+from typing import Any, TypeVar, cast
+
+T = TypeVar("T")
+
+
+def gives_way(member: T) -> T:
+    """Return a method or property whose name a class may use for something else. A node can assign
+    the name, or inherit it from a later base class; a class that assigns or annotates it does not
+    have it before.
+    """
+    return cast("T", _NewerMember(member))
+
+
+class _NewerMember:
+    def __init__(self, member: Any) -> None:  # noqa: ANN401 - any descriptor
+        self._member = member
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._owner, self._name = owner, name
+
+    def __get__(self, node: Any, kind: Any) -> Any:  # noqa: ANN401 - any node
+        if _is_own(kind, self._owner, self._name):
+            return getattr(super(self._owner, kind if node is None else node), self._name)
+        return self._member.__get__(node, kind)
+
+
+@lru_cache(maxsize=1024)
+def _is_own(kind: type, owner: type, name: str) -> bool:
+    """Return whether a subclass of `owner` uses a name for something of its own."""
+    later = kind.__mro__[kind.__mro__.index(owner) + 1 :]
+    others = (one for one in kind.__mro__ if one is not owner)
+    return any(name in vars(one) for one in later) or any(_sets(one, name) for one in others)
+
+
+def _sets(kind: type, name: str) -> bool:
+    codes = (getattr(unwrap(one), "__code__", None) for one in vars(kind).values() if callable(one))
+    is_annotated = name in vars(kind).get("__annotations__", ())
+    return is_annotated or any(_assigns(code, name) for code in codes if code)
+
+
+def _assigns(code: CodeType, name: str) -> bool:
+    """Whether a method assigns a name on its first argument."""
+    for load, store in pairwise(dis.get_instructions(code) if name in code.co_names else ()):
+        owner = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)
+        if (store.opname, store.argval, owner) == ("STORE_ATTR", name, code.co_varnames[:1]):
+            return True
+    return False
