@@ -342,8 +342,9 @@ class _Fuzzer:
     def _try_in_workers(self, seeds: range) -> Generator[Chunk]:
         """Yield the results of some seeds in their order; workers try them in any order."""
         scenario, jobs = self.config.scenario, self.report.jobs
-        has_learned = self.starts_alone or self.deadline_s < inf
-        begun = seeds[: self._left_in_round(seeds.start) if has_learned else 0]
+        begun = seeds[: self._left_in_round(seeds.start) if self.starts_alone else 0]
+        if self.deadline_s < inf:  # a worker would tell its failures too late to shrink them
+            begun = seeds[: self._left_in_round(seeds.start + 1) + 1]
         remote = RemoteWorker(self.config, self.worker.ends_at)
         size, unsent, files = 1, seeds[len(begun) :], hashes_of(scenario.protocol)
         results: deque[Future[Chunk]] = deque()

@@ -14,7 +14,7 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import islice, permutations
 from math import inf
-from time import process_time
+from time import monotonic, process_time
 
 from paxos_des.checks.check import Violation
 from paxos_des.errors import is_at_end
@@ -50,6 +50,7 @@ def causal_core(
     runs_max: int = RUNS_MAX,
     events: Sequence[EventName] | None = None,
     ends_at_s: float = inf,
+    deadline_s: float = inf,
 ) -> Core:
     """Return the causal core of a failure; only the violated check is run.
 
@@ -59,14 +60,15 @@ def causal_core(
     The core is 1-minimal: no single event can be removed (Zeller and Hildebrandt, *Simplifying and
     Isolating Failure-Inducing Input*, IEEE TSE 2002). That is a local minimum. So the search is
     repeated from scripts without detours, and the smallest core is returned. After `runs_max` runs,
-    or when `process_time` reaches `ends_at_s`, it is the best one so far. The search starts with
-    `events`, or with those of the failing run.
+    or when `process_time` reaches `ends_at_s` or `monotonic` reaches `deadline_s`, it is the best
+    one so far. The search starts with `events`, or with those of the failing run.
     """
     scenario = failure.scenario
-    if process_time() >= ends_at_s or scenario.definition.tolerated_drift(scenario) is not None:
+    is_late = process_time() >= ends_at_s or monotonic() >= deadline_s
+    if is_late or scenario.definition.tolerated_drift(scenario) is not None:
         return ()
     scenario = without_timed_faults(scenario)
-    search = CausalCoreSearch(scenario, failure, runs_max, ends_at_s)
+    search = CausalCoreSearch(scenario, failure, runs_max, ends_at_s, deadline_s)
     past = search.start(executed_events(failure) if events is None else events)
     if past is None:
         return ()
@@ -84,7 +86,12 @@ class CausalCoreSearch:
     """
 
     def __init__(
-        self, scenario: Scenario, failure: Failure, runs_max: int, ends_at_s: float = inf
+        self,
+        scenario: Scenario,
+        failure: Failure,
+        runs_max: int,
+        ends_at_s: float = inf,
+        deadline_s: float = inf,
     ) -> None:
         self.scenario = scenario
         self._check, self._cause = failure.check, cause_of(failure.message)
@@ -94,12 +101,13 @@ class CausalCoreSearch:
             if one.key.kind in ("operation", "random", "failed", "chance")
         )
         self.runs_max = runs_max
-        self._ends_at_s = ends_at_s
+        self._ends_at_s, self._deadline_s = ends_at_s, deadline_s
         self.runs = 0
 
     @property
     def is_over(self) -> bool:
-        return self.runs >= self.runs_max or process_time() >= self._ends_at_s
+        is_late = process_time() >= self._ends_at_s or monotonic() >= self._deadline_s
+        return is_late or self.runs >= self.runs_max
 
     def start(self, script: Sequence[EventName]) -> list[EventName] | None:
         """Return the causal past of a script's violation; None if there is no violation."""

@@ -128,7 +128,7 @@ class Oracle:
         self._runs_max = inf if runs_max is None else runs_max
         self._all_events_max = inf if events_max is None else events_max
         self.deadline_s = inf  # on the clock `time.monotonic`
-        self._ends_at_s = self._stalls_at = inf
+        self.ends_at_s = self._stalls_at = inf
         self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
         self._scenarios: dict[Scenario, Scenario] = {scenario: scenario}
@@ -154,15 +154,7 @@ class Oracle:
         self._needs_bound = self._bound is not None and self._keeps_bound
         self.best = self._latest = FailingSchedule(scenario, used, violation.time_us, events)
         if seconds_max is not None:  # a last run with a digest needs time, too
-            self._ends_at_s = began_s + seconds_max - 2 * (time.process_time() - began_s)
-
-    @property
-    def ends_at_s(self) -> float:
-        """The CPU time at which the budget ends, if this process never waits until then."""
-        if self.deadline_s == inf:
-            return self._ends_at_s
-        left_s = self.deadline_s - time.monotonic()
-        return min(self._ends_at_s, time.process_time() + left_s if left_s > 0 else 0)
+            self.ends_at_s = began_s + seconds_max - 2 * (time.process_time() - began_s)
 
     def begin(self) -> None:
         """Find out what a failure of progress may rely on. That takes some runs."""
@@ -330,7 +322,7 @@ class Oracle:
         return (violation.time_us, events) if cause_of(violation.message) == self._cause else None
 
     def _require_time(self) -> None:
-        if time.process_time() >= self.ends_at_s:
+        if time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s:
             raise BudgetExhaustedError
 
     def _simulate(

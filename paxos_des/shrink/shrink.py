@@ -224,9 +224,11 @@ def _core_labels(core: Iterable[dict[str, Any]]) -> list[str]:
     return sorted(labels)
 
 
-def _core_of(failure: Failure, ends_at_s: float, events: Core | None = None) -> Core:
+def _core_of(failure: Failure, oracle: Oracle, events: Core | None = None) -> Core:
     try:
-        return causal_core(failure, events=events, ends_at_s=ends_at_s)
+        return causal_core(
+            failure, events=events, ends_at_s=oracle.ends_at_s, deadline_s=oracle.deadline_s
+        )
     except Exception as error:  # noqa: BLE001 - the protocol may raise anything if events come in a new order
         raise_if_from_outside(error)
         return ()
@@ -353,9 +355,9 @@ class _Shrinker:
         The schedule with the fewest overrides need not have the core with the fewest events. So the
         search also starts from the smaller cores of other results.
         """
-        core = self.cores.get(self.oracle.best) or _core_of(small, self.oracle.ends_at_s)
+        core = self.cores.get(self.oracle.best) or _core_of(small, self.oracle)
         smaller = (one for one in self.cores.values() if one and (not core or len(one) < len(core)))
-        found = (core, *(_core_of(small, self.oracle.ends_at_s, events) for events in smaller))
+        found = (core, *(_core_of(small, self.oracle, events) for events in smaller))
         return min(filter(None, found), key=len, default=())
 
     def to_failure(self, failing: FailingSchedule) -> Failure:
@@ -437,7 +439,7 @@ class _Shrinker:
         """Run the passes on a run in which only the events of a causal core happen."""
         if len(self.oracle.best.schedule) <= 1:
             return
-        core = self.cores[failing] = _core_of(self.to_failure(failing), self.oracle.ends_at_s)
+        core = self.cores[failing] = _core_of(self.to_failure(failing), self.oracle)
         if not core:
             return
         try:
