@@ -13,7 +13,10 @@ from paxos_des.explore import explore
 from paxos_des.failure.tokens import token_of
 from paxos_des.failure.verdict import replay_failure
 from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.fuzz.strategies.branching import Branching
+from paxos_des.fuzz.strategies.pct import Pct
 from paxos_des.hosting.program import Program
+from paxos_des.simulation.scheduled_run import run_scheduled
 from paxos_des.simulation.untested import UntestedWarning
 from paxos_des.testing import assert_safe, runs
 
@@ -245,3 +248,21 @@ def test_a_single_name_as_must_reach_is_refused():
 
     with pytest.raises(InputError, match="must_reach: expected a list of names"):
         small(Wrong)
+
+
+def test_a_guided_run_continues_just_after_a_mark():
+    branching = Branching(("no-exceptions",))
+    seed = next(one for one in range(20) if branching.attempt(small(Cache), one).reached)
+    route = branching.routes["flushed several"]
+
+    assert route.seed == seed
+    for other in range(5):
+        assert branching.attempt(route.scenario, seed, ((route.time_us, other),)).reached
+
+
+def test_a_scheduled_run_draws_chances_and_its_schedule_has_them():
+    run = run_scheduled(
+        small(Cache, params={"probability": 0.5}), Pct(1, 200), seed=1, is_scripted=True
+    )
+
+    assert simulate(run.scenario, schedule=run.schedule()).reached == run.reached != {}
