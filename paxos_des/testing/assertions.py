@@ -98,8 +98,9 @@ def assert_safe(run: Run) -> None:
     __tracebackhide__ = True  # pytest shows the line of the test
     _require_run(run)
     add_to_tally(run)
+    scenario = (vars(run).get("_larger") or run).scenario  # a `SmallestRun` has none yet
     for violation in run._violations:
-        if violation.check not in (*NOT_SAFETY, *run.scenario.definition.eventually_names):
+        if violation.check not in (*NOT_SAFETY, *scenario.definition.eventually_names):
             raise SafetyViolation(run, violation)
     refuse_gap(run)
 
@@ -168,16 +169,16 @@ def agreement_run(run: Run) -> Run:
 def smallest_run(run: Run) -> Run:
     """Return the smallest run that violates the same check as a run; the run if there is none."""
     violation = run.first_violation
-    failure = None if violation is None else _failure_of(run, violation.check)
+    failure = None if violation is None else _failure_of(run, violation.check, is_drawn=True)
     return run if failure is None else failure.replay()
 
 
-def _failure_of(run: Run, check: str) -> Failure | None:
+def _failure_of(run: Run, check: str, *, is_drawn: bool = False) -> Failure | None:
     """Return the failure of a run; None if its schedule alone does not violate the check.
 
-    It is shrunk if the run is that of a seed. A schedule that was given is kept.
+    It is shrunk if the run is that of a seed, or `is_drawn`. A schedule that was given is kept.
     """
-    if run.seed is None:
+    if run.seed is None and not is_drawn:
         return _shrink(run.scenario, run.overrides, check, 0)
     with recognising_loops("same moment"):
         return _shrink(run.scenario, run.unverified_schedule(), check, SHRINK_RUNS)

@@ -132,28 +132,40 @@ def _draw_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario], tally: Ta
         tally.tried.add(drawn)
     elif tally.has_run_away and drawn not in tally.tried:
         reject()  # each new run takes seconds; `SmallestRun` needs none
+    # Two bytes for each group, as one of them is often 0 by chance.
+    is_kept = [one or other for one, other in zip(kept[::2], kept[1::2], strict=True)]
     if form > 1:
-        # Two bytes for each group, as one of them is often 0 by chance.
-        is_kept = [one or other for one, other in zip(kept[::2], kept[1::2], strict=True)]
-        if all(is_kept):
-            return _simulate(scenario, seed, ())
-        if not seed and not any(is_kept):
-            reject()  # Hypothesis begins with several of these
-        schedule = _schedule_of(scenario, seed)
-        # What is left of the first division is divided again: a schedule may have 1,000 overrides.
-        for groups in (is_kept[:GROUPS], is_kept[GROUPS:]):
-            schedule = tuple(
-                one
-                for index, one in enumerate(schedule)
-                if groups[index % GROUPS] or one.key.kind == "failed"  # the nemesis relied on it
-            )
-        return _run_of_part(scenario, seed, schedule)
-    run: Run = DrawnRun(scenario, seed, (), "digest", CHECKS, None)
-    if form == 1:
-        run = agreement_run(run)
+        return _run_with_groups(scenario, seed, is_kept)
+    run = _with_form(form, DrawnRun(scenario, seed, (), "digest", CHECKS, None))
+    if run.first_violation is None and not all(is_kept):  # only a part of its schedule may fail
+        part = _run_with_groups(scenario, seed, is_kept)
+        run = _with_form(
+            form, DrawnRun(part.scenario, None, part.overrides, "digest", CHECKS, None)
+        )
     if run.first_violation is None:
         reject()
     return SmallestRun(run)
+
+
+def _with_form(form: int, run: Run) -> Run:
+    return agreement_run(run) if form == 1 else run
+
+
+def _run_with_groups(scenario: Scenario, seed: int, is_kept: list[int]) -> "DrawnRun":
+    """Return the run of a seed, with only some groups of its overrides."""
+    if all(is_kept):
+        return _simulate(scenario, seed, ())
+    if not seed and not any(is_kept):
+        reject()  # Hypothesis begins with several of these
+    schedule = _schedule_of(scenario, seed)
+    # What is left of the first division is divided again: a schedule may have 1,000 overrides.
+    for groups in (is_kept[:GROUPS], is_kept[GROUPS:]):
+        schedule = tuple(
+            one
+            for index, one in enumerate(schedule)
+            if groups[index % GROUPS] or one.key.kind == "failed"  # the nemesis relied on it
+        )
+    return _run_of_part(scenario, seed, schedule)
 
 
 def _run_of_part(scenario: Scenario, seed: int, schedule: tuple[Choice, ...]) -> "DrawnRun":
