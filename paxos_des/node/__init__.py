@@ -89,17 +89,20 @@ def run_loop_once(node: "Node", timer: object) -> None:
             next(steps)
 
 
-class _NoFunctions:
-    """The default of `Node.eventually`. It hides no attribute of this name that a class inherits
-    from a later base class, and is no default for one that its nodes assign.
+class _Default:
+    """The default of a declaration. It hides no attribute of this name that a class inherits from a
+    later base class, and is no default for one that its nodes assign.
     """
 
+    def __init__(self, name: str, value: object) -> None:
+        self._name, self._value = name, value
+
     def __get__(self, node: Any, kind: Any) -> Any:  # noqa: ANN401 - any node
-        is_annotated = "eventually" in vars(kind).get("__annotations__", ()) and kind is not Node
+        is_annotated = self._name in vars(kind).get("__annotations__", ()) and kind is not Node
         later: Any = super(Node, kind if node is None else node)
         if node is None and not is_annotated:
-            return getattr(later, "eventually", ())
-        return later.eventually
+            return getattr(later, self._name, self._value)
+        return getattr(later, self._name)
 
 
 class Node:
@@ -149,9 +152,9 @@ class Node:
     params: Mapping[str, Any]
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
     model: ClassVar[Callable[..., Any] | None] = None
-    eventually: ClassVar[Sequence[Callable[..., object]]] = cast("Any", _NoFunctions())
+    eventually: ClassVar[Sequence[Callable[..., object]]] = cast("Any", _Default("eventually", ()))
     operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
-    nodes_needed: ClassVar[int | str | None] = None
+    nodes_needed: ClassVar[int | str | None] = cast("Any", _Default("nodes_needed", None))
     timer_loops: Sequence[TimerLoop] = ()
     must_reach: ClassVar[Sequence[str]] = gives_way(cast("Any", staticmethod(cast("Any", ()))))
     wall_clock = cast("float", gives_way(property(lambda node: node.host.wall_us() / 1_000_000)))

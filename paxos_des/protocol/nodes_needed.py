@@ -2,21 +2,26 @@
 
 from collections.abc import Collection
 from functools import partial
-from types import CodeType
 
 from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.protocol.topology import Names
+from paxos_des.runtime.own_methods import uses_name
 
 MAJORITY_FROM = 3
 """Of fewer nodes, any may be down for a time, unless their class says how many it needs."""
 
 
+def declaration_of(kind: type[Node]) -> object:
+    """Return the `nodes_needed` of a class. It has none if it only annotates that name."""
+    return getattr(kind, "nodes_needed", None)
+
+
 def declared_count(kind: type[Node], size: int) -> int | None:
     """Return the `nodes_needed` of a class for a group of this size; None if it is no count."""
-    value: object = kind.nodes_needed
+    value = declaration_of(kind)
     if isinstance(value, str) and value == "all":
         return size
     return value if type(value) is int and 0 <= value <= size else None
@@ -46,22 +51,11 @@ def voter_sets_of(kind: type[Node] | None, names: Names) -> tuple[VoterSet, ...]
 
 def check_declaration(kind: type[Node], size: int, least: int) -> None:
     """Refuse a wrong value, unless the class uses the name for a purpose of its own."""
-    value, count = kind.nodes_needed, declared_count(kind, size)
+    value, count = declaration_of(kind), declared_count(kind, size)
     is_valid = value is None or (count is not None and count >= least)
-    if not is_valid and not hasattr(value, "__get__") and not _is_used_by(kind):
+    if not is_valid and not hasattr(value, "__get__") and not uses_name(kind, "nodes_needed"):
         expected = f"'all', or a number from {least} to {size}, the size of its group"
         raise ScenarioError(mismatch(f"{kind.__name__}.nodes_needed", expected, short_repr(value)))
-
-
-def _is_used_by(kind: type[Node]) -> bool:
-    members = (one for base in kind.__mro__ for one in vars(base).values())
-    return any(_names_it(getattr(one, "__code__", None)) for one in members)
-
-
-def _names_it(code: object) -> bool:
-    return isinstance(code, CodeType) and (
-        "nodes_needed" in code.co_names or any(map(_names_it, code.co_consts))
-    )
 
 
 def _has_at_least(count: int, up: Collection[NodeId]) -> bool:

@@ -10,7 +10,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.protocol.definition import KeyNeed
-from paxos_des.protocol.nodes_needed import declared_count
+from paxos_des.protocol.nodes_needed import declaration_of, declared_count
 from paxos_des.protocol.partitions import Link
 from paxos_des.runtime.messages import Request
 from paxos_des.runtime.own_methods import eventually_of
@@ -99,9 +99,9 @@ def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
     sizes = {kind: len(it.groups[group]) for group, kind in it.definition.kinds.items()}
     for kind in it.definition.classes:
         subject = f"{kind.__name__}.nodes_needed"
-        if kind.nodes_needed is not None and kind not in sizes:
+        if declaration_of(kind) is not None and kind not in sizes:
             yield Doubt(subject, "the quorums of Paxos decide", rest=" on faults")
-        elif kind.nodes_needed is not None and declared_count(kind, sizes[kind]) is None:
+        elif declaration_of(kind) is not None and declared_count(kind, sizes[kind]) is None:
             why = f"it is neither 'all' nor a number up to {sizes[kind]}, so a majority is needed"
             yield Doubt(subject, why, rest=" on faults")
 

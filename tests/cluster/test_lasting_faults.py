@@ -263,6 +263,25 @@ def test_a_class_that_uses_the_name_for_itself_runs_as_before_with_a_warning():
             assert len(left_in(simulate(with_keys(SHORT, kind), seed=0))) == 1
 
 
+def test_the_number_may_come_from_a_later_base_class_or_be_only_a_field():
+    class NeedsOne:
+        nodes_needed = 1
+
+    class Mixed(Copies, NeedsOne):
+        pass
+
+    class Assigns(Copies):
+        nodes_needed: int
+
+        def on_start(self):
+            super().on_start()
+            self.nodes_needed = 1
+
+    left = [left_in(simulate(with_keys(SHORT, kind), seed=0)) for kind in (Mixed, Assigns)]
+
+    assert list(map(len, left)) == [2, 1]
+
+
 @pytest.mark.parametrize(
     ("says", "setting"),
     [
