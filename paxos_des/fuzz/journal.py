@@ -162,10 +162,7 @@ class Journal:
             written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
             if name == "code":
                 self.has_other_code = written != wanted or wanted is None
-            elif (name == "version" and written in (4, 5, 6)) or (name, written) == (
-                "varied",
-                None,
-            ):
+            elif written in {"version": (4, 5, 6), "varied": (None,)}.get(name, ()):
                 continue  # other code wrote it, so its results are computed again
             elif written != wanted:
                 values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"

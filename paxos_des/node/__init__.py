@@ -10,7 +10,7 @@ from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
 
 from paxos_des.node.host import AnsweringHost, DrawingHost, Host, ProcessHost, SearchHost
-from paxos_des.node.newer_members import gives_way
+from paxos_des.node.newer_members import default_of, gives_way
 from paxos_des.node.params import has_params, params_of_new_node
 from paxos_des.node.storage import Change, Storage, StoredLog, StoredMap, Write
 
@@ -89,22 +89,6 @@ def run_loop_once(node: "Node", timer: object) -> None:
             next(steps)
 
 
-class _Default:
-    """The default of a declaration. It hides no attribute of this name that a class inherits from a
-    later base class, and is no default for one that its nodes assign.
-    """
-
-    def __init__(self, name: str, value: object) -> None:
-        self._name, self._value = name, value
-
-    def __get__(self, node: Any, kind: Any) -> Any:  # noqa: ANN401 - any node
-        is_annotated = self._name in vars(kind).get("__annotations__", ()) and kind is not Node
-        later: Any = super(Node, kind if node is None else node)
-        if node is None and not is_annotated:
-            return getattr(later, self._name, self._value)
-        return getattr(later, self._name)
-
-
 class Node:
     """One role of a protocol, on a machine of its own.
 
@@ -152,11 +136,11 @@ class Node:
     params: Mapping[str, Any]
     invariants: ClassVar[Sequence[Callable[..., object]]] = ()
     model: ClassVar[Callable[..., Any] | None] = None
-    eventually: ClassVar[Sequence[Callable[..., object]]] = cast("Any", _Default("eventually", ()))
+    eventually: ClassVar[Sequence[Callable[..., object]]] = default_of(())
     operations: ClassVar[Sequence[Any] | Callable[..., object]] = ()
-    nodes_needed: ClassVar[int | str | None] = cast("Any", _Default("nodes_needed", None))
+    nodes_needed: ClassVar[int | str | None] = default_of(None)
     timer_loops: Sequence[TimerLoop] = ()
-    must_reach: ClassVar[Sequence[str]] = gives_way(cast("Any", staticmethod(cast("Any", ()))))
+    must_reach: ClassVar[Sequence[str]] = default_of(())
     wall_clock = cast("float", gives_way(property(lambda node: node.host.wall_us() / 1_000_000)))
     on_nothing: Any = None
     """A method without parameters that is called when an adversarial pump has no message."""

@@ -18,6 +18,11 @@ def gives_way(member: T) -> T:
     return cast("T", _NewerMember(member))
 
 
+def default_of(value: Any) -> Any:  # noqa: ANN401 - of the attribute's type
+    """Return the default of a class attribute, which gives way in the same manner."""
+    return _NewerMember(staticmethod(value))
+
+
 class _NewerMember:
     def __init__(self, member: Any) -> None:  # noqa: ANN401 - any descriptor
         self._member = member

@@ -64,7 +64,7 @@ def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     until_us = it.nemesis.until_us
     why = "the nemesis then ends all faults (to prevent that, set nemesis=none)"
     rest = f" after {unparse_duration(until_us)}"
-    for key in sorted(asked.keys & {"failed_nodes", "failed_acceptors", "failed_leaders"}):
+    for key in sorted(asked.keys & {"failed_nodes", *it.definition.failed_keys}):
         fails = (Fault(it.failed_at_us, "fail", (name,)) for name in it.failed_names)
         if any(_outlasts(it, one, until_us) for one in fails):
             yield Doubt(key, why, rest=rest)
