@@ -180,6 +180,25 @@ def results_folder(folder: Path | None) -> Path | None:
     return folder
 
 
+def _with_free_file(report: ShrinkReport, folder: Path) -> ShrinkReport:
+    """Name a file that does not replace the failure of a bug that was fixed: it is a regression
+    test now, and another bug may have the same signature.
+    """
+    while _is_fixed(folder / report.file):
+        report = msgspec.structs.replace(report, number=report.number + 1)
+    return report
+
+
+def _is_fixed(file: Path) -> bool:
+    try:
+        failure = Failure.load(file)
+    except InputError:  # there is none, or it is damaged
+        return False
+    with suppress(InputError, NotSimulatedError), quiet_nodes():
+        return failure.replay("nothing").first_violation is None
+    return True
+
+
 def _seeds_to_try(seeds: range | None, max_seconds: float | None) -> range:
     if max_seconds is None:
         if seeds is None:
@@ -452,18 +471,19 @@ class _Fuzzer:
         if not (needs_shrinking or self._is_new(found)):  # see `signature`
             self._note(ShrinkReport(seed, check, found.signature, is_unfinished=not self.shrinks))
             return
-        at = ""
+        at, message = "", failure.message.removesuffix(".") if note else failure.message
         if self.folder is not None:
             file = self.folder / NOT_SHRUNK / f"{check}-seed-{seed}.json"
             file.parent.mkdir(exist_ok=True)
             failure.save(file)
             at = f" ({file})"
         try:
-            self.tell(f"seed {seed}: {check} is violated: {failure.message}{note}{at}")
+            self.tell(f"seed {seed}: {check} is violated: {message}{note}{at}")
             self._shrink(failure, found)
         except KeyboardInterrupt:
             if self._is_new(found) and not (needs_shrinking and self._has_bug(check)):
                 if self.folder is not None:
+                    found = _with_free_file(found, self.folder)
                     failure.save(self.folder / found.file)
                 self._add(found, failure)
             raise
@@ -482,6 +502,8 @@ class _Fuzzer:
         if is_doubtful and failure.scenario.definition.is_asynchronous:
             self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
         else:
+            if self.folder is not None and self._is_new(report):
+                report = _with_free_file(report, self.folder)
             self._save_and_tell(report, shrunk.failure)
             self._note(report, shrunk.failure)
         if shrunk.was_interrupted:

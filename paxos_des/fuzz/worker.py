@@ -119,10 +119,11 @@ class ShrinkReport(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="l
     before: int = 0
     is_minimal: bool = False
     is_unfinished: bool = False  # shrinking was left out or cut short, so a later run does it
+    number: Annotated[int, msgspec.Meta(ge=1)] = 1  # lower ones are files of bugs that were fixed
 
     @property
     def file(self) -> str:
-        return f"{self.signature}.json"
+        return f"{self.signature}{'' if self.number == 1 else f'-{self.number}'}.json"
 
 
 class Worker:
