@@ -7,9 +7,11 @@ from typing import Any
 
 from paxos_des.checks.check import Check, Observers, Verdict
 from paxos_des.checks.livelock import LivelockDetector
+from paxos_des.checks.liveness import describe_outside
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CONTINUES,
+    OUTSIDE_CORE,
     STOPS,
     CompleteEvent,
     ErrorEvent,
@@ -35,6 +37,7 @@ class Eventually(Check):
         self.outcome: Verdict = "not checked" if deadline_us is None else outcome
         self._deadline_us = deadline_us
         self._last: TraceEvent | None = None
+        self._outside: list[str] = []  # a sentence for each node outside the core
         self._livelock = LivelockDetector()
 
     def observers(self) -> Observers:
@@ -50,6 +53,10 @@ class Eventually(Check):
 
     def _on_begin(self, entry: TraceEvent) -> None:
         self._last = entry
+        if getattr(entry, "action", None) == OUTSIDE_CORE:
+            self._outside.append(f"{entry.node} {describe_outside(entry)}. ")
+        elif getattr(entry, "action", None) == "healed":
+            self._outside.clear()
 
     def _on_error(self, entry: ErrorEvent) -> None:
         if entry.check != self.name or self._deadline_us is None:
@@ -60,7 +67,7 @@ class Eventually(Check):
         message = (
             f"{entry.error}{where}. It held at no moment within "
             f"{format_duration(self._deadline_us)} after {_describe_beginning(last)}. "
-            f"{self._livelock.describe(since_us, entry.time_us)}"
+            f"{''.join(self._outside)}{self._livelock.describe(since_us, entry.time_us)}"
         )
         self.violate(since_us + self._deadline_us, message, index, entry.index)
 

@@ -101,7 +101,8 @@ def _type_of(message: object) -> str:
 
 def _name_of(entry: TimerEvent) -> str:
     """Return the name of a timer without its numbers: a retry may have a new one each time."""
-    return re.sub(r"\d+", "#", str(getattr(entry.timer, "name", entry.timer)))
+    name = re.sub(r"\d+", "#", str(getattr(entry.timer, "name", entry.timer)))
+    return name if len(name) <= _NAME_MAX else f"{name[: _NAME_MAX - 1]}…"
 
 
 def _listed(kinds: dict[str, _Activity], preposition: str) -> str:

@@ -38,6 +38,12 @@ _REFUSED = "refused to recover"
 _LEFT = {"crash": "crashed", "one-link": "lacks a link"}
 
 
+def describe_outside(entry: TraceEvent) -> str:
+    """Return in which state an event leaves a node outside the core: "is mute"."""
+    state = str(getattr(entry, "detail", ""))
+    return _LEFT.get(state, f"is {state}")
+
+
 class LearnedPrefix:
     """How far a leader has learned the slots since its last restart."""
 
@@ -292,8 +298,7 @@ class Liveness(Check):
             self._is_healed = True
             self._waiting.outside.clear()
         elif action == OUTSIDE_CORE:
-            state = str(getattr(entry, "detail", ""))
-            self._waiting.outside[node] = _LEFT.get(state, f"is {state}")
+            self._waiting.outside[node] = describe_outside(entry)
         # Deadlines start again.
         self._fault_us, self._fault_number = entry.time_us, entry.index
         self._late = None

@@ -24,7 +24,7 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import new_folder, scenario_of, words_of_scenario
 from paxos_des.cli.run_progress import RunProgress
-from paxos_des.cluster.check_selection import checks_of, current_checks
+from paxos_des.cluster.check_selection import checks_of, current_checks, deadline_checks
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.failure.fresh_process import RunRequest
 from paxos_des.failure.reproducibility import Difference, find_difference
@@ -237,7 +237,7 @@ def _faults(done: Run) -> Iterator[Row]:
 def _end(done: Run) -> str:
     at = f"after {format_duration(done.stats.simulated_us)} of simulated time"
     violated = {check for check, verdict in done.verdicts.items() if verdict == "violated"}
-    if violated - {"linearizability"}:  # which is judged after the end
+    if violated - {"linearizability", *deadline_checks(done.scenario)}:  # judged after the end
         return f"{at}, at the first violation"
     if done.gap is not None:
         return f"{at}: {done.gap}"

@@ -7,6 +7,7 @@ run must be as long as it was.
 from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from inspect import iscoroutine, isgenerator
+from itertools import permutations
 from typing import TYPE_CHECKING
 
 from paxos_des.checks.check import Verdict
@@ -200,6 +201,10 @@ class EventuallyWatch:
                 faults = link.faults
                 is_broken = faults and (faults.is_cut or faults.is_held or faults.lost_types)
                 if is_broken and source in unreached and target in unreached:
+                    unreached[source].add(target)
+                    unreached[target].add(source)
+            for source, target in permutations(running, 2) if cluster.scenario.links else ():
+                if cluster.scenario.link_model(source, target).drop == 1:
                     unreached[source].add(target)
                     unreached[target].add(source)
             is_core = partial(cluster.scenario.definition.is_core, cluster.scenario)

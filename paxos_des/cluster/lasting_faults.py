@@ -44,6 +44,12 @@ def draw_lasting_faults(
     return faults
 
 
+def is_healed_later(scenario: Scenario) -> bool:
+    """Return whether a fault of the scenario ends those that its nemesis leaves."""
+    until_us = 0 if scenario.nemesis is None else scenario.nemesis.until_us
+    return any(one.kind == "heal-all" and one.at_us > until_us for one in scenario.faults)
+
+
 def spare_nodes(scenario: Scenario) -> list[NodeId]:
     """Return the nodes that are outside some core."""
     servers = set(scenario.roles.servers)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from paxos_des.cluster.lasting_faults import spare_nodes
+from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.fuzz.strategies.pct import is_schedulable
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
@@ -25,14 +25,22 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
                 f'file with from = "{preset}"'
             )
         return
-    if scenario.liveness_deadline_us is None or (nemesis and nemesis.bounded == "no"):
-        return
-    can_spare = bool(spare_nodes(scenario))
-    is_left = bool(nemesis and nemesis.leaves and can_spare)
-    if not (is_left or any(endless_faults(scenario, one) for one in scenario.possible_failed)):
+    if lacks_lasting_faults(scenario):
         advice = f"Add {_LEAVES}, as the preset lasting does"
         if nemesis is None:
-            advice = "Add a fault without a duration, or fuzz the preset lasting"
-        if not can_spare:
+            advice = "Add a crash without a duration, or fuzz the preset lasting"
+        elif is_healed_later(scenario):
+            advice = 'Remove the fault heal = "all"'
+        if not spare_nodes(scenario):
             advice = "The protocol needs all its nodes"
-        yield f"faults during the deadline: all had ended before it began. {advice}"
+        yield f"faults during the deadline: no node was down or cut off then. {advice}"
+
+
+def lacks_lasting_faults(scenario: Scenario) -> bool:
+    """Return whether progress is judged, but only while all nodes are up and connected."""
+    nemesis = scenario.nemesis
+    if scenario.liveness_deadline_us is None or (nemesis and nemesis.bounded == "no"):
+        return False
+    if nemesis and nemesis.leaves and spare_nodes(scenario) and not is_healed_later(scenario):
+        return False
+    return not any(endless_faults(scenario, one) for one in scenario.possible_failed)

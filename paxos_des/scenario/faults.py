@@ -237,7 +237,7 @@ def fault(found: object, where: str) -> Fault:
     if made.interval_us == 1:  # it lasts for half of the time
         parse.reject(f"{where}, interval", table["interval"], "2us or more")
     if (made.state == "one-link") != bool(made.peer):
-        parse.reject(where, found, "a peer with the state 'one-link', and with no other")
+        parse.reject(where, found, "a key peer with the state 'one-link', and with no other")
     return made
 
 

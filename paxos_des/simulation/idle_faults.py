@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
 from paxos_des.cluster.fault_injector import ENDS
-from paxos_des.cluster.lasting_faults import spare_nodes
+from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.cluster.nemesis import FaultBudget
 from paxos_des.names import NodeId
 from paxos_des.protocol.partitions import Link
@@ -32,7 +32,7 @@ _NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a P
 
 def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Iterator[Doubt]:
     """Yield them. If a run `is_extended`, a user's own code may cause and end further faults."""
-    yield from (one for one in _doubts_about_failed(it) if one.subject in asked.keys)
+    yield from (one for one in _doubts_about_failed(it) if one.subject.split()[0] in asked.keys)
     for place, fault in asked.items("faults"):
         subject = f"the fault at {unparse_duration(fault.at_us)} ({fault})"
         yield from _doubts_about_fault(it, fault, subject)
@@ -52,6 +52,8 @@ def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Ite
     if it.nemesis is not None and it.nemesis.leaves:
         why = "the protocol needs all its nodes (add nodes, or declare nodes_needed)"
         yield Doubt("nemesis.leaves", why, bool(spare_nodes(it)))
+        why = 'a later fault heal = "all" ends them'
+        yield Doubt("nemesis.leaves", why, not is_healed_later(it), " on the deadline")
     if it.nemesis is not None and "nemesis" in asked.keys:
         usual = getattr(asked.preset, "nemesis", None) or NemesisConfig()
         yield from _doubts_about_nemesis(it, it.nemesis, usual)
@@ -107,12 +109,13 @@ def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
         )
         why = "all nodes are equally far from the primary (set latency_matrix, or links)"
         yield Doubt("failed_order", why, differs or _spares_primary)
-    if it.failed_needs_primary:
+    if it.failed_needs_primary and it.failed_names:
         why = (
             f"no node had named a leader with believes when the nodes failed, so it measured from "
             f"{centre} (set a later failed_at)"
         )
-        yield Doubt("failed_order", why, _is_around_primary, " around the primary")
+        subject = f"failed_order at {unparse_duration(at_us)}"  # a sweep may vary the time
+        yield Doubt(subject, why, _is_around_primary, " around the primary")
 
 
 def _failed_key(it: Scenario) -> str:

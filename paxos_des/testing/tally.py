@@ -8,6 +8,9 @@ from time import process_time
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
+from paxos_des.cluster.lasting_faults import spare_nodes
+from paxos_des.fuzz.untried import lacks_lasting_faults
+from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.simulation.untested import (
     IdleSettings,
@@ -44,6 +47,9 @@ class Tally:
     idle: IdleSettings = field(default_factory=IdleSettings)
     liveness: set[str | None] = field(default_factory=set)
     """For runs with a deadline: why the check was skipped, or None."""
+    is_healed: dict[NemesisConfig | None, bool] = field(default_factory=dict)
+    """For runs of a user's protocol with a deadline, by nemesis: whether a node that it could spare
+    was never down during the deadline."""
     ignored: Counter[str] = field(default_factory=Counter)
     """By check, the number of violations that the test did not look at."""
     messages: dict[str, str] = field(default_factory=dict)
@@ -75,6 +81,9 @@ class Tally:
         if scenario.liveness_deadline_us is not None:
             is_skipped = verdicts.get("liveness") == "not checked"
             self.liveness.add(why_skipped("liveness", scenario) if is_skipped else None)
+            if scenario.definition.kinds and self.is_healed.get(scenario.nemesis, True):
+                is_healed = lacks_lasting_faults(scenario) and bool(spare_nodes(scenario))
+                self.is_healed[scenario.nemesis] = is_healed
 
     def add_ignored(self, violation: Violation) -> None:
         self.ignored[violation.check] += 1
@@ -99,6 +108,11 @@ class Tally:
             sentences.append("the test reads run.leader_histories, but some values are in run.logs")
         if self.answered == {False}:
             sentences.append("no request was answered in any run")
+        if len(self.is_healed) > 1 and all(self.is_healed.values()):  # several: they were drawn
+            sentences.append(
+                "no node was down during the deadline of any run: to draw faults that last, "
+                "declare nodes_needed in the class"
+            )
         if None not in self.liveness:
             sentences += [f"liveness was not checked in any run: {why}" for why in self.liveness]
         sentences += [

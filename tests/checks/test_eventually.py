@@ -215,6 +215,21 @@ def test_either_end_of_a_cut_link_may_be_left_out(name):
     assert run_of(having(has_leader), faults=faults).verdict == "ok"
 
 
+def test_a_link_that_loses_everything_counts_as_cut():
+    def is_a_pair(nodes):
+        assert len(nodes) == 2
+
+    dead = [{"from": "node-0", "to": "node-1", "drop": 1}]
+
+    assert run_of(having(is_a_pair), links=dead).verdict == "ok"
+
+
+def test_a_violation_says_which_fault_a_node_outside_the_core_has():
+    run = run_of(having(never), faults=[{"at": "0s", "leave": "node-1", "state": "mute"}])
+
+    assert ". node-1 is mute. " in run.first_violation.message
+
+
 def test_a_node_that_a_users_process_cuts_off_is_left_out():
     def cut(network):
         for name in ("node-0", "node-2"):

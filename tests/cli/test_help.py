@@ -79,7 +79,7 @@ def test_the_version_is_printed() -> None:
 
 def test_a_shell_completes_commands_options_and_names() -> None:
     assert completed("paxos-des re") == ["replay"]
-    assert completed("paxos-des fuzz --max") == ["--max-failures"]
+    assert completed("paxos-des fuzz --max-f") == ["--max-failures"]
     assert completed("paxos-des mutants ignores-acc") == ["ignores-accepted-values"]
     assert set(completed("paxos-des run ")) >= {*Scenario.names(), "ignores-accepted-values"}
 

@@ -12,6 +12,7 @@ from hypothesis import settings
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.explore import explore
+from paxos_des.simulation.untested import IdleSettings, SettingsWatch
 from paxos_des.testing import scenarios
 
 DOWN = Scenario(failed_acceptors=3, requests=1, horizon="2s")
@@ -242,6 +243,19 @@ def test_a_key_without_effect_gets_one_warning(scenario, said):
     (sentence,) = warnings_of(scenario)
 
     assert said in sentence
+
+
+@pytest.mark.parametrize("keys", [{"failed_nodes": 0}, {"failed_order": "index"}])
+def test_other_points_of_a_sweep_do_not_change_the_warning_about_the_primary(keys):
+    scenario = OWN.replace(failed_nodes=1, failed_order="nearest")
+    points = {one: SettingsWatch(one) for one in (scenario.replace(**keys), scenario)}
+    for one, watch in points.items():
+        with watch.watching():
+            simulate(one)
+
+    (sentence,) = IdleSettings(points.values()).sentences()
+
+    assert "so it measured from node-4" in sentence
 
 
 @pytest.mark.parametrize(

@@ -1,12 +1,16 @@
 """A nemesis leaves faults outside a core, and the core has to make progress."""
 
 import json
+import subprocess
+import sys
+import warnings
 from collections import Counter
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 from fixes import Bug, assert_needs_its_bug, find
-from hypothesis import given
+from hypothesis import given, settings
 from shell import assert_refuses, in_process
 
 from experiments.raft.raft import Raft
@@ -16,7 +20,7 @@ from paxos_des.failure import fault_of
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.fuzz.untried import untried_faults
 from paxos_des.simulation.untested import UntestedWarning
-from paxos_des.testing import scenarios
+from paxos_des.testing import runs, scenarios
 
 STATES = ("crash", "isolated", "mute", "deaf", "one-link")
 LASTING = Scenario.named("lasting")
@@ -170,12 +174,12 @@ def test_a_state_cuts_its_links_and_clients_ask_again(state, lost):
 def test_all_nodes_but_those_that_are_needed_get_a_fault(needed, nodes, left):
     scenario = with_keys(SHORT, needing(needed, Alone), STATES, nodes=nodes, requests=1)
 
-    runs = [left_in(simulate(scenario, seed=seed, record="nothing")) for seed in range(20)]
+    found = [left_in(simulate(scenario, seed=seed, record="nothing")) for seed in range(20)]
 
-    assert set(map(len, runs)) == {left}
-    assert {name for one in runs for name in one} == set(scenario.roles.servers)
-    assert {fault.state for one in runs for fault in one.values()} == set(STATES)
-    assert not any(fault.peer in one for one in runs for fault in one.values())
+    assert set(map(len, found)) == {left}
+    assert {name for one in found for name in one} == set(scenario.roles.servers)
+    assert {fault.state for one in found for fault in one.values()} == set(STATES)
+    assert not any(fault.peer in one for one in found for fault in one.values())
 
 
 def test_each_group_keeps_its_own_core():
@@ -221,9 +225,9 @@ def test_a_protocol_that_needs_one_node_may_lose_the_others():
 def test_clients_that_do_not_retry_ask_until_there_is_a_verdict(protocol, verdict):
     scenario = with_keys(SHORT, protocol, clients=1, requests=1, client_retries="off", horizon="6s")
 
-    runs = [simulate(scenario, seed=seed, record="nothing") for seed in range(6)]
+    found = [simulate(scenario, seed=seed, record="nothing") for seed in range(6)]
 
-    assert {(one.verdicts["liveness"], one.finished) for one in runs} == {
+    assert {(one.verdicts["liveness"], one.finished) for one in found} == {
         (verdict, verdict == "ok")
     }
 
@@ -288,7 +292,7 @@ def test_the_number_may_come_from_a_later_base_class_or_be_only_a_field():
         ("did you mean 'crash'", 'nemesis.leaves=["crashed"]'),
         ("leaves: expected", "nemesis.leaves=3"),
         ("takes all nodes", 'faults=[{at="7s",crash="leader-0"}]'),
-        ("a peer with the state", 'faults=[{at="1s",leave="leader-0",state="one-link"}]'),
+        ("a key peer with the state", 'faults=[{at="1s",leave="leader-0",state="one-link"}]'),
         ("peer: expected", 'faults=[{at="1s",leave="leader-0",state="one-link",peer="leader-0"}]'),
         ("expected one of", 'faults=[{at="1s",leave="client-0",state="mute"}]'),
     ],
@@ -357,6 +361,46 @@ def test_paxos_loses_leaders_only_if_another_one_can_take_over(keys, leaders):
     assert (left["leader"], left["acceptor"]) == (leaders, 2)
 
 
+@pytest.mark.slow
+def test_hypothesis_says_if_it_draws_no_fault_that_lasts():
+    def check(protocol):
+        @settings(max_examples=30)
+        @given(runs(scenarios(protocol=protocol, liveness_deadline="10s", requests=2)))
+        def is_live(run):
+            assert run.verdict != "violated"
+
+        with warnings.catch_warnings(record=True) as said:
+            warnings.simplefilter("always")
+            is_live()
+        return any("declare nodes_needed" in str(one.message) for one in said)
+
+    assert check(WaitsForAll)
+    assert not check(needing(2))
+
+
+@pytest.mark.slow
+def test_a_second_bug_does_not_replace_the_failure_of_a_fixed_one(tmp_path, monkeypatch):
+    source = (
+        "from paxos_des import Node\n"
+        "class Server(Node):\n"
+        "    def on_request(self, request):\n"
+        "        if request.number != {}:\n"
+        "            self.reply(request)\n"
+    )
+    keys = ("--set", "liveness_deadline=1s", "--set", "nemesis=none", "--set", "clients=1")
+    command = [sys.executable, "-m", "paxos_des", "fuzz", "--protocol", "server.py:Server", *keys]
+    monkeypatch.chdir(tmp_path)
+    for lost in ("0", "1", "1 + 0"):
+        Path("server.py").write_text(source.format(lost))
+        done = subprocess.run([*command, "--seeds", "0:1", "--out", "found"], check=False)
+        assert done.returncode == 1
+
+    second, first = sorted(Path("found").glob("*.json"))
+
+    assert second.stem == f"{first.stem}-2"
+    assert "command 0" in first.read_text()
+
+
 def test_a_leader_outside_the_core_need_not_learn():
     fault = {"at": "0s", "leave": "leader-0", "state": "isolated"}
     later = {"at": "1s", "pause": "acceptor-0", "duration": "1ms"}
@@ -399,8 +443,9 @@ def test_faults_that_end_by_themselves_get_no_warning():
     [
         (Scenario(protocol=Copies, requests=1), "crashes, pauses, partitions and losses: the sce"),
         (Scenario(requests=1), "crashes, pauses and partitions: the scenario has no fault"),
-        (with_keys(SHORT, Copies, []), "faults during the deadline: all had ended"),
-        (with_keys(SHORT, Copies, nodes=2), "faults during the deadline: all had ended"),
+        (with_keys(SHORT, Copies, []), "faults during the deadline: no node was down"),
+        (with_keys(SHORT, Copies, nodes=2), "faults during the deadline: no node was down"),
+        (with_keys(SHORT, Copies, faults=[{"at": "1s", "heal": "all"}]), "faults during the dead"),
         (with_keys(SHORT, Copies), None),
         (with_keys(SHORT, Copies, nemesis=None, failed_nodes=1), None),
         (Scenario(requests=1, disks="on"), None),
