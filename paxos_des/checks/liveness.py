@@ -159,6 +159,8 @@ class Liveness(Check):
       survive without stopping.
     - If the run ends before the deadline, or without a quorum of running nodes, the verdict is
       `unknown`, unless all requests have been answered.
+    - So it is if the run ends before the deadline of a later request that may be stuck: it has
+      waited for half the deadline, or for a tenth and twice as long as any answered one.
 
     The check reports violations at the end of the run, so it never stops a run early.
     """
@@ -180,6 +182,7 @@ class Liveness(Check):
         self._open: dict[Command, InvokeEvent] = {}
         self._late: _Missed | None = None
         self._answered_us = -1
+        self._longest_us = 0  # the longest wait for an answer since the last fault
         self._given_up: InvokeEvent | None = None  # the first request since that answer
         self._learned = {name: LearnedPrefix() for name in leaders}
         self._target: Slot = 0
@@ -225,9 +228,9 @@ class Liveness(Check):
             if not is_over or self._is_unknown:
                 return
         missed = min(self._missed(end_us), key=lambda one: one[:3], default=None)
-        if missed is not None and self._lacks_quorum():
-            self._is_unknown = True
-        elif missed is not None:
+        if missed is None or self._lacks_quorum():
+            self._is_unknown = missed is not None or self._may_be_stuck(end_us)
+        else:
             doing = missed.doing or self._describe_activity(missed, end_us)
             self._waiting.keep_clients({entry.node for entry in self._open.values()})
             reasons = f"{self._waiting.describe(self._learned)} {doing}".lstrip()
@@ -239,6 +242,15 @@ class Liveness(Check):
 
     def _describe_activity(self, missed: _Missed, now_us: int) -> str:
         return self._livelock.describe(missed.due_us - self._deadline_us, now_us)
+
+    def _may_be_stuck(self, end_us: int) -> bool:
+        """Whether a request is open for unusually long. Under load, some request is always open."""
+        usual_us = min(self._deadline_us // 2, max(self._deadline_us // 10, 2 * self._longest_us))
+        return any(
+            end_us - max(self._fault_us, one.time_us) > usual_us
+            for one in self._open.values()
+            if one.node not in self._waiting.down
+        )
 
     def _lacks_quorum(self) -> bool:
         """Whether faults have stopped so many nodes that no progress can be expected."""
@@ -301,7 +313,7 @@ class Liveness(Check):
             self._waiting.outside[node] = describe_outside(entry)
         # Deadlines start again.
         self._fault_us, self._fault_number = entry.time_us, entry.index
-        self._late = None
+        self._late, self._longest_us = None, 0
         self._livelock.restart()
         self._target = max((prefix.top for prefix in self._learned.values()), default=0)
         self._caught_up_us.clear()
@@ -317,6 +329,8 @@ class Liveness(Check):
             return
         if entry.outcome != "info":
             self._answered_us, self._given_up = entry.time_us, None
+            waited_us = entry.time_us - max(self._fault_us, request.time_us)
+            self._longest_us = max(self._longest_us, waited_us)
         elif request.time_us < self._answered_us:
             return
         elif self._given_up is None or self._given_up.time_us < self._fault_us:

@@ -199,7 +199,9 @@ class EventuallyWatch:
             unreached: dict[NodeId, set[NodeId]] = {name: set() for name in running}
             for (source, target), link in cluster.network.links.items():
                 faults = link.faults
-                is_broken = faults and (faults.is_cut or faults.is_held or faults.lost_types)
+                is_broken = faults and (
+                    faults.is_cut or faults.is_held or link.filtered.intersection(faults.lost_types)
+                )
                 if is_broken and source in unreached and target in unreached:
                     unreached[source].add(target)
                     unreached[target].add(source)

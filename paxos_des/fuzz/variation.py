@@ -53,6 +53,8 @@ def alternatives(scenario: Scenario) -> dict[str, list[Any]]:
             found["delay"] = [scenario.delay, *_other_delays(scenario)]
         if scenario.nemesis is not None:
             found["nemesis"] = [None, *_with_other_rates(scenario.nemesis)]
+    if (think_us := _think_until_faults_last(scenario)) > scenario.think_max_us:
+        found["think_max_us"] = [scenario.think_max_us, think_us]
     return {
         key: values
         for key, values in found.items()
@@ -65,6 +67,18 @@ def varied_keys(scenario: Scenario, strategy: str) -> list[str]:
     """Return the keys that differ between the runs of a strategy."""
     varied = alternatives(scenario) if strategy == "coverage-guided" else ()
     return [key.removesuffix("_us") for key in varied]
+
+
+def _think_until_faults_last(scenario: Scenario) -> int:
+    """Return a `think_max` with which clients are still at work when the nemesis leaves its faults:
+    some bugs need a node that is lost in the middle of a request. 0 if it leaves none.
+    """
+    nemesis = scenario.nemesis
+    if nemesis is None or not nemesis.leaves or not scenario.requests:
+        return 0
+    if scenario.arrivals != "closed" or scenario.max_in_flight != 1:
+        return 0
+    return round(2.4 * nemesis.until_us * scenario.clients / scenario.requests)
 
 
 def _other_clients(scenario: Scenario) -> dict[str, list[Any]]:
@@ -132,6 +146,8 @@ class Variation:
         keys = {key: random.choice(values) for key, values in self._alternatives.items()}
         if is_small:
             keys["requests"] = min(self._alternatives["requests"])
+        elif 0 < keys.get("think_max_us", 0) == _think_until_faults_last(self._scenario):
+            keys.pop("requests", None)  # that time is meant for all of them
         if nemesis := keys.get("nemesis"):
             if not isinstance(nemesis.kinds, str) and random.chance(2):
                 nemesis = replace(nemesis, kinds=(random.choice(nemesis.kinds),))

@@ -474,7 +474,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             validate(self)
         except ScenarioError as error:
             key = re.split("[,:]", str(error))[0]
-            where = next((at for at, keys in reversed(changes) if key in keys), changes[-1][0])
+            given = (
+                at for at, keys in reversed(changes) for one in keys if one.split(".")[0] == key
+            )
+            where = next(given, changes[-1][0].removeprefix("--set "))
             raise ScenarioError(where + str(error)) from None
         if self.latency_matrix is not None:
             matrix = self.latency_matrix

@@ -216,7 +216,7 @@ def _check_quorum_remains(it: "Scenario", failed: Iterable[NodeId]) -> None:
     if it.nemesis is not None and it.nemesis.leaves:
         why = "nemesis.leaves takes all nodes that the protocol can spare"
         if last in it.faults:
-            reject("faults", str(last), f"a duration: {why}")
+            reject("faults", str(last), f"a fault with a duration: {why}")
         reject(
             "failed_at", unparse_duration(it.failed_at_us), f"a time before nemesis.until: {why}"
         )

@@ -13,7 +13,7 @@ from paxos_des.protocol.definition import KeyNeed
 from paxos_des.protocol.nodes_needed import declaration_of, declared_count
 from paxos_des.protocol.partitions import Link
 from paxos_des.runtime.messages import Request
-from paxos_des.runtime.own_methods import eventually_of
+from paxos_des.runtime.own_methods import eventually_of, uses_name
 from paxos_des.scenario.faults import NEEDS_DISK
 from paxos_des.scenario.rules import LinkRule
 from paxos_des.scenario.scenario import Scenario
@@ -80,6 +80,9 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
     yield from _doubts_about_nodes_needed(it)
+    for kind in it.definition.classes:
+        if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
+            yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
     yield from _doubts_about_eventually(it) if it.definition.eventually else ()
     if not it.definition.kinds and it.definition.conversion in ("added", "needed"):
         why = "a function makes the node (give the protocol its class instead)"

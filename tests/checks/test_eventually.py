@@ -224,6 +224,15 @@ def test_a_link_that_loses_everything_counts_as_cut():
     assert run_of(having(is_a_pair), links=dead).verdict == "ok"
 
 
+def test_a_filter_that_loses_nothing_leaves_no_node_out():
+    def is_a_pair(nodes):
+        assert len(nodes) == 2
+
+    unused = [{"at": "0s", "filter": ["node-0", "node-1"], "types": ["Unheard"]}]
+
+    assert run_of(having(is_a_pair), faults=unused).verdict == "violated"
+
+
 def test_a_violation_says_which_fault_a_node_outside_the_core_has():
     run = run_of(having(never), faults=[{"at": "0s", "leave": "node-1", "state": "mute"}])
 

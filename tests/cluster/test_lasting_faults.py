@@ -19,6 +19,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.failure import fault_of
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.fuzz.untried import untried_faults
+from paxos_des.fuzz.variation import Variation
 from paxos_des.simulation.untested import UntestedWarning
 from paxos_des.testing import runs, scenarios
 
@@ -230,6 +231,28 @@ def test_clients_that_do_not_retry_ask_until_there_is_a_verdict(protocol, verdic
     assert {(one.verdicts["liveness"], one.finished) for one in found} == {
         (verdict, verdict == "ok")
     }
+
+
+@pytest.mark.parametrize(("until", "verdict"), [(0.5, "violated"), (2, "unknown"), (9, "ok")])
+def test_a_cluster_that_stops_shortly_before_the_horizon_is_not_ok(until, verdict):
+    class Stops(Alone):
+        def on_request(self, request):
+            if self.now < until:
+                self.reply(request)
+
+    scenario = with_keys(SHORT, Stops, nemesis=None, clients=1, requests=500, delay="20ms", drop=0)
+
+    assert simulate(scenario, seed=0, record="nothing").verdicts["liveness"] == verdict
+
+
+def test_some_variants_keep_clients_at_work_until_the_faults_last():
+    variation = Variation(LASTING.replace(protocol=Alone), 1)
+    variants = {variation.scenario_of(seed, 9) for seed in range(12)}
+    (slow,) = (one for one in variants if one.think_max_us > LASTING.think_max_us)
+
+    history = simulate(slow, seed=0, record="nothing").client_history
+
+    assert any(5_000_000 < one.at_us < 6_000_000 for one in history)
 
 
 def test_a_protocol_that_needs_all_nodes_is_not_blamed_if_one_is_lost():

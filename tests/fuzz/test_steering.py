@@ -266,3 +266,11 @@ def test_a_scheduled_run_draws_chances_and_its_schedule_has_them():
     )
 
     assert simulate(run.scenario, schedule=run.schedule()).reached == run.reached != {}
+
+
+def test_a_text_in_place_of_the_required_marks_gets_a_warning():
+    class Slips(Node):
+        must_reach = "a mark"
+
+    with pytest.warns(UntestedWarning, match="Slips.must_reach has no effect: it needs a list"):
+        simulate(Scenario(protocol=Slips, horizon="1s"))
