@@ -6,6 +6,8 @@ Never write the files in those folders again: they stand for those that users ha
 import json
 import runpy
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pandas as pd
@@ -113,7 +115,11 @@ def test_a_generated_test_passes_after_the_fix(project, folder, file, fix):
     with (project / file).open("a", encoding="utf-8") as source:
         source.write(fix)
 
-    generated_test(project / folder)()
+    # In a new process: each of the many runs of a `Program` may search all objects of this one.
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", folder]
+    done = subprocess.run(command, cwd=project, capture_output=True, text=True, check=False)
+
+    assert "1 passed" in done.stdout, done.stdout
 
 
 @pytest.mark.parametrize(
