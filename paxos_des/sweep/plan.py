@@ -98,8 +98,7 @@ REPLACEABLE = ("throughput", "client_wait_us", "utilisation", *NEWEST)
 def points_of(
     vary: Vary, scenario: Scenario, replications: int = 1
 ) -> tuple[list[Point], list[str]]:
-    """Return all points, and the combinations that are left out because they are impossible: the
-    first one with the reason.
+    """Return all points, and the combinations that are left out because they are impossible.
 
     Raises
     ------
@@ -118,7 +117,7 @@ def points_of(
         raise ScenarioError(message)
     columns = {name: _levels(name, values, scenario) for name, values in given.items()}
     _reject_overlaps(columns)
-    points, left_out, reason = [], list[str](), ""
+    points, left_out, reason = [], [], ""
     for combination in product(*columns.values()):
         cells = {name: level.cell for name, level in zip(columns, combination, strict=True)}
         changes = {key: value for level in combination for key, value in level.changes.items()}
@@ -126,8 +125,7 @@ def points_of(
             points.append(Point(cells, scenario.replace(**changes)))
         except ScenarioError as error:
             reason = str(error)
-            named = ", ".join(f"{name}={cell}" for name, cell in cells.items())
-            left_out.append(named if left_out else f"{named} ({reason})")
+            left_out.append(", ".join(f"{name}={cell}" for name, cell in cells.items()))
     if not points:
         message = f"no combination is possible: {reason}"
         raise ScenarioError(message)
