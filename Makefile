@@ -38,12 +38,13 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 	@$(BIN)/lint-imports
 
 slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
-	@echo "slow: pytest -m slow, on two cores"
-	@$(BIN)/python -m pytest -q -m slow -n 2
+	@echo "slow: pytest, on two cores"
+	@$(BIN)/python -m pytest -q -m 'slow or (lengthy and not deep)' -n 2
 
 platforms: .cache/lowest/made.stamp  ## run the tests with the lowest versions, and under spawn
 	@echo "platforms: pytest, with the lowest versions and the start method of macOS and Windows"
-	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python -m pytest -q -n 2
+	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python -m pytest -q -n 2 \
+	  -m 'not slow and not deep and not browser'
 
 deep: .venv/slow.stamp  ## run the tests that take minutes each
 	@echo "deep: pytest -m deep, on two cores"

@@ -11,6 +11,7 @@ from hashlib import sha256
 from pathlib import Path
 
 import msgspec
+import pytest
 from failures import duel_failure, supposed_failures
 from shell import in_process
 
@@ -59,6 +60,7 @@ def test_digests_of_shipped_scenarios_stay_the_same() -> None:
     assert digests == GOLDEN
 
 
+@pytest.mark.lengthy
 def test_a_run_replays_from_its_schedule_also_over_its_own_seed() -> None:
     for name, scenario in SCENARIOS.items():
         run = ran(name)
@@ -74,6 +76,7 @@ def test_a_run_replays_from_its_schedule_also_over_its_own_seed() -> None:
             assert again.nemesis == run.nemesis, (name, seed)
 
 
+@pytest.mark.lengthy
 def test_what_is_recorded_changes_no_run() -> None:
     for name, scenario in SCENARIOS.items():
         kept = ran(name)
@@ -169,6 +172,7 @@ GROWTH = (
 """A new message, kind of choice and kind of fault: in which file, what, and before what."""
 
 
+@pytest.mark.lengthy
 def test_another_process_gives_the_same_digests_though_the_package_has_grown(
     tmp_path: Path,
 ) -> None:

@@ -27,6 +27,7 @@ MUTANT_PAGE = "mutants.md"
 
 
 @pytest.mark.parametrize("pages", ["tables", pytest.param("slow_pages", marks=pytest.mark.slow)])
+@pytest.mark.lengthy
 def test_generated_pages_are_current(pages: str, tmp_path: Path) -> None:
     # In another process, as other tests define checks, events and mutants.
     code = f"import json, docs.generate; print(json.dumps(dict(docs.generate.{pages}())))"

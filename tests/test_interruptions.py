@@ -174,6 +174,7 @@ def scenario_of(kind):
 
 @pytest.mark.parametrize("kind", [*PLACES, Catches])
 @pytest.mark.parametrize("error_type", ERRORS)
+@pytest.mark.lengthy
 def test_the_exception_of_a_signal_handler_reaches_the_caller(arm, kind, error_type):
     error = error_type("stop")
     handler = arm(error)
@@ -186,6 +187,7 @@ def test_the_exception_of_a_signal_handler_reaches_the_caller(arm, kind, error_t
 
 @pytest.mark.parametrize("kind", PLACES)
 @pytest.mark.parametrize("error_type", [bdb.BdbQuit, pytest.exit.Exception])
+@pytest.mark.lengthy
 def test_quitting_a_debugger_reaches_the_caller(arm, kind, error_type):
     arm(signal.SIG_IGN)
     Trigger.action = partial(raises, error_type())

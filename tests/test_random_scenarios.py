@@ -48,6 +48,7 @@ def judge(scenario: Scenario, run_seed: int) -> None:
 
 
 @pytest.mark.parametrize("number", SEEDS)
+@pytest.mark.lengthy
 def test_short_runs_of_any_scenario_pass_all_checks_and_replay(number: int) -> None:
     draw_ten(number, judge)
 
@@ -58,6 +59,7 @@ def test_ten_thousand_scenarios_pass_all_checks_and_replay(number: int) -> None:
     draw_ten(number, judge)
 
 
+@pytest.mark.lengthy
 def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
     """A new key has to be drawn, too."""
     drawn: list[Scenario] = []

@@ -40,6 +40,7 @@ def assert_kept(name: str, outcomes: Iterable[Outcome]) -> Counter[str]:
 
 
 @pytest.mark.parametrize("name", SHIPPED)
+@pytest.mark.lengthy
 def test_a_scenario_with_faults_is_survived(name: str) -> None:
     """Every check holds, all requests are answered, and all leaders learn the same."""
     outcomes = [outcome_of(Scenario.named(name), seed) for seed in range(FEW)]

@@ -107,6 +107,7 @@ def event_text(form, one, kind, time):
 
 @pytest.mark.parametrize("seeds", [40, pytest.param(300, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("workload", WORKLOADS)
+@pytest.mark.lengthy
 def test_a_history_in_each_format_gets_the_verdict_of_brute_force(workload, seeds, tmp_path):
     verdicts = set()
     for seed in range(seeds):

@@ -122,6 +122,7 @@ def assert_is_counterexample(
 @pytest.mark.parametrize(
     "seeds", [range(300), pytest.param(range(300, 900), marks=pytest.mark.slow)]
 )
+@pytest.mark.lengthy
 def test_search_counterexamples_and_witness_agree_with_brute_force(seeds: range) -> None:
     assert_agrees_with_brute_force(seeds)
 

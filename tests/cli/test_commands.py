@@ -122,6 +122,7 @@ def test_an_interrupt_exits_with_130_and_leaves_no_partial_trace(
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.lengthy
 def test_closed_outputs_cause_no_traceback() -> None:
     for command, code in (
         ("run duel --json | head -c 1", 0), ("run nope >&- 2>&-", 2),

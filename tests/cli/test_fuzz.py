@@ -32,6 +32,7 @@ def test_without_a_failure_it_says_how_much_that_proves() -> None:
     assert "a probability of at most 0.139 (95% confidence; rule of three)" in printed
 
 
+@pytest.mark.lengthy
 def test_it_says_in_how_many_schedules_requests_have_no_answer(tmp_path: Path) -> None:
     (tmp_path / "silent.py").write_text(
         "from paxos_des import Node\n"

@@ -33,6 +33,7 @@ def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
     assert path.with_name("test_duel_0.py").read_text() == "# mine\n"
 
 
+@pytest.mark.lengthy
 def test_another_file_may_be_written(path: Path) -> None:
     before, out = path.read_bytes(), path.with_name("small.json")
     code, printed, _ = in_process("shrink", str(path), "--out", str(out), "--json")

@@ -19,6 +19,7 @@ COMMANDS = [
 
 @pytest.mark.parametrize("columns", [40, 200])
 @pytest.mark.parametrize("arguments", COMMANDS, ids=" ".join)
+@pytest.mark.lengthy
 def test_output_fits_the_terminal(columns: int, arguments: tuple[str, ...]) -> None:
     lines = ESCAPE.sub("", at_a_terminal(columns, *arguments)).splitlines()
 

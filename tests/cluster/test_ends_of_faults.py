@@ -101,6 +101,7 @@ def random_keys(seed):
 @pytest.mark.parametrize(
     "seeds", [range(60), pytest.param(range(60, 1500), marks=pytest.mark.slow)]
 )
+@pytest.mark.lengthy
 def test_all_works_after_any_faults_that_end(seeds):
     for seed in seeds:
         assert_all_works(seed, **random_keys(seed))

@@ -172,6 +172,7 @@ def test_a_state_cuts_its_links_and_clients_ask_again(state, lost):
 @pytest.mark.parametrize(
     ("needed", "nodes", "left"), [(None, 3, 1), (None, 4, 1), (None, 5, 2), (1, 3, 2), (4, 5, 1)]
 )
+@pytest.mark.lengthy
 def test_all_nodes_but_those_that_are_needed_get_a_fault(needed, nodes, left):
     scenario = with_keys(SHORT, needing(needed, Alone), STATES, nodes=nodes, requests=1)
 

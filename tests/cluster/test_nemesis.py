@@ -117,6 +117,7 @@ def test_a_bounded_nemesis_never_harms_more_than_a_minority_and_an_unbounded_one
     assert max(map(most_acceptors_harmed, runs)) > 2
 
 
+@pytest.mark.lengthy
 def test_every_kind_is_drawn_and_everyone_is_aimed_at() -> None:
     """Of the faults themselves: hardly anything else is simulated."""
     happened: Counter[str] = Counter()
@@ -186,6 +187,7 @@ def test_an_intervention_beyond_the_bound_makes_a_run_unbounded() -> None:
     assert not nemesis.bounded
 
 
+@pytest.mark.lengthy
 def test_nodes_of_ones_own_crash_after_a_message_and_pause_together_in_some_runs() -> None:
     scenario = Scenario.named("own").replace(protocol=Paxos, requests=3)
     kinds: set[frozenset[str]] = set()

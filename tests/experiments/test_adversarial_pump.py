@@ -73,6 +73,7 @@ def test_latencies_are_as_expected_and_longer_under_the_adversary() -> None:
             assert means.mean() == pytest.approx(expected, abs=4 * error), name
 
 
+@pytest.mark.lengthy
 def test_the_program_of_2009_disagrees_under_every_delivery(tmp_path: Path) -> None:
     plan = read_plan(FOLDER / "program-of-2009.toml")
 

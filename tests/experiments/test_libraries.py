@@ -26,6 +26,7 @@ def in_repository(monkeypatch):
         pytest.param("raftos/lost-entry", "request_vote", marks=pytest.mark.slow),
     ],
 )
+@pytest.mark.lengthy
 def test_a_saved_failure_occurs_again_and_shows_the_messages_of_its_library(name, message):
     failure = Failure.load(f"experiments/{name}.json")
     run = failure.replay()

@@ -14,6 +14,7 @@ OVERRIDES_MAX = 12
 
 
 @pytest.mark.parametrize("scenario", [Scenario.named("own"), FAULTS], ids=lambda one: one.name)
+@pytest.mark.lengthy
 def test_raft_is_correct_under_faults(scenario: Scenario) -> None:
     raft = scenario.replace(protocol=f"{FOLDER}/raft.py:Raft")
 
@@ -22,6 +23,7 @@ def test_raft_is_correct_under_faults(scenario: Scenario) -> None:
     assert {run.verdict for run in runs} == {"ok"}
 
 
+@pytest.mark.lengthy
 def test_random_timeouts_prevent_split_votes() -> None:
     plan = read_plan(ROOT / "experiments" / "raft-elections" / "randomness.toml")
     ranges = plan["vary"]["election_timeout"]

@@ -18,6 +18,7 @@ FOUND = Result("ignores-accepted-values", "pct", 0, 7, found=True, cpu_s=0.5, ch
 GIVEN_UP = replace(FOUND, schedules=100, found=False, checks="")
 
 
+@pytest.mark.lengthy
 def test_a_search_can_be_repeated_and_its_failure_shrunk() -> None:
     first, second = (
         search(

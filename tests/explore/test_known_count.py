@@ -6,6 +6,8 @@ next. A state includes which operations of the other client had ended when a rea
 
 from typing import NamedTuple
 
+import pytest
+
 from paxos_des import Node, Scenario
 from paxos_des.explore import explore
 
@@ -87,6 +89,7 @@ class User(Node):
             self.results.append(note.value)
 
 
+@pytest.mark.lengthy
 def test_the_full_search_counts_the_same_states():
     protocol, nodes = {"server": Server, "user": User}, {"server": 3, "user": 2}
 

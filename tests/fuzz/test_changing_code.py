@@ -119,6 +119,7 @@ QUICK = "a renamed field"
     [pytest.param(one, marks=() if one[0] == QUICK else pytest.mark.slow) for one in CASES],
     ids=lambda case: f"{case[0]}, {case[1]}, {case[2]}",
 )
+@pytest.mark.lengthy
 def test_each_change_gets_the_right_answer(
     case: tuple[str, bool, str, int, str],
     failure: str,

@@ -35,6 +35,7 @@ def test_a_stored_failure_passes_with_its_twin(name):
 
 
 @pytest.mark.parametrize("name", marked(MUTANTS, ("float-majority",), pytest.mark.deep))
+@pytest.mark.lengthy
 def test_a_mutant_is_found_and_passes_after_its_fix(name):
     bug = mutant(name)
 
@@ -42,6 +43,7 @@ def test_a_mutant_is_found_and_passes_after_its_fix(name):
 
 
 @pytest.mark.parametrize("name", marked(MISTAKES, ("FastRegister",), pytest.mark.deep))
+@pytest.mark.lengthy
 def test_a_mistake_is_found_and_passes_after_its_fix(name):
     bug = mistake(name)
 
@@ -89,6 +91,7 @@ def test_the_drift_of_clocks_stays_within_what_leases_assume():
     assert list(other_numbers(scenario, "max_clock_drift")) == []
 
 
+@pytest.mark.lengthy
 def test_a_variant_of_paxos_keeps_its_heartbeats():
     bug = stall(stalls.MuteSuccessor)
     small = shrink(first_failure(bug.scenario)).failure
@@ -157,6 +160,7 @@ class GossipsOnce(Gossip):
         self.send(self.peers, News(self.latest))
 
 
+@pytest.mark.lengthy
 def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
     scenario = OWN.replace(
         protocol=GossipsOnce, requests=0, drop=0, stop_when="horizon", horizon="3s",

@@ -37,6 +37,7 @@ def test_counts_verdicts_and_behaviours(monkeypatch: pytest.MonkeyPatch) -> None
         assert found.verdict == verdict, unknown
 
 
+@pytest.mark.lengthy
 def test_a_bug_is_reported_once_and_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     report = fuzz_with(FakeStrategy({20: "agreement", 50: "agreement"}), monkeypatch)
 

@@ -106,6 +106,7 @@ def test_a_failure_is_saved_again_if_its_file_is_gone(
     assert lost.read_bytes() == content
 
 
+@pytest.mark.lengthy
 def test_continues_after_it_was_killed_during_any_system_call(
     run: Callable[..., FuzzReport], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -210,6 +211,7 @@ def test_a_damaged_journal_is_rejected_with_the_line_and_the_reason(
 
 @fuzzed_a_little
 @given(st.data())
+@pytest.mark.lengthy
 def test_a_journal_with_random_damage_is_read_or_rejected(data: st.DataObject) -> None:
     content = _whole_journal()
     with TemporaryDirectory() as name, pytest.MonkeyPatch.context() as patch:

@@ -44,6 +44,7 @@ def test_a_failure_of_raft_gets_few_overrides_and_a_causal_core():
     assert sum(one.removed for one in passes) == shrunk.before - len(small.schedule)
 
 
+@pytest.mark.lengthy
 def test_shrinking_ends_when_its_runs_have_had_so_many_events():
     shrunk = shrink(raft_failure("StaleTruncation", 1), events_max=2_000)
 

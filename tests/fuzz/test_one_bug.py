@@ -60,6 +60,7 @@ def swapped(tmp_path, monkeypatch):
     return tmp_path / "failure.json"
 
 
+@pytest.mark.lengthy
 def test_a_replay_passes_only_if_the_schedule_that_was_found_does(swapped):
     TwoBugs.wrong = (7,)
     with pytest.raises(AssertionError, match="by the schedule that was found"):

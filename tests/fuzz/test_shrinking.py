@@ -122,6 +122,7 @@ def test_no_smaller_failure_violates_the_same_check() -> None:
                     assert not violated_by(*smaller, check), (case, way)
 
 
+@pytest.mark.lengthy
 def test_a_duel_shrinks_to_the_events_that_two_ballots_need() -> None:
     """Each ballot needs a request, 2 Prepares, 2 Promises and 2 Accepts. To violate agreement, each
     leader also receives 2 Accepteds.
@@ -137,6 +138,7 @@ def test_a_duel_shrinks_to_the_events_that_two_ballots_need() -> None:
     assert len(shrunk("a promise ignored").failure.core or ()) == 18
 
 
+@pytest.mark.lengthy
 def test_a_long_run_is_replaced_by_a_short_one() -> None:
     mutant = MUTANTS["old-quorum-dropped-early"]
     schedule = simulate(mutant.scenario, seed=2, checks=(mutant.check,)).schedule
@@ -159,6 +161,7 @@ def test_the_search_starts_again_from_other_failures() -> None:
     assert shrink(failure).failure.schedule == ()
 
 
+@pytest.mark.lengthy
 def test_faults_of_the_schedule_replace_the_nemesis() -> None:
     failure = shrunk("a nemesis").failure
 
@@ -166,6 +169,7 @@ def test_faults_of_the_schedule_replace_the_nemesis() -> None:
     assert any(override.key.kind == "fault" for override in failure.schedule)
 
 
+@pytest.mark.lengthy
 def test_failures_of_one_bug_have_the_same_signature() -> None:
     scenario, check, _ = CASES["a promise ignored"]
     runs = (simulate(scenario, seed=seed, checks=(check,)) for seed in range(8, 60))

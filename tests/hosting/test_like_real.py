@@ -101,6 +101,7 @@ def mapped_file(_=None):
 
 
 @pytest.mark.parametrize("program", [random_file_calls, higher_modules, mapped_file])
+@pytest.mark.lengthy
 def test_files(program, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     [simulated] = results_of(program)
@@ -203,6 +204,7 @@ async def streams(_=None):
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("program", [random_tcp_calls, refused, datagrams, streams, dropped])
+@pytest.mark.lengthy
 def test_sockets(program):
     assert results_of(program)[0] == asyncio.run(program())
 
@@ -231,6 +233,7 @@ async def syntax_error(_=None):
 
 
 @pytest.mark.parametrize("program", [timers, installed_version, syntax_error])
+@pytest.mark.lengthy
 def test_standard_library(program):
     assert results_of(program)[0] == asyncio.run(program())
 

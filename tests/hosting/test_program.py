@@ -52,6 +52,7 @@ def test_each_life_has_its_own_modules_and_pickle_finds_them(host):
     assert (sys.modules["guest"], original.State.calls) == (original, 0)
 
 
+@pytest.mark.lengthy
 def test_random_numbers_depend_on_the_seed_and_the_node(host):
     source = """
         import os, random, secrets, tempfile, uuid
@@ -112,6 +113,7 @@ def test_what_a_fault_leaves_of_a_file(host, fault, kept):
         ("crash crash power-loss wipe crash crash", ["", "a", "ab", "ab", "", "e", "ef"]),
     ],
 )
+@pytest.mark.lengthy
 def test_a_loss_of_power_is_applied_once(faults, found):
     def append(node):
         life = round(node.now)
@@ -163,6 +165,7 @@ def test_a_killed_library_cleans_nothing_up(host):
         ("socket.create_server(('localhost', 0)).accept()", "a blocking accept"),
     ],
 )
+@pytest.mark.lengthy
 def test_a_gap_names_its_line_even_if_the_library_catches_everything(host, call, what):
     source = f"""
         import _socket, asyncio, io, os, socket, sqlite3, subprocess, sys, threading, time

@@ -91,6 +91,7 @@ def test_finalizers_have_no_effect_up_to_the_exit():
         "import ctypes\nunlink = ctypes.CDLL(None).unlink\ndef use(): unlink(b'state')",
     ],
 )
+@pytest.mark.lengthy
 def test_what_a_shared_module_has_stored_is_refused(folder, source):
     write_shared(folder, source)
     shared = import_module("shared")
@@ -149,6 +150,7 @@ def test_a_database_from_before_the_run_is_not_changed(folder, name):
 
 
 @pytest.mark.parametrize("is_sampled", [False, True])
+@pytest.mark.lengthy
 def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder, is_sampled, monkeypatch):
     if is_sampled:  # as if the collection took so long that it might be an endless loop
         monkeypatch.setattr("paxos_des.simulation.guard.guard.STALLED_S", 0)
@@ -268,6 +270,7 @@ IGNORED = [
 
 
 @pytest.mark.parametrize(("read", "change"), RESTORED + IGNORED)
+@pytest.mark.lengthy
 def test_each_setting_ends_with_the_run(read, change):
     modules = set(re.findall(r"(\w+)\.", read + " " + change)) & sys.stdlib_module_names
     names = {name: pytest.importorskip(name) for name in modules} | {"hook": hook}

@@ -77,6 +77,7 @@ def test_a_gap_fails_a_hypothesis_test_that_asserts_nothing():
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.lengthy
 def test_a_gap_in_some_seeds_ends_the_search(strategy):
     with pytest.raises(NotSimulatedError, match=LINE):
         fuzz(SLEEPS, range(30), strategy=strategy)
@@ -98,6 +99,7 @@ def test_a_gap_in_some_seeds_ends_a_sweep():
         sweep({"delay": ["1ms"]}, SLEEPS, replications=10)
 
 
+@pytest.mark.lengthy
 def test_commands_name_the_gap_of_a_failure_or_trace(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     blocking = ADAPTER.replace("assert request.number < 2", "time.sleep(request.number // 2)")

@@ -132,6 +132,7 @@ def test_in_other_scenarios_a_mutant_runs_or_is_refused() -> None:
                 assert run.verdicts["no-exceptions"] == "ok", (preset, name)
 
 
+@pytest.mark.lengthy
 def test_the_correct_protocol_passes_with_other_seeds() -> None:
     for scenario in scenarios():
         assert_passes(scenario, 3)

@@ -65,6 +65,7 @@ def test_a_scenario_and_a_seed_keep_their_digest(project, release, monkeypatch):
 
 
 @pytest.mark.parametrize(("release", "folder"), FAILURES)
+@pytest.mark.lengthy
 def test_a_failure_and_its_token_replay_with_their_digest(project, folder):
     (file,) = project.glob(f"{folder}/*.json")
     digest = json.loads(file.read_bytes())["digest"]
@@ -139,6 +140,7 @@ def test_a_trace_is_checked_and_shown(project, trace):
 
 
 @pytest.mark.parametrize("release", ["0139ed0", "9d8db074"])
+@pytest.mark.lengthy
 def test_fuzzing_takes_the_folder_of_its_journal(project):
     command = "fuzz duel --protocol accept-below-promise --check agreement --seeds 0:200"
 

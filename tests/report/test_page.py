@@ -74,6 +74,7 @@ def test_a_vote_that_a_crash_destroyed_is_marked() -> None:
 
 
 @pytest.mark.parametrize("name", sorted({*Scenario.names()} - {"own"}))
+@pytest.mark.lengthy
 def test_nothing_is_said_to_be_wrong_in_a_run_of_the_correct_protocol(name: str) -> None:
     scenario = Scenario.named(name)
     story = tell(simulate(scenario.replace(requests=min(scenario.requests, 30)), seed=1))
@@ -94,6 +95,7 @@ def test_without_any_one_of_its_faults_a_failure_does_not_happen(mutant: str) ->
     assert {step[4] for step in failing["steps"]} >= set(range(1, len(others) + 1))
 
 
+@pytest.mark.lengthy
 def test_a_page_is_the_same_in_every_process() -> None:
     pages = {
         subprocess.run(
@@ -128,6 +130,7 @@ def test_a_trace_of_other_code_has_no_page(tmp_path: Path) -> None:
     assert "the code has changed" in error
 
 
+@pytest.mark.lengthy
 def test_a_notebook_shows_a_short_run_in_a_frame_and_describes_a_long_one() -> None:
     assert simulate(Scenario.named("duel"), seed=0)._repr_html_().startswith("<iframe ")
     long = simulate(Scenario.named("2009"), seed=0)

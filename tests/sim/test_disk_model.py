@@ -1,5 +1,6 @@
 """Any sequence of appends, rewrites, waits and crashes does to a disk what it does to a list."""
 
+import pytest
 from disks import Desk, notes, of_crash
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -41,6 +42,7 @@ class Expected:
 
 @settings(max_examples=200)
 @given(steps=steps, delay_us=st.sampled_from([0, 1, FSYNC_US]))
+@pytest.mark.lengthy
 def test_a_disk_is_a_list_of_which_a_crash_takes_the_end_that_nobody_was_told_of(
     steps: list[tuple[str, int]], delay_us: int
 ) -> None:

@@ -63,6 +63,7 @@ CASES = [
     [(100, 0.89, 1), pytest.param(1_000, 0.93, 0.97, marks=pytest.mark.deep)],
 )
 @pytest.mark.parametrize(("draw", "statistic", "truth"), CASES)
+@pytest.mark.lengthy
 def test_an_interval_contains_the_truth_95_times_in_100(
     draw: Callable[[Generator, int], list[object]],
     statistic: str,

@@ -78,6 +78,7 @@ def test_all_messages_of_paxos_are_counted() -> None:
 
 
 @pytest.mark.parametrize("name", ["lossy", "crashes", "everything", "reconfigure", "steady"])
+@pytest.mark.lengthy
 def test_the_parts_of_a_latency_add_up_to_it(name: str) -> None:
     for seed in range(3):
         row = measure(Scenario.named(name), seed, deadline_us=1_000)

@@ -56,6 +56,7 @@ def down(at, node="node-0", **rest):
           "request_timeout": "30ms"}, "0us", 4 * 30 + 2, False),
     ],
 )  # fmt: skip
+@pytest.mark.lengthy
 def test_only_time_counts_in_which_a_client_waits(keys, warm_up, expected_ms, is_open):
     row = sweep({}, EVERY_100_MS.replace(**keys), replications=1, warm_up=warm_up).iloc[0]
 
@@ -126,6 +127,7 @@ CUT = {"at": "500ms", "cut": ["client-0", "*"], "duration": "3s"}
         ({"request_timeout": ["1s", "2s"]}, {}, []),
     ],
 )  # fmt: skip
+@pytest.mark.lengthy
 def test_a_sweep_warns_only_if_the_timeout_hides_a_key(vary, keys, hidden):
     with warnings.catch_warnings(record=True, action="always") as caught:
         sweep(vary, CLOSED.replace(**keys), replications=1, deadline="100ms")

@@ -122,6 +122,7 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
 
 @pytest.mark.parametrize("examples", [25, pytest.param(300, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("strategy", [scenarios, loaded], ids=["any", "loaded"])
+@pytest.mark.lengthy
 def test_a_row_agrees_with_the_trace(strategy, examples):
     percents = st.sampled_from([0, 1, 10, 30])
     seeded = settings(

@@ -45,6 +45,7 @@ def test_a_table_has_a_row_for_each_run() -> None:
         assert list(row["latency_us"]) == list(run.stats.reply_us)
 
 
+@pytest.mark.lengthy
 def test_processes_and_executors_make_the_same_table(tmp_path: Path) -> None:
     whole = sweep(VARY, SMALL, replications=30)
     with ThreadPoolExecutor(2) as threads:
@@ -121,6 +122,7 @@ def test_a_dead_worker_ends_the_sweep_in_one_sentence(tmp_path: Path) -> None:
     assert len(sweep(VARY, SMALL, replications=2, out=tmp_path)) == 6
 
 
+@pytest.mark.lengthy
 def test_a_violated_run_is_saved_as_a_failure_and_not_measured(tmp_path: Path) -> None:
     scenario = Scenario.named("duel").replace(protocol="accept-below-promise")
 

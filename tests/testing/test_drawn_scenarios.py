@@ -128,6 +128,7 @@ def test_every_scenario_uses_the_replaced_class(protocol, key, values):
     assert {getattr(one, key) for one in examples(scenarios(protocol=protocol), 10)} <= values
 
 
+@pytest.mark.lengthy
 def test_a_group_has_only_the_sizes_that_its_class_allows():
     found = examples(scenarios(protocol={"odd": Odd, "plain": Silent}), 15)
 
@@ -160,6 +161,7 @@ def is_found(protocol, count=100):
 
 
 @pytest.mark.parametrize("protocol", [Volatile, "volatile-vote", "ignores-reported-votes"])
+@pytest.mark.lengthy
 def test_bugs_that_need_a_crash_or_a_takeover_are_found(protocol):
     assert is_found(protocol)
 

@@ -50,6 +50,7 @@ def _folder(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("check", [assert_live, pytest.param(fail, marks=pytest.mark.slow)])
+@pytest.mark.lengthy
 def test_the_shown_example_is_saved_with_a_page_and_commands(check, tmp_path):
     notes = notes_of(Mute, check)
 
@@ -61,5 +62,6 @@ def test_the_shown_example_is_saved_with_a_page_and_commands(check, tmp_path):
 
 
 @pytest.mark.parametrize(("protocol", "check"), [(Answers, fail), (Raises, assert_safe)])
+@pytest.mark.lengthy
 def test_nothing_is_added_without_a_violation_or_to_a_safety_violation(protocol, check):
     assert "In this run" not in notes_of(protocol, check)

@@ -36,6 +36,7 @@ TESTS = """
     [(2, ()), pytest.param(1, ("-k", "seed", "-n", "1"), marks=pytest.mark.slow)],
     ids=["alone", "xdist"],
 )
+@pytest.mark.lengthy
 def test_a_failure_is_described_and_saved_in_the_folder(
     pytester: pytest.Pytester, tests: int, how: tuple[str, ...]
 ) -> None:

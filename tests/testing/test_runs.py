@@ -51,6 +51,7 @@ def test_almost_every_example_has_a_seed_of_its_own() -> None:
 @pytest.mark.parametrize(
     "check", [assert_safe, pytest.param(assert_histories_agree, marks=pytest.mark.slow)]
 )
+@pytest.mark.lengthy
 def test_a_violation_is_shown_once_as_small_as_shrinking_makes_it(
     check: Callable[[Run], None],
 ) -> None:
@@ -74,6 +75,7 @@ def test_a_property_of_the_user_keeps_few_overrides() -> None:
     assert 1 <= len(pasted(error).overrides) <= 12  # of about 60
 
 
+@pytest.mark.lengthy
 def test_a_property_of_the_user_is_not_confused_with_a_violated_check() -> None:
     """In the smallest run with a violation, one leader has learned nothing."""
 

@@ -56,6 +56,7 @@ def test_a_run_that_is_not_live_is_safe() -> None:
     assert_safe(run)
 
 
+@pytest.mark.lengthy
 def test_a_failure_says_its_schedule_its_diagram_and_the_command(folder: Path) -> None:
     text = str(unsafe(simulate(BROKEN, seed=0, checks=("agreement",))))
 

@@ -75,6 +75,7 @@ def test_a_run_goes_on_until_a_check_of_stop_at_is_violated():
 
 
 @pytest.mark.parametrize("test", [compare, assert_histories_agree, id])
+@pytest.mark.lengthy
 def test_an_exception_in_a_node_fails_any_test(test):
     with pytest.raises(SafetyViolation) as found:
         check(Scenario(protocol=Raising, requests=1), test)

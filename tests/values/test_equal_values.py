@@ -85,6 +85,7 @@ def test_a_value_equals_itself_in_another_order_and_read_from_json(leaf, functio
 
 @settings(max_examples=30, derandomize=True, deadline=None)
 @given(leaves, leaves, st.booleans(), wrappers)
+@pytest.mark.lengthy
 def test_checks_judge_alike_in_each_recording_mode_and_on_the_saved_trace(
     tmp_path_factory, leaf, other, is_equal, functions
 ):

@@ -22,6 +22,7 @@ def forked_workers():
 
 
 @pytest.mark.usefixtures("forked_workers")
+@pytest.mark.lengthy
 def test_guided_search_does_not_depend_on_processes_or_interruptions(monkeypatch, tmp_path):
     monkeypatch.setattr("paxos_des.fuzz.worker.shrink", shrink_nothing)
     monkeypatch.setattr("paxos_des.fuzz.strategies.coverage_guided.ROUND_MAX", 15)

@@ -21,6 +21,7 @@ LEASES = Scenario.named("everything").replace(requests=6)
 
 @pytest.mark.parametrize("name", ["coverage-guided", "pct"])
 @pytest.mark.parametrize("scenario", [OWN, pytest.param(LEASES, marks=pytest.mark.slow)])
+@pytest.mark.lengthy
 def test_each_run_replays_from_its_schedule(name, scenario):
     for attempt in map(make_strategy(name, scenario, CHECKS).attempt, range(10)):
         behaviour = TraceSignature()
