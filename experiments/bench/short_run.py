@@ -44,7 +44,7 @@ class Role:
         """Start, or try again."""
 
     def on_message(self, sender: str, message: Message) -> None:
-        raise NotImplementedError
+        raise NotImplementedError  # each role has its own
 
 
 @dataclass
