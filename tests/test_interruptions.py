@@ -308,6 +308,7 @@ def test_a_signal_in_a_late_cleanup_leaves_the_process_as_it_was(arm, monkeypatc
 
 def test_a_handler_has_the_real_clock_while_ended_nodes_are_freed(arm, monkeypatch):
     monkeypatch.setattr("paxos_des.hosting.process.FREE_EVERY", 0)
+    monkeypatch.setattr("paxos_des.hosting.process.GROWTH", 0)
     monkeypatch.setattr("paxos_des.hosting.process.free_remains", Trigger.pull)
     seen = []
     arm(lambda *_: seen.append(time.time()))

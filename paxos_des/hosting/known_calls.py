@@ -117,8 +117,8 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         caller = str(sys._getframe(1).f_globals.get("__name__"))
         if not _is_allowed(event, arguments, caller):
             gap(_NAMES.get(event, f"the real {event}"))
-    elif event == "open" and arguments[2] & _WRITING:
-        REAL_OBJECTS.opened += 1
+    elif event == "sqlite3.connect" or (event == "open" and arguments[2] & _WRITING):
+        REAL_OBJECTS.will_open(arguments[0])
 
 
 @cache

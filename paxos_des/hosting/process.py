@@ -23,8 +23,9 @@ from paxos_des.hosting.process_settings import SETTINGS, Values
 from paxos_des.hosting.standard_library import FUNCTIONS
 from paxos_des.support.signals import Signals
 
-FREE_EVERY = 32
-"""After so many lives have left objects with finalizers, a full collection frees them."""
+FREE_EVERY, GROWTH = 32, 1.25
+"""After so many lives have left objects with finalizers, a full collection frees them. It takes
+long in a large process, so it also waits until the number of objects has grown by this factor."""
 ONE_AT_A_TIME = threading.RLock()
 """All threads share `sys.modules` and the standard library."""
 
@@ -34,6 +35,7 @@ class _Process:
 
     def __init__(self) -> None:
         self._depth = 0
+        self._blocks = 0  # of memory, after the last full collection
         self._changed: Values = {}
 
     def enter(self, changed: Values) -> None:
@@ -43,9 +45,10 @@ class _Process:
             watch_real_calls()
             SETTINGS.save(changed)
             self._changed = changed
-            if len(GROWN) >= FREE_EVERY:
+            if len(GROWN) >= FREE_EVERY and sys.getallocatedblocks() >= self._blocks * GROWTH:
                 with without_effect():
                     free_remains()
+                self._blocks = sys.getallocatedblocks()
 
     def leave(self) -> None:
         self._depth -= 1

@@ -15,7 +15,7 @@ import re
 import stat
 import sys
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import compress
@@ -104,10 +104,12 @@ for _name, _function in {
     setattr(_Handle, f"__{_name}__", _forwarding(_function))
 
 
-def _open_files() -> dict[int, int]:
+def _open_files(numbers: Iterable[int] | None = None) -> dict[int, int]:
     """Return the inodes of the open files that have a name, by their descriptors."""
+    if numbers is None:
+        numbers = map(int, os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else ())  # noqa: PTH112, PTH208
     found = {}
-    for number in map(int, os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else ()):  # noqa: PTH112, PTH208
+    for number in numbers:
         with suppress(OSError):
             status = os.fstat(number)
             if number > 2 and stat.S_ISREG(status.st_mode) and status.st_nlink:  # noqa: PLR2004 - stderr
@@ -115,11 +117,19 @@ def _open_files() -> dict[int, int]:
     return found
 
 
+class _Answers(dict[type, object]):
+    """Asks once about each class. A lookup is faster than a call of `functools.cache`."""
+
+    def __init__(self, ask: Callable[[type], object]) -> None:
+        self._ask = ask
+
+    def __missing__(self, kind: type) -> object:
+        return self.setdefault(kind, self._ask(kind))
+
+
 def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[Any]:
     """Select objects by their classes. There can be a million."""
-    kinds = list(map(type, objects))
-    wanted = set(filter(is_wanted, set(kinds)))
-    return list(compress(objects, map(wanted.__contains__, kinds)))
+    return list(compress(objects, map(_Answers(is_wanted).__getitem__, map(type, objects))))
 
 
 def _is_handle(kind: type) -> bool:
@@ -163,18 +173,24 @@ class _RealObjects:
     """Between runs it refers to them weakly, so that they are closed when they are dropped."""
 
     def __init__(self) -> None:
-        self.opened = 0  # counts the files that were opened for writing
-        self._searched: object = None  # what was open at the last search
+        self._searched: dict[int, int] = {}  # the open files whose objects are known
+        self._holds_owner = False  # of a handle
         self._files: list[weakref.ref[Any]] = []
         self._handles: list[tuple[Callable[[], Any], str]] = []  # owners and attributes
         self._undo = ExitStack()
 
+    def will_open(self, path: object) -> None:
+        """Forget the files whose descriptors a new object may get. A search takes long, so other
+        files do not cause one.
+        """
+        still_open = _open_files(number for number in self._searched if number != path)
+        self._searched = dict(self._searched.items() & still_open.items())
+
     def protect(self) -> None:
         numbers = _open_files()
-        if (numbers, self.opened) != self._searched:
-            self._searched, self._files, self._handles = (numbers, self.opened), [], []
-            if numbers:
-                self._search(numbers)
+        if not numbers.items() <= self._searched.items():
+            self._searched, self._files, self._handles = numbers, [], []
+            self._search(numbers)
         for file in (one for weak in self._files if (one := weak()) is not None):
             for name in {"write", "truncate", "close"} - vars(file).keys():
                 vars(file)[name] = _refusing(getattr(file, name))
@@ -194,8 +210,8 @@ class _RealObjects:
 
     def release(self) -> None:
         self._undo.close()
-        if self._searched is None:
-            self._handles = []
+        if self._holds_owner:
+            self._searched, self._handles, self._holds_owner = {}, [], False
 
     @staticmethod
     def _put_back(owner: object, name: str, handle: _Handle) -> None:
@@ -217,7 +233,7 @@ class _RealObjects:
         try:
             return weakref.ref(owner)
         except TypeError:  # it has no weak references, so the next run has to search again
-            self._searched = None
+            self._holds_owner = True
             return lambda: owner
 
 

@@ -21,6 +21,7 @@ from pages import blocks
 from programs import outcome, results_of
 
 from paxos_des.errors import NotSimulatedError
+from paxos_des.hosting.real_objects import REAL_OBJECTS
 
 ROOT = Path(__file__).parents[2]
 FINALIZERS = """
@@ -101,6 +102,38 @@ def test_what_a_shared_module_has_stored_is_refused(folder, source):
         shared.file.close()
     if hasattr(shared, "fd"):
         os.close(shared.fd)
+
+
+@pytest.mark.lengthy
+def test_other_files_cause_no_search_of_all_objects(folder, monkeypatch):
+    searches, search = [], REAL_OBJECTS._search
+    monkeypatch.setattr(REAL_OBJECTS, "_search", lambda files: searches.append(search(files)))
+    with (folder / "state").open("a"):
+        for _ in range(4):
+            results_of(lambda _: None)
+            (folder.parent / "results").write_text("ok")
+    assert len(searches) == 1
+
+
+@pytest.mark.lengthy
+def test_a_file_that_is_opened_again_with_the_same_descriptor_is_refused(folder):
+    for _ in range(2):
+        with (folder / "state").open("a") as file, pytest.raises(NotSimulatedError):
+            results_of(lambda _, file=file: file.write("x"))
+
+
+@pytest.mark.lengthy
+def test_full_collections_wait_until_the_process_has_grown(monkeypatch):
+    frees = []
+    monkeypatch.setattr("paxos_des.hosting.process.FREE_EVERY", 0)
+    monkeypatch.setattr("paxos_des.hosting.process.PROCESS._blocks", 0)
+    monkeypatch.setattr("paxos_des.hosting.process.free_remains", lambda: frees.append(None))
+    for _ in range(3):
+        results_of(lambda _: None)
+    assert len(frees) == 1
+    ballast = [object() for _ in range(sys.getallocatedblocks() // 3)]
+    results_of(lambda _: len(ballast))
+    assert len(frees) == 2
 
 
 SQLITE = "import sqlite3; db = sqlite3.connect('../db', isolation_level=None); "
