@@ -1,7 +1,8 @@
 """Functions that give another result in each run, and that simulated code must not call.
 
 While a user's protocol runs, they are replaced in their own modules, and in the user's modules that
-import them by name. Only calls from the user's modules fail.
+import them by name. Only calls from the user's modules fail. A `Program` may call them,
+as it gets simulated results.
 """
 
 import os
@@ -10,12 +11,13 @@ import secrets
 import sys
 import time
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import wraps
+from functools import lru_cache, wraps
 from types import ModuleType
 from typing import Any
 
+from paxos_des.hosting.gaps import RUNNING
 from paxos_des.scenario.user_code import user_modules
 from paxos_des.support.signals import IN_SIGNAL_HANDLER
 
@@ -36,20 +38,26 @@ _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (
     (time, ("sleep",), "self.set_timer"),
 )  # fmt: skip
 
-Replacement = tuple[dict[str, Any], dict[str, Any], dict[str, Any]]
-"""The names of a module, the values of some of them, and what replaces these."""
+Replacement = tuple[dict[str, Any], dict[str, Any]]
+"""The names of a module, and what replaces some of them."""
 
 
 @contextmanager
 def forbidden_calls(replacements: Sequence[Replacement]) -> Iterator[None]:
     """Replace the forbidden functions for a time."""
-    for names, _, guards in replacements:
+    # `hosting.switches` counts the references to a function, so their number must not change.
+    replaced = [
+        (names, name, guard.__wrapped__)
+        for names, guards in replacements
+        for name, guard in guards.items()
+    ]
+    for names, guards in replacements:
         names.update(guards)
     try:
         yield
     finally:
-        for names, values, _ in replacements:
-            names.update(values)
+        for names, name, function in replaced:
+            names[name] = function
 
 
 def replacements_for(protocol: str) -> tuple[Replacement, ...]:
@@ -57,35 +65,50 @@ def replacements_for(protocol: str) -> tuple[Replacement, ...]:
     modules = list(map(vars, user_modules(protocol).values()))
     if not modules:
         return ()
-    callers = set(map(id, modules))
+    callers = frozenset(map(id, modules))
     found: list[Replacement] = []
     guards: dict[int, Any] = {}
     for module, functions, instead in _FORBIDDEN:
-        values, replaced = {}, {}
+        replaced = {}
         for name in functions:
-            function: Any = getattr(module, name, None)
-            while getattr(function, "is_replacement", False) is True:  # of a run in another thread
-                function = function.__wrapped__
+            function = _original(getattr(module, name, None))
             if callable(function) and not isinstance(function, type):
-                where = f"{module.__name__}.{name}"
-                guard = guards[id(function)] = _guarded(function, where, instead, callers)
-                values[name], replaced[name] = function, guard
-        found.append((vars(module), values, replaced))
+                make = _guarded if isinstance(function, Hashable) else _guarded.__wrapped__
+                guard = make(function, module, name, instead, callers)
+                replaced[name] = guards[id(function)] = guard
+        found.append((vars(module), replaced))
     for names in modules:
-        values = {name: value for name, value in names.items() if id(value) in guards}
-        found.append((names, values, {name: guards[id(one)] for name, one in values.items()}))
+        stored = {name: guards[id(one)] for name, one in names.items() if id(one) in guards}
+        found.append((names, stored))
     return tuple(found)
 
 
-def _guarded(function: Any, where: str, instead: str, callers: set[int]) -> Callable[..., Any]:  # noqa: ANN401
+def _original(function: Any) -> Any:  # noqa: ANN401
+    while getattr(function, "is_replacement", False) is True:  # of a run in another thread
+        function = function.__wrapped__
+    return function
+
+
+@lru_cache(maxsize=256)  # for the same count
+def _guarded(
+    function: Any,  # noqa: ANN401
+    module: ModuleType,
+    name: str,
+    instead: str,
+    callers: frozenset[int],
+) -> Callable[..., Any]:
     """Return a function that does the same, but raises an error if one of the callers calls it."""
+    real = (function,)  # `hosting.switches` replaces no function in a tuple
 
     @wraps(function)
     def guard(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has them
-        if id(sys._getframe(1).f_globals) in callers and not IN_SIGNAL_HANDLER.get():
-            message = f"{where} {DIFFERS}: use {instead}"
+        if RUNNING.system is not None:
+            return getattr(vars(module)[name], "simulated", real[0])(*arguments, **options)
+        is_allowed = RUNNING.importer is not None or IN_SIGNAL_HANDLER.get()
+        if id(sys._getframe(1).f_globals) in callers and not is_allowed:
+            message = f"{module.__name__}.{name} {DIFFERS}: use {instead}"
             raise RuntimeError(message)
-        return function(*arguments, **options)
+        return real[0](*arguments, **options)
 
     vars(guard)["is_replacement"] = True
     return guard

@@ -4,6 +4,7 @@
 
 import builtins
 import os
+import re
 import sys
 import time
 from collections.abc import Iterable, Sequence
@@ -14,12 +15,15 @@ from typing import Any
 from paxos_des.hosting.aliases import Alias, aliases_of
 from paxos_des.hosting.gaps import RUNNING, gap_function, is_import_restricted
 from paxos_des.hosting.known_calls import unknown_functions
+from paxos_des.hosting.methods import METHODS
 from paxos_des.hosting.real_objects import REAL_OBJECTS
 
 Table = dict[str, dict[str, Any]]
 """Functions, by module and name."""
 Entry = tuple[dict[str, Any], str, Any]
 """The names of a module, one of them, and a value for it."""
+_OF_CLOCKS_AND_CHANCE = re.compile(r"(time|random|uuid)\..+|os\.(getrandom|getpid)")
+"""These are followed too. `random._urandom` is `os.urandom`."""
 
 
 class _Switch:
@@ -89,6 +93,10 @@ class Functions:
                 self._add(module, name, functions[name], in_imports.get(module, {}).get(name))
         for module in self._unseen & sys.modules.keys():
             self._refuse_unknown(module)
+        self._variants: dict[tuple[int, int], _Switch] = {}  # kept, so that counts do not change
+        for _, name, switch in self._entries:
+            if _OF_CLOCKS_AND_CHANCE.fullmatch(f"{switch.__module__}.{name}"):
+                self._followed[id(switch.__wrapped__)] = _Followed(switch)
 
     def _add(self, module: str, name: str, simulated: Any, in_imports: Any) -> None:
         names = vars(sys.modules[module])
@@ -126,6 +134,7 @@ class Functions:
             self._refuse_unknown(module)
         self._find_aliases()
         REAL_OBJECTS.protect()
+        METHODS.replace()
         for followed in self._followed.values():
             for alias in followed.aliases:
                 alias.write(followed.switch)
@@ -135,7 +144,7 @@ class Functions:
                 names[name] = switch
             else:  # somebody's replacement
                 parts = switch.__module__, name, found, switch.simulated, switch.in_imports
-                names[name] = _Switch(*parts)
+                names[name] = self._variants.setdefault((index, id(found)), _Switch(*parts))
                 self._entries[index] = names, name, names[name]
         self._clock = time.time
         self.real_classes = [(names, name, names[name]) for names, name, _ in self._classes]
@@ -171,3 +180,4 @@ class Functions:
                     alias.write(switch.__wrapped__)
         if not is_for_import:
             REAL_OBJECTS.release()
+            METHODS.restore()

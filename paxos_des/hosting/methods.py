@@ -1,0 +1,158 @@
+"""Replaces methods inside their classes, so that `datetime` and `Random` stay the real classes.
+
+Outside a node, each replacement calls the real method.
+"""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import ctypes
+import datetime as dt
+import gc
+import re
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
+from functools import partial
+from pathlib import Path
+from random import Random
+from types import BuiltinMethodType, FunctionType
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of
+from paxos_des.hosting.gaps import RUNNING, running_system
+from paxos_des.hosting.real_objects import C_FUNCTION
+
+_TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
+_OF_GENERATORS = ("random", "getrandbits", "gauss", "seed", "getstate", "setstate")
+"""The methods of `Random` that use its state. The others call these."""
+_FIXED_SEED = re.compile(rb"""(Random|\.seed)\((\w+=)?(\d|b?["']|[A-Z_]+\))""")
+
+
+def _set_in_class(kind: type, name: str, value: object) -> None:
+    """Like `setattr`, but also for a class that is written in C."""
+    gc.get_referents(vars(kind))[0][name] = value
+    C_FUNCTION.__call__(_TYPE_MODIFIED, kind)  # Python caches the attributes of classes
+
+
+def _now(kind: Any, tz: dt.tzinfo | None = None) -> Any:
+    seconds = running_system().clock.read_wall_us() / 1e6
+    return kind.fromtimestamp(seconds, tz or dt.UTC).replace(tzinfo=tz)
+
+
+def _today(kind: Any) -> Any:
+    return kind.fromtimestamp(running_system().clock.read_wall_us() / 1e6)
+
+
+def _class_method(real: Any, simulated: Callable[..., Any]) -> Any:
+    def method(kind: type, *arguments: Any, **options: Any) -> Any:
+        return (real if RUNNING.system is None else simulated)(kind, *arguments, **options)
+
+    method.__name__, method.__qualname__ = real.__name__, real.__qualname__
+    return classmethod(method)
+
+
+def _seed(generator: Random, a: Any = None, version: int = 2, real: Any = Random.seed) -> None:
+    if a is None and RUNNING.system is not None:
+        a = RUNNING.system.entropy.randbytes(16)
+    real(generator, a, version)
+
+
+_CLOCKS = {
+    name: (kind, _class_method(vars(kind)[name], simulated))
+    for kind, name, simulated in (
+        (dt.datetime, "now", _now),
+        (dt.datetime, "utcnow", _now),
+        (dt.date, "today", _today),
+    )
+}
+
+
+def _stored_clocks() -> list[tuple[Alias, Any]]:
+    """Find methods that were stored before the run, as by `default_factory=datetime.now`."""
+    found = tuple(
+        one
+        for one in gc.get_referrers(dt.datetime, dt.date)
+        if type(one) is BuiltinMethodType and one.__name__ in _CLOCKS
+    )
+    return [(alias, alias.read()) for alias in aliases_of(found, ())] if found else []
+
+
+def _generators_in(names: Any, *, is_class: bool = False) -> Iterator[Random]:
+    """Find those in the variables, classes and default arguments of a module."""
+    for value in list(names.values()):
+        if type(value) is Random:
+            yield value
+        elif type(value) is FunctionType:
+            defaults = *(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()
+            yield from (one for one in defaults if type(one) is Random)
+        elif not is_class and issubclass(type(value), type):
+            members = type.__getattribute__(value, "__dict__")
+            if members.get("__module__") == names.get("__name__"):
+                yield from _generators_in(members, is_class=True)
+
+
+def _has_fixed_seed(names: dict[str, Any]) -> bool:
+    """Whether a module seeds with a constant. The state of a generator does not tell."""
+    with suppress(OSError):
+        return bool(_FIXED_SEED.search(Path(str(names.get("__file__"))).read_bytes()))
+    return False
+
+
+def _of_own_generator(shared: Random, is_fixed: bool, name: str, /, *values: Any, **by: Any) -> Any:  # noqa: FBT001
+    """Call a method of a shared generator. Each life of a node has its own in its place."""
+    if (system := RUNNING.system) is not None:
+        if shared not in system.own_copies:
+            own = system.own_copies[shared] = Random()  # noqa: S311 - seeded by the run
+            if is_fixed:
+                own.setstate(Random.getstate(shared))
+        shared = system.own_copies[shared]
+    return getattr(Random, name)(shared, *values, **by)
+
+
+class _Methods:
+    def __init__(self) -> None:
+        self._undo = ExitStack()
+        self._modules = 0  # the size of `sys.modules` after the last run
+        self._seen: set[str] = set()
+        self._stored: list[tuple[Alias, Any]] = []
+        self._generators: WeakKeyDictionary[Random, bool] = WeakKeyDictionary()
+
+    def replace(self) -> None:
+        if len(sys.modules) != self._modules:
+            self._stored = _stored_clocks()
+        for name, (kind, method) in (_CLOCKS | {"seed": (Random, _seed)}).items():
+            self._undo.callback(_set_in_class, kind, name, vars(kind)[name])
+            _set_in_class(kind, name, method)
+        for alias, real in self._stored:
+            if alias.read() is real:
+                alias.write(method := getattr(real.__self__, real.__name__))
+                self._undo.callback(self._put_back, alias, method, real)
+        self._find_generators()
+        for generator, is_fixed in self._generators.items():
+            for name in _OF_GENERATORS:
+                vars(generator)[name] = partial(_of_own_generator, generator, is_fixed, name)
+                self._undo.callback(vars(generator).pop, name, None)
+
+    def restore(self) -> None:
+        self._undo.close()
+        self._modules = len(sys.modules)  # what was imported meanwhile has stored replacements
+
+    @staticmethod
+    def _put_back(alias: Alias, method: object, real: object) -> None:
+        if alias.read() is method:
+            alias.write(real)
+
+    def _find_generators(self) -> None:
+        if len(self._seen) != len(sys.modules):
+            seen, self._seen = self._seen, set(sys.modules)
+            for name in self._seen - seen:
+                package = name.partition(".")[0]
+                if package != "paxos_des" and package not in sys.stdlib_module_names:
+                    names = attributes_of(sys.modules.get(name))
+                    for generator in _generators_in(names):
+                        is_fixed = self._generators.get(generator) or _has_fixed_seed(names)
+                        self._generators[generator] = is_fixed
+
+
+METHODS = _Methods()
