@@ -144,10 +144,15 @@ def verdict_rows(verdicts: Mapping[str, Verdict]) -> list[Row]:
     return [(verdict, ", ".join(names)) for verdict, names in by_verdict.items() if names]
 
 
-def tolerated_rows(counts: Mapping[str, int]) -> list[Row]:
-    """Return a row for each exception that a `Program` has tolerated, the most frequent first."""
-    ordered = sorted(counts, key=lambda what: -counts[what])
-    return [("tolerated", f"{counts[what]:,} {what}") for what in ordered]
+def caveat_rows(
+    no_contact: str | None, tolerated: Mapping[str, int], logged: Mapping[str, int]
+) -> Iterator[Row]:
+    """Yield what a verdict does not tell: see `Run`. The most frequent exceptions come first."""
+    if no_contact:
+        yield "no contact", no_contact
+    for label, counts in (("tolerated", tolerated), ("logged", logged)):
+        for what in sorted(counts, key=counts.__getitem__, reverse=True):
+            yield label, f"{counts[what]:,} {what}"
 
 
 def reached_rows(counts: Mapping[str, int], unit: str) -> list[Row]:

@@ -1,5 +1,6 @@
 """`paxos-des fuzz`: try many schedules of a scenario."""
 
+import warnings
 from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
@@ -11,6 +12,7 @@ from paxos_des.cli.console import (
     EXIT_CODES,
     Progress,
     Row,
+    caveat_rows,
     print_command,
     print_json,
     print_table,
@@ -18,7 +20,6 @@ from paxos_des.cli.console import (
     progress,
     rate,
     reached_rows,
-    tolerated_rows,
 )
 from paxos_des.cli.files import (
     changed_rows,
@@ -36,6 +37,7 @@ from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import MOVED_TIMERS, format_duration
+from paxos_des.simulation.contact import NO_CONTACT
 from paxos_des.simulation.untested import mark_hint, why_skipped, why_unknown
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
@@ -73,6 +75,7 @@ def fuzz(  # noqa: PLR0913 - one for each option
     out = results_folder(out)
     words = words_of_scenario(scenario, settings, protocol, wanted)
     reports: list[FuzzReport] = []  # one, also after Ctrl-C
+    warnings.filterwarnings("ignore", NO_CONTACT)  # it has a row
     try:
         with progress("schedules") as line, requested_executor(dask, jobs, line.tell) as executor:
             report = fuzz_scenario(
@@ -126,7 +129,9 @@ def _write(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> Non
             print_command("To share it in one line", f"paxos-des replay {token}")
     if report.bugs and folder is None:
         print_text("", "The failures are not saved. To save them, add --out DIR.")
-    if report.schedules and not report.violated:
+    if report.no_contact:
+        print_text("", f"This says nothing about a cluster, because {NO_CONTACT}.")
+    elif report.schedules and not report.violated:
         print_text("", "What this says about other schedules:")
         print_table([("-", sentence) for sentence in _confidence(report)])
 
@@ -162,7 +167,7 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     if report.unanswered and expects_answers and scenario.liveness_deadline_us is None:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
-    yield from tolerated_rows(report.tolerated)
+    yield from caveat_rows(report.no_contact, report.tolerated, report.logged)
     yield from _marks(report)
     if report.varied:
         yield "varied", ", ".join(report.varied)
@@ -283,6 +288,7 @@ def _confidence(report: FuzzReport) -> Iterator[str]:
 
 
 def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> dict[str, Any]:
+    is_unbounded = report.violated or report.no_contact
     return {
         "scenario": report.scenario.name,
         "protocol": report.scenario.protocol,
@@ -299,6 +305,8 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "not_checked": report.skipped,
         "not_tried": report.not_tried,
         "tolerated": report.tolerated,
+        "logged": report.logged,
+        "no_contact": report.no_contact,
         "reached": dict(sorted(report.reached.items())),
         "never_reached": report.never_reached,
         "varied": report.varied,
@@ -316,7 +324,7 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "difference": report.difference,
         "confidence": {
             "level": CONFIDENCE,
-            "failure_probability_max": None if report.violated else report.failure_bound,
+            "failure_probability_max": None if is_unbounded else report.failure_bound,
             "new_behaviour_probability": report.unseen_chance,
             "depths": [one._asdict() for one in report.depths],
             "independent": not report.learns,

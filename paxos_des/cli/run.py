@@ -13,13 +13,13 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.console import (
     EXIT_CODES,
     Row,
+    caveat_rows,
     print_command,
     print_json,
     print_table,
     print_text,
     print_violations,
     reached_rows,
-    tolerated_rows,
     verdict_rows,
 )
 from paxos_des.cli.files import new_folder, scenario_of, words_of_scenario
@@ -218,7 +218,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
         yield "answered", f"{pluralize(stats.answered, 'request')}{_latencies(stats.reply_us)}"
     if stats.unanswered:
         yield "unanswered", pluralize(stats.unanswered, "request")
-    yield from tolerated_rows(done.tolerated)
+    yield from caveat_rows(done.no_contact, done.tolerated, done.logged)
     yield from reached_rows(done.reached, "time")
     yield from _histories(done)
     yield from _logs(done)
@@ -318,6 +318,8 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
         "violations": done.violations,
         "gap": done.gap,
         "tolerated": done.tolerated,
+        "logged": done.logged,
+        "no_contact": done.no_contact,
         "reached": done.reached,
         "chosen": stats.chosen,
         "answered": stats.answered,

@@ -12,6 +12,7 @@ from paxos_des.fuzz.worker import BYTES_PER_BEHAVIOUR, Chunk, Finding
 def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Counter[str]:
     """Add the results of the seeds before `stop` to a report. Return the violations by check."""
     violated: Counter[str] = Counter()
+    no_contact: Counter[str] = Counter()
     behaviours = bytearray()
     for chunk in chunks:
         size = min(chunk.stop, stop) - chunk.start
@@ -23,8 +24,9 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
         behaviours += chunk.behaviours[: BYTES_PER_BEHAVIOUR * size]
         report.steps = max(report.steps, chunk.steps)
         report.unanswered += chunk.unanswered.count("1", 0, size)
-        for counts in (counts for seed, counts in chunk.tolerated.items() if seed < stop):
-            report.tolerated.update(counts)
+        _count_exceptions(report, chunk, stop)
+        for why, digits in chunk.no_contact.items():
+            no_contact[why] += digits.count("1", 0, size)
         earlier = report.never_ran if report.schedules else chunk.never_ran
         report.never_ran = tuple(one for one in earlier if one in chunk.never_ran)
         for check, digits in chunk.skipped.items():
@@ -34,10 +36,18 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
                 report.reached[name] += count
         report.schedules += size
     report.violated = violated.total()
+    if 0 < no_contact.total() == report.schedules - len(report.errors):
+        report.no_contact = max(sorted(no_contact), key=no_contact.__getitem__)
     _, counts_of_each = np.unique(np.frombuffer(behaviours, np.uint64), return_counts=True)
     report.behaviours = len(counts_of_each)
     report.once = int(np.count_nonzero(counts_of_each == 1))
     return violated
+
+
+def _count_exceptions(report: FuzzReport, chunk: Chunk, stop: int) -> None:
+    for total, by_seed in ((report.tolerated, chunk.tolerated), (report.logged, chunk.logged)):
+        for counts in (counts for seed, counts in by_seed.items() if seed < stop):
+            total.update(counts)
 
 
 def _count_unknown(report: FuzzReport, finding: Finding) -> None:

@@ -45,7 +45,7 @@ from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.shrink.shrink import signature
 from paxos_des.sim.trace import Trace
 from paxos_des.simulation.guard.guard import quiet_nodes
-from paxos_des.simulation.untested import IdleSettings, warn_of_unused_classes
+from paxos_des.simulation.untested import IdleSettings, warn_of_no_contact, warn_of_unused_classes
 from paxos_des.support.first_release import compat
 from paxos_des.workers.pool import ALONE_S, forks_workers, usable_cores, worker_pool
 from paxos_des.workers.shipment import OtherRunError, UnsendableError
@@ -169,6 +169,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         on_interrupt(report)
         raise fuzzer.interrupt
     idle.warn()
+    warn_of_no_contact(scenario, report.no_contact)
     return report
 
 

@@ -95,6 +95,10 @@ class FuzzReport:
     """By check: number of schedules in which its verdict was "not checked"."""
     tolerated: Counter[str] = field(default_factory=Counter)
     """How often a `Program` has tolerated each exception, by its class and line."""
+    logged: Counter[str] = field(default_factory=Counter)
+    """How often a `Program` has logged or printed each exception, by its class and line."""
+    no_contact: str | None = None
+    """A sentence with the likely cause if no node has reached another in any schedule."""
     reached: Counter[str] = field(default_factory=Counter)
     """By mark: number of schedules that have reached it. See `Node.reached`."""
     errors: list[tuple[int, str]] = field(default_factory=list)
@@ -192,9 +196,9 @@ class FuzzReport:
         """Upper bound on the probability that a schedule fails, at 95 % confidence.
 
         If none has failed and n have passed, it is 1 - 0.05^(1 / n), which is about 3 / n (the
-        rule of three). Otherwise it is 1: then nothing is estimated.
+        rule of three). Otherwise, and with `no_contact`, it is 1: then nothing is estimated.
         """
-        passed = 0 if self.violated else self.schedules - self.unknown
+        passed = 0 if self.violated or self.no_contact else self.schedules - self.unknown
         return -expm1(log(1 - CONFIDENCE) / passed) if passed else 1.0
 
     @property
@@ -209,6 +213,8 @@ class FuzzReport:
     def depths(self) -> tuple[PctGuarantee, ...]:
         """The guarantees of PCT from depth 1 on; empty for other strategies and timed runs."""
         if self.strategy != "pct" or not self.steps or not is_schedulable(self.scenario):
+            return ()
+        if self.no_contact:
             return ()
         bounds = pct_bound(len(self.scenario.node_names), self.steps)
         return tuple(

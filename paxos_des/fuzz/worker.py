@@ -93,6 +93,8 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
     reached: dict[str, str] = {}  # likewise by mark, without the last zeros
     tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
+    logged: dict[int, dict[str, int]] = {}  # likewise
+    no_contact: dict[str, str] = {}  # as `reached`, by the sentence of `Run.no_contact`
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
     doubts: list[str] = []  # likewise: see `SettingsWatch`
     is_late: bool = False  # the time of the search was up, so it may end before its last seed
@@ -225,7 +227,9 @@ class Worker:
         steps, unanswered = 0, set[int]()
         skipped: dict[str, set[int]] = {}
         reached: dict[str, set[int]] = {}
+        no_contact: dict[str, set[int]] = {}
         tolerated: dict[int, dict[str, int]] = {}
+        logged: dict[int, dict[str, int]] = {}
         for seed in self._begin_each(seeds, ends_at):
             try:
                 attempt = self._strategy.attempt(seed)
@@ -242,8 +246,10 @@ class Worker:
             steps = max(steps, attempt.steps)
             if isinstance(attempt, Attempt) and attempt.unanswered:
                 unanswered.add(seed)
-            if isinstance(attempt, Attempt) and attempt.tolerated:
-                tolerated[seed] = dict(attempt.tolerated)
+            for by_seed, counts in ((tolerated, attempt.tolerated), (logged, attempt.logged)):
+                if counts:
+                    by_seed[seed] = dict(counts)
+            _add_seed(seed, no_contact, filter(None, [attempt.no_contact]))
             _add_seed(seed, skipped, self._skipped(attempt))
             _add_seed(seed, reached, attempt.reached)
             if attempt.verdict != "ok":
@@ -259,6 +265,8 @@ class Worker:
             behaviours=bytes(behaviours),
             findings=findings,
             tolerated=tolerated,
+            logged=logged,
+            no_contact={why: _digits(found, seeds) for why, found in no_contact.items()},
             reached={name: _digits(found, seeds).rstrip("0") for name, found in reached.items()},
             is_late=time.time() >= ends_at,
             unanswered=_digits(unanswered, seeds).rstrip("0"),

@@ -119,6 +119,11 @@ def finalize_remains() -> None:
                 _call(_HOLD, one)
 
 
+def finalize(one: object) -> None:
+    """Run a finalizer now. Python will not run it again."""
+    _call(_FINALIZE, one)
+
+
 def _call(function: Any, one: object) -> None:
     C_FUNCTION.__call__(function, ctypes.py_object(one))
 

@@ -4,6 +4,7 @@ import atexit
 import gc
 import sys
 import threading
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, NoReturn
@@ -19,6 +20,7 @@ from paxos_des.hosting.finalizers import (
 )
 from paxos_des.hosting.gaps import RUNNING, Abandoned
 from paxos_des.hosting.known_calls import watch_real_calls
+from paxos_des.hosting.logged_exceptions import LOG_WATCH
 from paxos_des.hosting.process_settings import SETTINGS, Values
 from paxos_des.hosting.standard_library import FUNCTIONS
 from paxos_des.support.signals import Signals
@@ -44,6 +46,7 @@ class _Process:
         if self._depth == 1:
             watch_real_calls()
             SETTINGS.save(changed)
+            LOG_WATCH.start()
             self._changed = changed
             if len(GROWN) >= FREE_EVERY and sys.getallocatedblocks() >= self._blocks * GROWTH:
                 with without_effect():
@@ -55,6 +58,7 @@ class _Process:
         if not self._depth:
             keep_remains()
             FUNCTIONS.restore()
+            LOG_WATCH.stop()
             changed, self._changed = self._changed, {}
             changed.clear()
             changed.update(SETTINGS.restore())
@@ -105,14 +109,30 @@ class _NoSystem:
         raise Abandoned
 
 
+class _QuietStream:
+    """Drops what a node writes. Other threads and signal handlers keep the stream."""
+
+    def __init__(self, stream: object) -> None:
+        self._stream = stream
+
+    def __getattr__(self, name: str) -> object:
+        found = getattr(self._stream, name)
+        if RUNNING.system is None or name not in ("write", "writelines", "buffer"):
+            return found
+        return _QuietStream(found) if name == "buffer" else lambda _: 0
+
+
 @contextmanager
 def quiet_finalizers() -> Iterator[None]:
-    """Print nothing if one fails. Those of a killed process would not even have run."""
+    """Drop their errors, warnings and output. Those of a killed process would not even have run."""
+    streams = {name: vars(sys)[name] for name in ("stdout", "stderr", "__stdout__", "__stderr__")}
     hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    vars(sys).update({name: one and _QuietStream(one) for name, one in streams.items()})
     try:
-        yield
+        with warnings.catch_warnings(action="ignore"):
+            yield
     finally:
-        sys.unraisablehook = hook
+        vars(sys).update(streams, unraisablehook=hook)
 
 
 @contextmanager

@@ -32,6 +32,9 @@ class Roster:
         self.learned: defaultdict[NodeId, dict[Any, Any]] = defaultdict(dict)
         self.reached: dict[str, int] = {}  # how often, by the name of a mark
         self.first_reached_us: dict[str, int] = {}
+        # What became of the packets of hosted libraries, each with a node and a port that got one:
+        # "reached", "refused", "hidden" (the port is open only to the node itself) or "local".
+        self.contacts: dict[str, tuple[NodeId, int]] = {}
         self.may_have_logs = True  # the checks of Paxos know only one
         self.has_logs = False  # a node has reported a slot that is no integer
         # By index, a value and how it is recorded. Most nodes learn the same constant object.

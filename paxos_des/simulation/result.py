@@ -151,6 +151,19 @@ class HistoryRecorder:
         )
 
 
+class ExceptionCounts:
+    """Counts the exceptions of hosted libraries that do not end a run: see `Run`."""
+
+    def __init__(self, trace: Trace) -> None:
+        self.tolerated: dict[str, int] = {}
+        self.logged: dict[str, int] = {}
+        trace.observe(Tolerated, self._add)
+
+    def _add(self, error: Tolerated) -> None:
+        counts = self.logged if error.is_logged else self.tolerated
+        counts[error.what] = counts.get(error.what, 0) + 1
+
+
 class StatsCollector:
     """Collects the statistics while a run goes on."""
 
@@ -162,9 +175,8 @@ class StatsCollector:
         self._reply_us = array("q")
         self._elections = 0
         self._leased_reads = 0
-        self.tolerated: dict[str, int] = {}
+        self.exceptions = ExceptionCounts(trace)
         votes.on_chosen.append(self._on_chosen)
-        trace.observe(Tolerated, self._on_tolerated)
         trace.observe(InvokeEvent, self._on_invoke)
         trace.observe(CompleteEvent, self._on_complete)
         trace.observe(PrimaryEvent, self._on_primary)
@@ -198,9 +210,6 @@ class StatsCollector:
             return
         self._reply_us.append(entry.time_us - self._invoked_at_us.pop(entry.command))
         self._leased_reads += entry.slot is None
-
-    def _on_tolerated(self, error: Tolerated) -> None:
-        self.tolerated[error.what] = self.tolerated.get(error.what, 0) + 1
 
     def _on_primary(self, entry: PrimaryEvent) -> None:
         self._elections += entry.primary == entry.node

@@ -142,6 +142,7 @@ class _Finished(NamedTuple):
     collector: StatsCollector
     histories: dict[str, LeaderHistory]
     faults: int  # see `_FaultChecksum`
+    no_contact: str | None
 
 
 class _FaultChecksum:
@@ -177,6 +178,11 @@ class Run:
         None. The run has ended there, and no check is "ok".
     tolerated
         How often a `Program` has tolerated each exception, by its class and line.
+    logged
+        How often a `Program` has logged or printed each exception, by its class and line.
+    no_contact
+        A sentence with the likely cause if there are several nodes and none has reached another;
+        else None. It is also None after a violation or a gap.
     reached
         How often nodes have reached each mark: see `Node.reached`.
     leader_histories
@@ -215,16 +221,17 @@ class Run:
         self.overrides = schedule
         self.checks = checks
         self.extend = extend
-        cluster, suite, choices, collector, self.leader_histories, self._faults = self._simulate(
-            record, observe=observe, is_first=True
-        )
+        done = self._simulate(record, observe=observe, is_first=True)
+        cluster, suite, choices, collector, self.leader_histories, self._faults, _ = done
         roster = cluster.roster
         self.logs: Logs = logs_of(roster.learned, roster.names) if roster.has_logs else {}
         self.digest = cluster.trace.digest()
         self.verdicts: dict[str, Verdict] = suite.verdicts
         self.verdict: Verdict = worst(self.verdicts.values())
         self.gap: str | None = suite.gap
-        self.tolerated: dict[str, int] = collector.tolerated
+        self.tolerated: dict[str, int] = collector.exceptions.tolerated
+        self.logged: dict[str, int] = collector.exceptions.logged
+        self.no_contact: str | None = done.no_contact
         self.reached: dict[str, int] = roster.reached
         self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
         self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)
@@ -416,4 +423,6 @@ class Run:
                 simulation.finish()
             histories = cluster.protocol.histories(cluster)
             simulation.break_cycles()
-        return _Finished(cluster, suite, choices, collector, histories, faults.checksum)
+        return _Finished(
+            cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact
+        )

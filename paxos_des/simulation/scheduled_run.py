@@ -39,6 +39,7 @@ from paxos_des.sim.event_kinds import EventKind
 from paxos_des.sim.network import message_identity
 from paxos_des.sim.scheduler import Action, Allowed, ScheduledEnvironment, Scheduler
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.result import ExceptionCounts
 from paxos_des.simulation.run import simulate
 from paxos_des.simulation.signature import TraceSignature
 from paxos_des.simulation.simulation import Simulation
@@ -129,6 +130,9 @@ class ScheduledRun:
     verdicts: dict[str, Verdict] = field(default_factory=dict)
     ends_in_time: bool = False  # the events that are left after the last step happen, too
     reached: dict[str, int] = field(default_factory=dict)  # see `Run`
+    no_contact: str | None = None  # likewise
+    tolerated: dict[str, int] = field(default_factory=dict)  # likewise
+    logged: dict[str, int] = field(default_factory=dict)  # likewise
 
     @property
     def end_us(self) -> int:
@@ -204,7 +208,7 @@ def run_scheduled(
     )
     choices = scheduled_choices(scenario, seed)
     simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=env)
-    signature = TraceSignature()
+    signature, exceptions = TraceSignature(), ExceptionCounts(simulation.trace)
     signature.observe(simulation.cluster)
     if extend is not None:
         extend(simulation.cluster)
@@ -215,7 +219,8 @@ def run_scheduled(
     operations = tuple(choices.remembered)
     run = ScheduledRun(
         scenario, suite.verdict, violation, signature.digest(), operations, env, suite.verdicts,
-        reached=simulation.cluster.roster.reached,
+        reached=simulation.cluster.roster.reached, no_contact=simulation.no_contact,
+        tolerated=exceptions.tolerated, logged=exceptions.logged,
     )  # fmt: skip
     if violation is None or not is_at_end(violation.message):
         return run

@@ -17,6 +17,7 @@ from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
+from paxos_des.simulation.contact import why_no_contact
 from paxos_des.simulation.guard.guard import Guard
 from paxos_des.simulation.untested import WATCH
 from paxos_des.values.classes import is_of_package
@@ -53,6 +54,7 @@ class Simulation:
         self.env = self.cluster.env
         self.suite.stop_on_violation(self.env.stop, stop_at)
         self._stop_at = stop_at
+        self.no_contact: str | None = None  # see `Run`; `finish` sets it
         self._guard = Guard(self.cluster, is_quiet=is_quiet) if _has_users_code(scenario) else None
 
     def run(self) -> None:
@@ -120,8 +122,13 @@ class Simulation:
         self.cluster.end()
         self.suite.finish(self.env.now)
         if (watch := WATCH.get()) is not None and watch.open:
-            is_whole = self.suite.verdict != "violated" and self.suite.gap is None
-            watch.look(self.cluster, is_whole=is_whole)
+            watch.look(self.cluster, is_whole=self._is_whole)
+        if (why := why_no_contact(self.cluster)) and self._is_whole:
+            self.no_contact = why
+
+    @property
+    def _is_whole(self) -> bool:
+        return self.suite.verdict != "violated" and self.suite.gap is None
 
     def check_invariants(self) -> None:
         """Call the invariants for the end of the run, and judge `eventually`, unless a violation or

@@ -52,6 +52,12 @@ def warn_of_unused_classes(scenario: Scenario) -> None:
         warnings.warn(sentence, UntestedWarning, stacklevel=3)
 
 
+def warn_of_no_contact(scenario: Scenario, sentence: str | None) -> None:
+    """Warn only of a hosted library. Other nodes cannot get an address wrong without an error."""
+    if sentence is not None and scenario.definition.has_programs:
+        warnings.warn(sentence, UntestedWarning, stacklevel=3)
+
+
 @once_per_scenario
 def _doubts(scenario: Scenario) -> dict[bool, tuple[Doubt, ...]]:
     """Return the doubts about a scenario, by whether its runs are extended; filled when needed."""

@@ -13,6 +13,7 @@ from functools import partial
 from itertools import compress
 from traceback import walk_stack
 from types import FrameType
+from typing import Any
 
 IN_SIGNAL_HANDLER = ContextVar("in_signal_handler", default=False)
 _NUMBERS: tuple[int, ...] = tuple(_signal.valid_signals())
@@ -87,14 +88,19 @@ def _is_at_prompt(stack: list[FrameType]) -> bool:
     return any(one.f_code.co_name == "interaction" and package_of(one) == "pdb" for one in stack)
 
 
+def running_library() -> Any:  # noqa: ANN401 - of a higher layer
+    """Return the `System` of the hosted library whose code runs, or None."""
+    gaps = sys.modules.get("paxos_des.hosting.gaps")  # few runs import it
+    return getattr(getattr(gaps, "RUNNING", None), "system", None)
+
+
 def _call_outside_of_library(call: Callable[[], object], *, is_switching: bool) -> None:
     """Use real clocks and files for a call, if a hosted library runs."""
-    gaps = sys.modules.get("paxos_des.hosting.gaps")  # few runs import it
-    system = getattr(getattr(gaps, "RUNNING", None), "system", None)
-    if gaps is None or system is None:
+    system = running_library()
+    if system is None:
         call()
     elif is_switching:
-        gaps.outside_node(call)
+        sys.modules["paxos_des.hosting.gaps"].outside_node(call)
     else:
         system.leave()
         try:

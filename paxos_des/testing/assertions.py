@@ -18,7 +18,7 @@ from paxos_des.shrink.shrink import shrink
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.guard.endless_handlers import recognising_loops
 from paxos_des.simulation.run import Run, simulate
-from paxos_des.simulation.untested import UntestedWarning
+from paxos_des.simulation.untested import UntestedWarning, warn_of_no_contact
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import current_tally
@@ -103,6 +103,8 @@ def assert_safe(run: Run) -> None:
         if violation.check not in (*NOT_SAFETY, *scenario.definition.eventually_names):
             raise SafetyViolation(run, violation)
     refuse_gap(run)
+    if not is_in_test():
+        warn_of_no_contact(scenario, vars(run).get("no_contact"))
 
 
 def assert_histories_agree(run: Run) -> None:
@@ -126,6 +128,8 @@ def assert_histories_agree(run: Run) -> None:
     tally = current_tally()
     tally.compares_histories = True
     tally.has_learned |= _has_learned(run)
+    if not is_in_test():
+        warn_of_no_contact(run.scenario, run.no_contact)
     if not is_in_test() and not tally.has_learned:
         message = "nothing was learned in this run, so no histories were compared"
         warnings.warn(message, UntestedWarning, stacklevel=2)
@@ -133,7 +137,10 @@ def assert_histories_agree(run: Run) -> None:
 
 def add_to_tally(run: Run) -> None:
     if is_trial() and "verdicts" in vars(run):  # a `SmallestRun` has none yet
-        current_tally().add(run.scenario, run.verdicts, run.reached, has_learned=_has_learned(run))
+        current_tally().add(
+            run.scenario, run.verdicts, run.reached, has_learned=_has_learned(run),
+            no_contact=run.no_contact,
+        )  # fmt: skip
 
 
 def _has_learned(run: Run) -> bool:

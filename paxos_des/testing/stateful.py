@@ -23,6 +23,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.simulation.contact import why_no_contact
 from paxos_des.simulation.untested import SettingsWatch, unused_classes
 from paxos_des.testing.assertions import assert_safe
 from paxos_des.testing.live_cluster import LiveCluster
@@ -128,7 +129,10 @@ class ClusterMachine(RuleBasedStateMachine):
         has_learned = any(self.cluster._learned.values())
         verdicts = self.cluster._suite.verdicts
         reached = self.cluster.cluster.roster.reached
-        current_tally().add(self.cluster.scenario, verdicts, reached, has_learned=has_learned)
+        current_tally().add(
+            self.cluster.scenario, verdicts, reached, has_learned=has_learned,
+            no_contact=why_no_contact(self.cluster.cluster),
+        )  # fmt: skip
         given = self.scenario.given_keys - {"params"}  # reads of these are not watched
         watch = SettingsWatch(self.cluster.scenario.with_given_keys(given), is_extended=True)
         watch.look(self.cluster.cluster)

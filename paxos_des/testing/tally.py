@@ -39,6 +39,8 @@ class Tally:
     """Whether the test read the histories of a run, and not its logs with names."""
     answered: set[bool] = field(default_factory=set)
     """For runs of a hosted library: whether a request was answered."""
+    no_contact: Counter[str | None] = field(default_factory=Counter)
+    """For runs of a hosted library on several nodes: how many have each `Run.no_contact`."""
     unused: dict[str, set[str]] = field(default_factory=dict)
     """By protocol, a sentence for each class that no run has used."""
     required: dict[str, Scenario] = field(default_factory=dict)
@@ -66,6 +68,7 @@ class Tally:
         reached: Iterable[str],
         *,
         has_learned: bool,
+        no_contact: str | None,
     ) -> None:
         self.required |= dict.fromkeys(scenario.definition.must_reach, scenario)
         self.reached.update(reached)
@@ -76,6 +79,8 @@ class Tally:
             self.has_other_results |= "ok" in judged and not is_idle
         if make_check_context(scenario).needs_answer:
             self.answered.add(verdicts.get("something-chosen") != "unknown")
+        if scenario.definition.has_programs and len(scenario.node_names) > 1:
+            self.no_contact[no_contact] += 1
         unused = set(unused_classes(scenario))
         self.unused[scenario.protocol] = self.unused.get(scenario.protocol, unused) & unused
         if scenario.liveness_deadline_us is not None:
@@ -104,6 +109,8 @@ class Tally:
             for name, one in self.required.items()
             if name not in self.reached
         ]
+        if self.no_contact and None not in self.no_contact:
+            sentences.append(str(self.no_contact.most_common(1)[0][0]))
         if self.misses_logs:
             sentences.append("the test reads run.leader_histories, but some values are in run.logs")
         if self.answered == {False}:

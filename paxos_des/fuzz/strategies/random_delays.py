@@ -25,6 +25,8 @@ class Attempt:
     verdicts: Mapping[str, Verdict] = field(default_factory=dict)
     tolerated: Mapping[str, int] = field(default_factory=dict)  # see `Run`
     reached: Mapping[str, int] = field(default_factory=dict)  # likewise
+    logged: Mapping[str, int] = field(default_factory=dict)  # likewise
+    no_contact: str | None = None  # likewise
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,4 +65,6 @@ class RandomDelays:
             run.verdicts,
             run.tolerated,
             run.reached,
+            run.logged,
+            run.no_contact,
         )

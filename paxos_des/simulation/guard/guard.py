@@ -28,7 +28,7 @@ from paxos_des.simulation.guard.node_output import NodeOutput
 from paxos_des.simulation.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.simulation.guard.unwinding import Unwinding
 from paxos_des.simulation.guard.watchdog import WATCHDOG, raise_in
-from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals
+from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals, running_library
 
 STALLED_S = 0.25
 """The CPU time of one event after which the stack of a hosted library is sampled."""
@@ -179,6 +179,8 @@ def raise_if_signalled() -> None:
 
 
 def _label() -> str | None:
+    if (system := running_library()) is not None and not system.is_running:
+        return None  # it cleans up after its end
     guard = None if IN_SIGNAL_HANDLER.get() else _active.get(get_ident())
     if guard is None or not (node := active_node(env := guard._cluster.env)):
         return ""
