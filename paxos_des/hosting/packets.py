@@ -15,7 +15,7 @@ from paxos_des.values.classes import SIMPLE
 
 SHOWN_BYTES = 60
 Description = tuple[str, Mapping[str, Any]]
-PacketKind = Literal["Connect", "Connected", "Data", "Close", "Reset", "Datagram"]
+PacketKind = Literal["Connect", "Connected", "Data", "Close", "CloseAtKill", "Reset", "Datagram"]
 
 
 class Packet(NamedTuple):
@@ -25,6 +25,18 @@ class Packet(NamedTuple):
     source_port: int
     port: int
     data: bytes = b""
+    event: int = 0  # of its sender, in which data was sent
+    is_remainder: bool = False  # it is a part of a send, and not the first
+
+    @property
+    def lane(self) -> tuple[int, ...]:
+        """Its connection. All datagrams share one lane."""
+        return () if self.kind == "Datagram" else (self.source_port, self.port)
+
+
+def packet_of(message: object) -> Packet | None:
+    packet = getattr(message, "_packet", None)
+    return packet if isinstance(packet, Packet) else None
 
 
 def default_description(data: bytes) -> Description:

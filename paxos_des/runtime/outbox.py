@@ -32,6 +32,11 @@ class Outbox:
         """Call a function as soon as all that was written up to now is durable."""
         self._waiting.append((self._begun, function, arguments, self.cause))
 
+    def held(self, function: object) -> list[tuple[int, tuple[Any, ...]]]:
+        """Return the calls of a function that wait: for how many writes, and their arguments."""
+        calls = (one for one in self._waiting if one[1] is function)
+        return [(writes - self._durable, arguments) for writes, _, arguments, _ in calls]
+
     def begin_write(self) -> None:
         self._begun += 1
         self.is_pending = True

@@ -1,5 +1,6 @@
 """Messages that a machine does not handle when they arrive: it is slow, paused, failed or down."""
 
+from collections import deque
 from typing import TYPE_CHECKING
 
 from paxos_des.sim.events import DropEvent, DropReason, SendEvent
@@ -20,6 +21,7 @@ class Backlog:
         self._arrived: list[SendEvent] = []  # while it is paused
         self._processing: list[SendEvent] = []  # while it is slow
         self._processed: list[SendEvent] = []  # while it is slow and paused
+        self.resumed: deque[SendEvent] = deque()  # they are handled next, after a pause
 
     @property
     def _holds_messages(self) -> bool:
@@ -50,9 +52,13 @@ class Backlog:
         processed, self._processed = self._processed, []
         for envelope in processed:
             self._deliver(envelope)
-        arrived, self._arrived = self._arrived, []
-        for envelope in arrived:
-            self.put(envelope)
+        self.resumed = arrived = deque(self._arrived)
+        self._arrived = []
+        while arrived:
+            self.put(arrived.popleft())
+
+    def unhandled(self) -> list[SendEvent]:
+        return [*self._processed, *self._arrived, *self._processing]
 
     def crash(self) -> None:
         for envelope in (*self._processed, *self._arrived):
@@ -63,7 +69,7 @@ class Backlog:
 
     def drop_unhandled(self) -> None:
         """Add to the trace which messages have arrived and are not handled: the run has ended."""
-        waiting = [*self._processed, *self._arrived, *self._processing]
+        waiting = self.unhandled()
         if self._machine.pump is not None:
             waiting += self._machine.pump.waiting
         for envelope in waiting:

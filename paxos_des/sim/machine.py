@@ -6,7 +6,8 @@ has lost its processes and all that the node knew; it restarts with a new node, 
 disk has kept.
 """
 
-from collections.abc import Callable
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, Literal
 
@@ -25,7 +26,7 @@ from paxos_des.sim.environment import MAX_TIME_US
 from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.sim.events import SendEvent
 from paxos_des.sim.network import Network
-from paxos_des.sim.ordered_network import ConnectionReset, OrderedNetwork
+from paxos_des.sim.ordered_network import ConnectionReset, Leftovers, OrderedNetwork
 from paxos_des.sim.processes import Processes
 from paxos_des.sim.processor import Processor
 from paxos_des.sim.pump import AdversarialPump
@@ -61,6 +62,8 @@ class Machine:
     pump: AdversarialPump | None = None
     processor: Processor | None = None  # if messages cost time
     connections: OrderedNetwork | None = None  # the network, if its links are ordered
+    # What the kernel sends to a peer when the node's process is killed: see `LastMessages`.
+    on_kill: Callable[[Leftovers, NodeId, Sequence[object]], Iterable[object]] | None = None
     is_sending_early = False  # the present message does not wait for pending writes
     _traces_each_delivery = False
     _input_observers: tuple[Callable[[Any], object], ...] = ()
@@ -165,6 +168,14 @@ class Machine:
         else:
             self.connections.reconnect(self.name, peer, reset)
         self.handle(partial(self.runtime.call, self.node.on_connection_reset, peer))
+
+    def next_messages(self, sender: NodeId) -> Iterator[tuple[object, bool]]:
+        """Yield what follows the present message on its ordered link, and whether it is due now."""
+        assert self.connections is not None, sender
+        for envelope in self.backlog.resumed:
+            if envelope.node == sender:
+                yield envelope.message, True
+        yield from self.connections.next_messages(sender, self.name)
 
     # What the runtime calls.
 
@@ -337,6 +348,8 @@ class Machine:
             return
         self.is_up, self.is_paused = False, False
         self._report(events.CrashEvent)
+        on_kill, self.on_kill = self.on_kill, None
+        unread, held = self.backlog.unhandled(), storage.outbox.held(self.transmit)
         self.backlog.crash()
         self.timers.cancel_all()
         self._deferred_timers.clear()
@@ -346,7 +359,8 @@ class Machine:
         self.processes.crash()
         storage.crash()
         if self.connections is not None:
-            self.connections.on_crash(self.name)
+            last = on_kill and partial(on_kill, _leftovers(unread, held, storage.kept_writes))
+            self.connections.on_crash(self.name, last)
         self.on_change(self.name)
 
     def wipe(self) -> None:
@@ -423,3 +437,12 @@ class Machine:
                 vars(part).clear()
         del self.node, self.handle, self.outbox, self.transmit
         self.refused = refused
+
+
+def _leftovers(unread: list[SendEvent], held: list[tuple[int, Any]], kept: int) -> Leftovers:
+    left = Leftovers(defaultdict(list), defaultdict(list), defaultdict(list))
+    for envelope in unread:
+        left.unread[envelope.node].append(envelope.message)
+    for writes, (_, targets, message) in held:
+        (left.sent if writes < kept else left.unsent)[targets[0]].append(message)
+    return left

@@ -4,16 +4,21 @@ Two nodes share one *connection* at a time, and these are numbered. Of the messa
 sends on a connection, its peer handles a prefix. A `ConnectionReset` follows that prefix on the
 link, so it comes before all messages of the next connection. A node that has not handled it yet
 still sends on the old connection, and these messages are lost.
+
+The messages of a `Program` have *lanes*, one for each of its TCP connections. A message need not
+wait for those of other lanes, so only of each lane does the peer handle a prefix.
 """
 
 from collections import defaultdict, deque
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from itertools import dropwhile
+from typing import NamedTuple, Protocol
 
 from paxos_des.names import NodeId
 from paxos_des.runtime.messages import Message
 from paxos_des.sim.choices import ChoiceSource, stream_id
+from paxos_des.sim.describe import describe_between
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.sim.events import DropReason, SendEvent
@@ -35,6 +40,30 @@ class ConnectionReset(Message, frozen=True, gc=False):
     connection: int
 
 
+class Segment(Protocol):
+    """What a message of a `Program` carries."""
+
+    @property
+    def lane(self) -> Hashable: ...
+
+    @property
+    def is_remainder(self) -> bool:
+        """Whether it continues a send. Until it arrives, it counts as not sent yet."""
+
+
+class Leftovers(NamedTuple):
+    """The messages that a crash loses within a machine, by peer."""
+
+    unread: defaultdict[NodeId, list[object]]
+    # These waited for the disk. If that has kept a later write, they count as `sent`.
+    sent: defaultdict[NodeId, list[object]]
+    unsent: defaultdict[NodeId, list[object]]
+
+
+LastMessages = Callable[[NodeId, Sequence[object]], Iterable[object]]
+"""Returns what a crashed node still sends to a peer, given the messages that their link loses."""
+
+
 @dataclass(slots=True, eq=False)
 class _Transfer:
     """A message that has not arrived yet."""
@@ -45,6 +74,7 @@ class _Transfer:
     is_resent: bool  # it was lost, so it needs the sender and the link until it arrives
     is_late: bool  # it does not arrive as its `SendEvent` says
     due_us: int = 0
+    all_due_us: int = 0  # by then, it and all messages before it have arrived
     wire_end: int = 0  # see `Wire.free_at`
     is_cancelled: bool = False
 
@@ -88,6 +118,8 @@ class _Stream:
 class OrderedNetwork(Network):
     """The links of a run with `transport = "ordered"`. Each loss of a message adds `retry_us`."""
 
+    segment_of: Callable[[object], Segment | None] | None = None  # a `Program` sets it
+
     def __init__(
         self,
         env: DeterministicEnvironment,
@@ -111,7 +143,9 @@ class OrderedNetwork(Network):
 
     def _send_singly(self, link: Link, envelope: SendEvent, number: int) -> int | None:
         stream, transfer = self._streams[link.place], self._choose(link, envelope, number)
-        if link.occupy_sender is not None and not transfer.is_reset:
+        if link.occupy_sender is not None and not (
+            transfer.is_reset or envelope.node in self._down
+        ):
             link.ready_us = link.occupy_sender()
         if transfer.is_reset:
             transfer.is_late = True  # only that path of a machine looks for resets
@@ -157,10 +191,48 @@ class OrderedNetwork(Network):
         transfer.due_us = transfer.link.depart(env.now, transfer.envelope) + transfer.delay_us
         if transfer.link.wire is not None:
             transfer.wire_end = transfer.link.wire.free_at
-        if stream.moving:
-            transfer.due_us = max(transfer.due_us, stream.moving[-1].due_us)
+        transfer.all_due_us, tied = transfer.due_us, None
+        if stream.moving and stream.moving[-1].all_due_us >= transfer.due_us:
+            transfer.all_due_us = stream.moving[-1].all_due_us
+            if self.segment_of is None or (tied := self._overtake(stream, transfer)) is None:
+                transfer.due_us = transfer.all_due_us
         stream.moving.append(transfer)
         env.schedule_call((transfer.due_us, env.next_arrival(), self._arrive, transfer))
+        for place in tied or ():  # they come later in their microsecond
+            again = replace(stream.moving[place])
+            stream.moving[place].is_cancelled, stream.moving[place] = True, again
+            env.schedule_call((again.due_us, env.next_arrival(), self._arrive, again))
+
+    def _overtake(self, stream: _Stream, transfer: _Transfer) -> list[int] | None:
+        """Choose whether a message waits only for its own lane, and so keeps to the delay that was
+        drawn. If so, set its time, and return the places of those that it overtakes at that time.
+        """
+        if (own := self._segment(transfer)) is None:
+            return None
+        due_us, others = transfer.due_us, []
+        for back, earlier in enumerate(reversed(stream.moving), 1):
+            if (segment := self._segment(earlier)) is None or segment.lane == own.lane:
+                due_us = max(due_us, earlier.due_us)
+                break
+            others.append((len(stream.moving) - back, earlier.due_us))
+        tied = [place for place, other_us in reversed(others) if other_us == due_us]
+        if due_us == transfer.all_due_us and not tied:
+            return None
+        source, target = transfer.link.place
+        has_key = self.choices.has_keys((source,))
+        of = describe_between(transfer.envelope.message, source, target) if has_key else ""
+        if not self.choices.system(source, "overtake", of, 2):
+            return None
+        transfer.due_us = due_us
+        return tied
+
+    def _segment(self, transfer: _Transfer) -> Segment | None:
+        return self.segment_of(transfer.envelope.message) if self.segment_of else None
+
+    def next_messages(self, source: NodeId, target: NodeId) -> Iterator[tuple[object, bool]]:
+        """Yield the moving messages of a link as they were sent, and whether each is due now."""
+        for transfer in self._streams[source, target].moving:
+            yield transfer.envelope.message, transfer.due_us == self.env.now
 
     def _delivery(self, transfer: _Transfer) -> Subject | None:
         source, target = transfer.link.place
@@ -170,8 +242,10 @@ class OrderedNetwork(Network):
     def _arrive(self, transfer: _Transfer) -> None:
         if transfer.is_cancelled:
             return
-        first = self._streams[transfer.link.place].moving.popleft()
-        assert first is transfer, f"{transfer.envelope} overtakes {first.envelope}"
+        moving = self._streams[transfer.link.place].moving
+        is_in_order = moving[0] is transfer or self._segment(transfer) is not None
+        assert is_in_order, f"{transfer.envelope} overtakes {moving[0].envelope}"
+        moving.remove(transfer)
         receiver = transfer.link.receiver
         (receiver.receive_late if transfer.is_late else receiver.receive)(transfer.envelope)
 
@@ -194,18 +268,27 @@ class OrderedNetwork(Network):
                 self._drop_stalled(self._streams[place], "reset")
             self._renew(one, other)
 
-    def on_crash(self, node: NodeId) -> None:
+    def on_crash(self, node: NodeId, last_messages: LastMessages | None = None) -> None:
         """End the connections of a node. Messages that have left it for good still arrive."""
         self._down.add(node)
         for peer in self.plan.links[node]:
             incoming, outgoing = self._streams[peer, node], self._streams[node, peer]
             incoming.stall_from(lambda _: True)
             self._drop_stalled(incoming, "down")
-            outgoing.stall_from(lambda one: not (one.is_reset or one.has_left(self.env.now)))
+            outgoing.stall_from(self._needs_sender)
+            lost = [one.envelope.message for one in outgoing.stalled]
             self._drop_stalled(outgoing, "reset")
             if peer != node and self._is_open(node, peer):
+                if last_messages is not None and peer not in self._down:
+                    for message in last_messages(peer, lost):
+                        self.send(node, (peer,), message)
                 self._renew(node, peer)
             outgoing.known_connection = outgoing.connection
+
+    def _needs_sender(self, transfer: _Transfer) -> bool:
+        if (segment := self._segment(transfer)) is not None and segment.is_remainder:
+            return True
+        return not (transfer.is_reset or transfer.has_left(self.env.now))
 
     def on_restart(self, node: NodeId) -> None:
         """End the connections on which others have sent while a node was down."""

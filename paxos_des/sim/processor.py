@@ -57,10 +57,8 @@ class Processor(Backlog):
         self._is_waiting = False
         super().crash()
 
-    def drop_unhandled(self) -> None:
-        super().drop_unhandled()
-        for envelope in self._queue:
-            self._drop(envelope, "end")
+    def unhandled(self) -> list[SendEvent]:
+        return [*super().unhandled(), *self._queue]
 
     def _receive_next(self) -> None:
         env = self._env

@@ -99,6 +99,11 @@ class StableStorage:
         self._early.clear()
         self._refused.clear()
 
+    @property
+    def kept_writes(self) -> int:
+        """How many of the writes for which the outbox waited have survived the crash."""
+        return sum(len(batch.records) for batch in self._finished) + len(self.disk.survivors)
+
     def _report_lost(self, lost: list[Write]) -> None:
         counts = {id(write): count for count, write in enumerate(lost, 1)}
         for write, targets, message in reversed(self._early):

@@ -1,0 +1,313 @@
+"""The class that stands for `socket.socket`. No call may block."""
+
+# ruff: noqa: ANN401, A002, FBT001 - the signatures are those of `socket`
+
+import errno
+import socket
+import sys
+from abc import ABC
+from operator import index
+from typing import Any
+
+from paxos_des.hosting.gaps import (
+    RUNNING,
+    gap,
+    gap_function,
+    gap_unless_caught,
+    os_error,
+    running_system,
+)
+from paxos_des.hosting.host_names import ANY_HOST, LOOPBACK, PORT_MAX, Address
+from paxos_des.hosting.sockets import (
+    LINGER,
+    REUSE_ADDRESS,
+    REUSE_PORT,
+    TCP,
+    UDP,
+    Endpoint,
+    SocketTable,
+)
+
+_RealSocket = socket.socket
+_PEEK, _DONTWAIT, _NOSIGNAL, _MORE, _NONBLOCK, _CLOEXEC = (
+    int(getattr(socket, name, 0))
+    for name in (
+        "MSG_PEEK", "MSG_DONTWAIT", "MSG_NOSIGNAL", "MSG_MORE", "SOCK_NONBLOCK", "SOCK_CLOEXEC",
+    )
+)  # fmt: skip
+_PROTOCOLS = {TCP: socket.IPPROTO_TCP, UDP: socket.IPPROTO_UDP}
+_BUFFERS = (socket.SOL_SOCKET, socket.SO_SNDBUF), (socket.SOL_SOCKET, socket.SO_RCVBUF)
+_BUFFER_BYTES = 212_992
+_FLAGS = (
+    REUSE_ADDRESS,
+    REUSE_PORT,
+    (socket.SOL_SOCKET, socket.SO_KEEPALIVE),
+    (socket.SOL_SOCKET, socket.SO_BROADCAST),
+    (socket.IPPROTO_TCP, socket.TCP_NODELAY),
+)
+_DEFAULTS = dict.fromkeys(_FLAGS, 0) | dict.fromkeys(_BUFFERS, _BUFFER_BYTES) | {LINGER: bytes(8)}
+
+
+class _Descriptor:
+    """It is closed when its socket is dropped, also if a subclass has a `__del__` of its own."""
+
+    number = -1  # once it is closed
+
+    def __init__(self, table: SocketTable, number: int, proto: int) -> None:
+        self.table, self.endpoint = table, table.by_number[number]
+        self.number, self.proto = number, proto
+        self.timeout: float | None = None
+
+    def use(self) -> Endpoint:
+        if self.number not in self.table.by_number:
+            raise os_error(errno.EBADF)
+        return self.endpoint
+
+    def address(self, given: Any) -> Address:
+        if not isinstance(given, tuple) or len(given) != 2:  # noqa: PLR2004 - host and port
+            message = f"AF_INET address must be a pair (host, port), not {given!r}"
+            raise TypeError(message)
+        if not 0 <= (port := index(given[1])) <= PORT_MAX:
+            message = f"port must be 0-{PORT_MAX}."
+            raise OverflowError(message)
+        return self.table.hosts.gethostbyname(given[0]), port
+
+    def target(self, given: Any) -> Address:
+        host, port = self.address(given)
+        return LOOPBACK if host == ANY_HOST else host, port
+
+    def refuse_wait(self, call: str, flags: int = 0) -> None:
+        """End the run if a call that cannot be completed now would wait."""
+        if self.timeout or (
+            (self.timeout is None or self.endpoint.is_blocking) and not flags & _DONTWAIT
+        ):
+            gap(f"a blocking {call}")
+
+    def send(self, data: Any, flags: int, *address: Any) -> int:
+        data, peers = bytes(memoryview(data)), [*map(self.target, address)] if address else ()
+        if flags and int(flags) & ~(
+            _DONTWAIT | _NOSIGNAL | (_MORE if self.endpoint.kind == TCP else 0)
+        ):
+            gap(f"send with the flags {flags}")
+        endpoint = self.use()
+        try:
+            if peers and endpoint.kind == UDP:
+                endpoint.send_to(data, peers[0])
+            else:
+                endpoint.send(data)
+        except BlockingIOError:
+            self.refuse_wait("send", flags)
+            raise
+        return len(data)
+
+    def receive(self, size: int, flags: int) -> tuple[bytes, Address | None]:
+        if index(size) < 0:
+            message = "negative buffersize in recv"
+            raise ValueError(message)
+        if flags and int(flags) & ~(_PEEK | _DONTWAIT):
+            gap(f"recv with the flags {flags}")
+        try:
+            return self.use().receive(size, is_peek=bool(flags & _PEEK))
+        except BlockingIOError:
+            self.refuse_wait("recv", flags)
+            raise
+
+    def receive_into(self, buffer: Any, size: int, flags: int) -> tuple[int, Address | None]:
+        with memoryview(buffer) as whole, whole.cast("B") as view:
+            if view.readonly:
+                message = "the buffer must be a read-write bytes-like object"
+                raise TypeError(message)
+            if size > len(view):
+                message = "buffer too small for requested bytes"
+                raise ValueError(message)
+            data, peer = self.receive(size or len(view), flags) if view else (b"", None)
+            view[: len(data)] = data
+        return len(data), peer
+
+    def close(self) -> None:
+        number, self.number = self.number, -1
+        self.table.close(number)
+
+    __del__ = close
+
+
+class Socket(_RealSocket, ABC):
+    """A subclass of the real class, without a real descriptor. Its methods call no other ones, and
+    its one attribute is private: a library may derive a class from it.
+    """
+
+    __slots__ = ("__it",)
+
+    def __new__(cls, *arguments: Any, **options: Any) -> Any:
+        return super().__new__(cls) if RUNNING.system else _RealSocket(*arguments, **options)
+
+    @classmethod
+    def __subclasshook__(cls, other: Any) -> Any:
+        """Let real sockets be instances, for other threads."""
+        return (cls is Socket and issubclass(other, _RealSocket)) or NotImplemented
+
+    def __init__(
+        self, family: int = -1, type: int = -1, proto: int = -1, fileno: Any = None
+    ) -> None:
+        table, flags = running_system().sockets, 0 if type == -1 else int(type)
+        kind = TCP if type == -1 else flags & ~(_NONBLOCK | _CLOEXEC)
+        if family == socket.AF_INET6:
+            raise gap_unless_caught(os_error(errno.EAFNOSUPPORT), "IPv6")
+        if family not in (-1, socket.AF_INET) or kind not in _PROTOCOLS:
+            gap("a socket other than TCP or UDP over IPv4")
+        if fileno is None:
+            if proto not in (-1, 0, _PROTOCOLS[kind := socket.SocketKind(kind)]):
+                gap("a socket other than TCP or UDP over IPv4")
+            fileno, proto = table.open(Endpoint(table, kind)), max(proto, 0)
+        elif fileno not in table.by_number:
+            gap(f"the file descriptor {fileno}")
+        elif proto == -1:
+            proto = _PROTOCOLS[table.by_number[fileno].kind]
+        self._io_refs, self._closed = 0, False  # for `makefile` and `close` of the real class
+        self.__it = _Descriptor(table, fileno, proto)
+        if (timeout := 0 if flags & _NONBLOCK else socket.getdefaulttimeout()) is not None:
+            Socket.settimeout(self, timeout)
+
+    family = socket.AF_INET
+    type = property(lambda self: self.__it.endpoint.kind)
+    proto = property(lambda self: self.__it.proto)
+    timeout = property(lambda self: self.__it.timeout)
+
+    def fileno(self) -> int:
+        return self.__it.number
+
+    def dup(self) -> Any:
+        it = self.__it
+        other = type(self)(socket.AF_INET, self.type, it.proto, fileno=it.table.open(it.use()))
+        other.settimeout(it.timeout)
+        return other
+
+    def detach(self) -> int:
+        number, self.__it.number, self._closed = self.__it.number, -1, True
+        return number
+
+    def _real_close(self) -> None:
+        self.__it.close()
+
+    def setblocking(self, flag: bool) -> None:
+        Socket.settimeout(self, None if flag else 0)
+
+    def getblocking(self) -> bool:
+        return self.__it.timeout != 0
+
+    def settimeout(self, value: float | None) -> None:
+        if value is not None and not value >= 0:
+            message = "Timeout value out of range"
+            raise ValueError(message)
+        self.__it.timeout = None if value is None else float(value)
+        self.__it.use().is_blocking = value is None
+
+    def gettimeout(self) -> float | None:
+        return self.__it.timeout
+
+    def setsockopt(self, level: int, option: int, value: Any, *size: int) -> None:  # type: ignore[override]
+        endpoint, key = self.__it.use(), (level, option)
+        if size:
+            gap("setsockopt without a value")
+        if level == socket.IPPROTO_TCP and endpoint.kind == UDP:
+            raise os_error(errno.ENOPROTOOPT)
+        value = int(value) if isinstance(value, int) else bytes(memoryview(value))
+        if key == LINGER and (isinstance(value, int) or len(value) < len(bytes(8))):
+            raise os_error(errno.EINVAL)
+        if key in _FLAGS or key in _BUFFERS:
+            number = value if isinstance(value, int) else int.from_bytes(value[:4], sys.byteorder)
+            value = int(bool(number)) if key in _FLAGS else 2 * number
+        endpoint.options[key] = value
+
+    def getsockopt(self, level: int, option: int, size: int = 0) -> Any:
+        endpoint, key = self.__it.use(), (level, option)
+        if level == socket.IPPROTO_TCP and endpoint.kind == UDP:
+            raise os_error(errno.EOPNOTSUPP)
+        value: Any
+        if key == (socket.SOL_SOCKET, socket.SO_ERROR):
+            value = endpoint.take_error()
+        elif key == (socket.SOL_SOCKET, socket.SO_TYPE):
+            value = int(endpoint.kind)
+        elif key == (socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
+            value = int(endpoint.state == "listening")
+        elif (value := endpoint.options.get(key, _DEFAULTS.get(key))) is None:
+            gap(f"the socket option {option} of level {level}")
+        if isinstance(value, int):
+            value = value.to_bytes(4, sys.byteorder, signed=True)
+        return value[:size] if size else int.from_bytes(value[:4], sys.byteorder, signed=True)
+
+    def getsockname(self) -> Address:
+        return self.__it.use().local
+
+    def getpeername(self) -> Address | None:
+        if not (endpoint := self.__it.use()).is_connected:
+            raise os_error(errno.ENOTCONN)
+        return endpoint.peer
+
+    # Connections.
+
+    def bind(self, address: Any) -> None:
+        host, port = self.__it.address(address)
+        self.__it.use().bind(host, port)
+
+    def listen(self, backlog: int = 0) -> None:
+        index(backlog)
+        self.__it.use().listen()
+
+    def accept(self) -> Any:
+        try:
+            number, peer = self.__it.use().accept()
+        except BlockingIOError:
+            self.__it.refuse_wait("accept")
+            raise
+        return Socket(proto=self.__it.proto, fileno=number), peer
+
+    def connect(self, address: Any) -> None:
+        it, peer = self.__it, self.__it.target(address)
+        try:
+            it.use().connect(peer, may_wait=it.timeout != 0)
+        except BlockingIOError:
+            it.refuse_wait("connect")
+            raise
+
+    def connect_ex(self, address: Any) -> int:
+        try:
+            Socket.connect(self, address)
+        except OSError as error:
+            return error.errno or 0
+        return 0
+
+    def shutdown(self, how: int) -> None:
+        self.__it.use().shutdown(how)
+
+    # Data.
+
+    def send(self, data: Any, flags: int = 0) -> int:
+        return self.__it.send(data, flags)
+
+    def sendall(self, data: Any, flags: int = 0) -> None:
+        self.__it.send(data, flags)
+
+    def sendmsg(self, buffers: Any, *further: Any) -> int:  # type: ignore[override]
+        return gap("sendmsg with options") if further else self.__it.send(b"".join(buffers), 0)
+
+    def sendto(self, data: Any, *flags_and_address: Any) -> int:  # type: ignore[override]
+        flags, address = (0, *flags_and_address)[-2:]
+        return self.__it.send(data, flags, address)
+
+    def recv(self, size: int, flags: int = 0) -> bytes:
+        return self.__it.receive(size, flags)[0] if size != 0 else b""
+
+    def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Address | None]:
+        return self.__it.receive(size, flags)
+
+    def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
+        return self.__it.receive_into(buffer, nbytes, flags)[0]
+
+    def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
+        return self.__it.receive_into(buffer, nbytes, flags)
+
+
+for _name in dir(_RealSocket):
+    if not (_name.startswith("_") or _name in (*vars(Socket), "close", "makefile")):
+        setattr(Socket, _name, gap_function(f"socket.{_name}"))
