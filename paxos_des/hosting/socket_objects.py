@@ -205,7 +205,7 @@ class Socket(_RealSocket, ABC):
     def gettimeout(self) -> float | None:
         return self.__it.timeout
 
-    def setsockopt(self, level: int, option: int, value: Any, *size: int) -> None:  # type: ignore[override]
+    def setsockopt(self, level: int, option: int, value: Any, *size: int) -> None:
         endpoint, key = self.__it.use(), (level, option)
         if size:
             gap("setsockopt without a value")
@@ -288,10 +288,10 @@ class Socket(_RealSocket, ABC):
     def sendall(self, data: Any, flags: int = 0) -> None:
         self.__it.send(data, flags)
 
-    def sendmsg(self, buffers: Any, *further: Any) -> int:  # type: ignore[override]
+    def sendmsg(self, buffers: Any, *further: Any) -> int:
         return gap("sendmsg with options") if further else self.__it.send(b"".join(buffers), 0)
 
-    def sendto(self, data: Any, *flags_and_address: Any) -> int:  # type: ignore[override]
+    def sendto(self, data: Any, *flags_and_address: Any) -> int:
         flags, address = (0, *flags_and_address)[-2:]
         return self.__it.send(data, flags, address)
 

@@ -122,7 +122,7 @@ class Streams:
         Linux delivers all that a process has sent before it ends the stream. But the process may
         have been killed in the middle of a split send, or before a send that waited for the disk.
         """
-        host = self._sockets.hosts.addresses[peer]
+        host = self._sockets.hosts.addresses.get(peer)  # a client has none
         closes: dict[Hashable, bool] = {
             (port, address[1]): not one.closes_with_reset
             for (port, address), one in self._sockets.connections.items()

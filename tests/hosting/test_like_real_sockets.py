@@ -3,11 +3,16 @@
 import asyncio
 import select
 import socket
+import struct
 import sys
+import time
+from contextlib import suppress
 from random import Random
 
 import pytest
 from programs import outcome, results_of
+
+from paxos_des.errors import NotSimulatedError
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the errors are those of Linux")
 HERE = "127.0.0.1"
@@ -22,37 +27,109 @@ def new_socket(kind=socket.SOCK_STREAM):
 
 def events(one):
     poll = select.poll()
-    poll.register(one)
+    poll.register(one, select.POLLIN | select.POLLOUT | select.POLLRDHUP)
     return [mask for _, mask in poll.poll(0)], list(map(len, select.select([one], [one], [], 0)))
 
 
-async def random_tcp_calls(_=None):
-    found = []
-    calls = [
-        *[lambda one: one.send(b"abc")] * 2,
-        lambda one: one.recv(2),
-        lambda one: one.recv(99),
-        lambda one: one.recv(99, socket.MSG_PEEK),
-        lambda one: one.shutdown(socket.SHUT_WR),
-        lambda one: one.close(),
-        lambda one: one.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR),
-        events,
-    ]
-    for random in map(Random, range(80)):
-        with new_socket() as server, new_socket() as client:
-            for one in (server, client):
-                one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            server.listen()
-            client.connect_ex(server.getsockname())
-            await asyncio.sleep(0.001)
-            with server.accept()[0] as accepted:
-                accepted.setblocking(False)
-                found.append([])
-                for _ in range(12):
-                    call, side = random.randrange(len(calls)), random.randrange(2)
-                    found[-1].append((side, call, outcome(calls[call], (client, accepted)[side])))
-                    await asyncio.sleep(0.001)
+LINGER_0 = socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)
+OPTIONS = socket.SO_ERROR, socket.SO_ERROR, socket.SO_ACCEPTCONN, socket.SO_TYPE, socket.SO_LINGER
+
+
+class Calls:
+    """Drawn calls on some sockets. They send only to sockets of their own that are still bound."""
+
+    def __init__(self, seed, kind):
+        self.random, self.kind = Random(seed), kind  # noqa: S311
+        self.made = []
+        first, second, silent = (self.new() for _ in range(3))
+        self.targets = {one: one.getsockname() for one in (first, silent)}
+        if kind == socket.SOCK_STREAM:
+            first.listen()
+            second.connect_ex(self.targets[first])
+            select.select([first], [], [], 5)
+            self.sockets = [first, self.new(), second, self.keep(first.accept()[0])]
+        else:
+            silent.connect(silent.getsockname())  # so it refuses all others
+            self.targets[second] = second.getsockname()
+            self.sockets = [self.keep(first.dup()), self.keep(second.dup())]
+
+    def new(self):
+        return self.keep(new_socket(self.kind))
+
+    def keep(self, one):
+        self.made.append(one)
+        one.setblocking(False)
+        if self.kind == socket.SOCK_STREAM:
+            one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return one
+
+    def target(self):
+        return self.random.choice(list(self.targets.values()))
+
+    def give_up(self, one):
+        if self.kind == socket.SOCK_STREAM and one.getsockopt(socket.SOL_SOCKET, OPTIONS[2]):
+            self.targets.pop(self.made[0], None)  # its port may become free
+        return one
+
+    def call(self, one):
+        random, add = self.random, lambda new: self.sockets.append(self.keep(new))
+        data, size = random.choice([b"", b"a", b"bcd", b"bcd"]), random.choice([0, 2, 99, 99])
+        calls = {
+            "send": lambda: one.send(data),
+            "sendall": lambda: one.sendall(data),
+            "sendto": lambda: one.sendto(data, self.target()),
+            "recv": lambda: one.recv(size),
+            "recvfrom": lambda: one.recvfrom(size or 1)[0],
+            "peek": lambda: one.recv(size, socket.MSG_PEEK),
+            "recv_into": lambda: (one.recv_into(buffer := bytearray(3), size), bytes(buffer)),
+            "shutdown": lambda: self.give_up(one).shutdown(size % 3 + len(data) % 2),
+            "close": lambda: self.give_up(one).close(),
+            "connect": lambda: one.connect(self.target()),
+            "accept": lambda: add(one.accept()[0]),
+            "dup": lambda: add(one.dup()),
+            "detach": lambda: add(socket.socket(fileno=one.dup().detach())),
+            "linger": lambda: one.setsockopt(*LINGER_0),
+            "option": lambda: one.getsockopt(socket.SOL_SOCKET, random.choice(OPTIONS)),
+            "peer": lambda: one.getpeername()[0],
+            "events": lambda: events(one),
+        }
+        name = random.choice([*calls, "send", "send", "events", "events", "connect"])
+        return self.sockets.index(one), name, data, size, outcome(calls[name])
+
+    def run(self, pause=0):
+        found = []
+        for _ in range(40):
+            found.append(self.call(self.random.choice(self.sockets)))
+            if pause:
+                time.sleep(pause)
+        for one in self.made:
+            one.close()
+        return found
+
+
+def simulated_calls(seeds, kind):
+    """Return the results by seed, without those of seeds that end a run as unknown."""
+    found, left = {}, list(seeds)
+
+    def run(_):
+        while left:
+            seed = left.pop()
+            found[seed] = Calls(seed, kind).run()
+
+    while left:
+        with suppress(NotSimulatedError):
+            results_of(run, transport="datagram")
     return found
+
+
+@pytest.mark.parametrize("kind", [socket.SOCK_STREAM, socket.SOCK_DGRAM], ids=["TCP", "UDP"])
+def test_drawn_calls_give_the_same_results(kind):
+    simulated = simulated_calls(range(150), kind)
+    assert len(simulated) > 100
+    for seed in simulated:
+        # Loopback delivers within the call, unless the kernel is busy.
+        if simulated[seed] != Calls(seed, kind).run():
+            assert simulated[seed] == Calls(seed, kind).run(pause=0.01), seed
 
 
 async def refused(_=None):
@@ -107,7 +184,7 @@ async def streams(_=None):
 
 
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
-@pytest.mark.parametrize("program", [random_tcp_calls, refused, datagrams, streams, dropped])
+@pytest.mark.parametrize("program", [refused, datagrams, streams, dropped])
 @pytest.mark.lengthy
 def test_sockets(program):
     assert results_of(program)[0] == asyncio.run(program())
