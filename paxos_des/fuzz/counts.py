@@ -27,6 +27,7 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
         _count_exceptions(report, chunk, stop)
         for why, digits in chunk.no_contact.items():
             no_contact[why] += digits.count("1", 0, size)
+        report.untried_sends |= {what for what, it in chunk.untried.items() if "1" in it[:size]}
         earlier = report.never_ran if report.schedules else chunk.never_ran
         report.never_ran = tuple(one for one in earlier if one in chunk.never_ran)
         for check, digits in chunk.skipped.items():

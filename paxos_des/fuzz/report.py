@@ -99,6 +99,7 @@ class FuzzReport:
     """How often a `Program` has logged or printed each exception, by its class and line."""
     no_contact: str | None = None
     """A sentence with the likely cause if no node has reached another in any schedule."""
+    untried_sends: set[str] = field(default_factory=set)  # a part of `not_tried`
     reached: Counter[str] = field(default_factory=Counter)
     """By mark: number of schedules that have reached it. See `Node.reached`."""
     errors: list[tuple[int, str]] = field(default_factory=list)
@@ -135,7 +136,7 @@ class FuzzReport:
     @property
     def not_tried(self) -> list[str]:
         """Sentences about faults that no schedule had, and how to try them."""
-        return list(untried_faults(self.scenario, self.strategy))
+        return [*untried_faults(self.scenario, self.strategy), *sorted(self.untried_sends)]
 
     def command(self, bug: Bug) -> str | None:
         """Return a shell command that repeats a bug as it was found. It is None if no command can

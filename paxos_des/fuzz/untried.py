@@ -1,6 +1,6 @@
 """Which faults a search has not tried, so that its "ok" is not taken for more than it says."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.fuzz.strategies.pct import is_schedulable
@@ -35,6 +35,17 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
         if not spare_nodes(scenario):
             advice = "The protocol needs all its nodes"
         yield f"faults during the deadline: no node was down or cut off then. {advice}"
+
+
+def untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:
+    """Yield a sentence for each `Program` that has used TCP without `splits_sends`."""
+    for kind, splits in tcp_senders.items():
+        advice = f"Set splits_sends = True in {kind.__name__}"
+        if splits is False:
+            yield f"split and joined sends: each send of TCP arrived whole and alone. {advice}"
+        elif splits is not True:
+            joined = "and only sends of one event were joined"
+            yield f"split sends: each send of TCP arrived whole, {joined}. {advice}"
 
 
 def lacks_lasting_faults(scenario: Scenario) -> bool:

@@ -21,6 +21,7 @@ from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.coverage_guided import CoverageGuided
 from paxos_des.fuzz.strategies.pct import is_schedulable
 from paxos_des.fuzz.strategies.random_delays import Attempt
+from paxos_des.fuzz.untried import untried_sends
 from paxos_des.fuzz.unused_functions import UnusedFunctions
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
@@ -95,6 +96,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
     logged: dict[int, dict[str, int]] = {}  # likewise
     no_contact: dict[str, str] = {}  # as `reached`, by the sentence of `Run.no_contact`
+    untried: dict[str, str] = {}  # likewise, by a sentence of `untried_sends`
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
     doubts: list[str] = []  # likewise: see `SettingsWatch`
     is_late: bool = False  # the time of the search was up, so it may end before its last seed
@@ -228,6 +230,7 @@ class Worker:
         skipped: dict[str, set[int]] = {}
         reached: dict[str, set[int]] = {}
         no_contact: dict[str, set[int]] = {}
+        untried: dict[str, set[int]] = {}
         tolerated: dict[int, dict[str, int]] = {}
         logged: dict[int, dict[str, int]] = {}
         for seed in self._begin_each(seeds, ends_at):
@@ -250,6 +253,7 @@ class Worker:
                 if counts:
                     by_seed[seed] = dict(counts)
             _add_seed(seed, no_contact, filter(None, [attempt.no_contact]))
+            _add_seed(seed, untried, untried_sends(getattr(attempt, "tcp_senders", {})))
             _add_seed(seed, skipped, self._skipped(attempt))
             _add_seed(seed, reached, attempt.reached)
             if attempt.verdict != "ok":
@@ -267,6 +271,7 @@ class Worker:
             tolerated=tolerated,
             logged=logged,
             no_contact={why: _digits(found, seeds) for why, found in no_contact.items()},
+            untried={what: _digits(found, seeds) for what, found in untried.items()},
             reached={name: _digits(found, seeds).rstrip("0") for name, found in reached.items()},
             is_late=time.time() >= ends_at,
             unanswered=_digits(unanswered, seeds).rstrip("0"),

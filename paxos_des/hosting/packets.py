@@ -25,7 +25,7 @@ class Packet(NamedTuple):
     source_port: int
     port: int
     data: bytes = b""
-    event: int = 0  # of its sender, in which data was sent
+    batch: int | None = None  # data of one batch may be joined in a read
     is_remainder: bool = False  # it is a part of a send, and not the first
 
     @property

@@ -43,17 +43,16 @@ class Streams:
         if (network := system.machine.connections) is not None:
             network.segment_of, system.machine.on_kill = packet_of, self._on_kill
 
-    def _splits_sends(self) -> object:
-        return getattr(self._program, "splits_sends", None)
-
     def messages(self, node: str, packet: Packet, shown: Description) -> list[object]:
         """Return the messages that carry a packet. The last one has its description."""
         if packet.kind != "Data":
             return [message_for(packet, shown)]
-        packet = Packet("Data", packet.source_port, packet.port, packet.data, self.event)
-        system, whole = self._system, message_for(packet, shown)
-        system.machine.roster.tcp_senders.add(type(self._program))
-        if self._splits_sends() is not True or (size := len(packet.data)) == 1:
+        system, splits = self._system, getattr(self._program, "splits_sends", None)
+        system.machine.roster.tcp_senders[type(self._program)] = splits
+        batch = None if splits is False else 0 if splits is True else self.event
+        packet = Packet("Data", packet.source_port, packet.port, packet.data, batch)
+        whole = message_for(packet, shown)
+        if splits is not True or (size := len(packet.data)) == 1:
             return [whole]
         of, edge = describe_between(whole, system.name, node), min(size, EDGE_BYTES + 1)
         cuts = {0, size, system.choose("split", of, size)}
@@ -75,7 +74,7 @@ class Streams:
                 packet = packet._replace(data=before.data + packet.data)
             else:
                 self._deliver(sender, before)
-        if packet.kind == "Data" and self._is_joined(sender, message):
+        if packet.batch is not None and self._is_joined(sender, message):
             self.held[sender, packet.lane] = packet
         else:
             self._deliver(sender, packet)
@@ -101,13 +100,9 @@ class Streams:
         system, packet = self._system, message._packet
         for later, is_due in system.machine.next_messages(sender):
             if (after := packet_of(later)) is not None and after.lane == packet.lane:
-                if not is_due or after.kind != "Data":
+                if not is_due or after.batch != packet.batch:
                     return False
-                splits = self._splits_sends()
-                may_join = splits is True or (splits is not False and after.event == packet.event)
-                return may_join and bool(
-                    system.choose("join", describe_between(message, sender, system.name), 2)
-                )
+                return system.choose("join", describe_between(message, sender, system.name), 2) > 0
         return False
 
     def _on_kill(self, left: Leftovers, peer: str, lost: Sequence[object]) -> Iterator[object]:

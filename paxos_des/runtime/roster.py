@@ -26,7 +26,8 @@ class Roster:
         self.horizon_us = horizon_us
         self.has_long_timer = False  # a node has set one that a shorter horizon would refuse
         self.has_early_output = False  # a node has sent with `waits=False`
-        self.tcp_senders: set[type] = set()  # each `Program` that has sent TCP data to a node
+        # Each `Program` that has sent TCP data to another node, with its `splits_sends`.
+        self.tcp_senders: dict[type, object] = {}
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.

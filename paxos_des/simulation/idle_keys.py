@@ -84,6 +84,9 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     for kind in it.definition.classes:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
             yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
+        if hasattr(kind, "_hosted_packages") and type(getattr(kind, "splits_sends", None)) is bool:
+            why = "it sent no data to another node over TCP"
+            yield Doubt(f"{kind.__name__}.splits_sends", why, partial(_has_used_tcp, kind))
     yield from _doubts_about_eventually(it) if it.definition.eventually else ()
     if not it.definition.kinds and it.definition.conversion in ("added", "needed"):
         why = "a function makes the node (give the protocol its class instead)"
@@ -219,6 +222,10 @@ def has_carried(links: Iterable[Link], cluster: Cluster) -> bool:
 def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> bool:
     storages = (cluster.machines[name].stable_storage for name in names)
     return any(one is not None and one.used_us >= since_us for one in storages)
+
+
+def _has_used_tcp(kind: type, cluster: Cluster) -> bool:
+    return kind in cluster.roster.tcp_senders
 
 
 def _is_bounded(cluster: Cluster) -> bool:

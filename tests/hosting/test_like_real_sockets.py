@@ -1,6 +1,8 @@
 """The same programs give the same results and errors on simulated and real sockets."""
 
 import asyncio
+import errno
+import pickle
 import select
 import socket
 import struct
@@ -16,6 +18,7 @@ from paxos_des.errors import NotSimulatedError
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the errors are those of Linux")
 HERE = "127.0.0.1"
+REAL_CLASS = socket.socket
 
 
 def new_socket(kind=socket.SOCK_STREAM):
@@ -188,3 +191,112 @@ async def streams(_=None):
 @pytest.mark.lengthy
 def test_sockets(program):
     assert results_of(program)[0] == asyncio.run(program())
+
+
+def lookups(_=None):
+    flags = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
+    return [
+        socket.gethostbyname_ex(HERE),
+        socket.gethostbyaddr(HERE)[2],
+        socket.getnameinfo((HERE, 80), flags),
+        socket.getaddrinfo(HERE, "80", proto=socket.IPPROTO_UDP, flags=socket.AI_CANONNAME),
+        outcome(socket.getnameinfo, ("localhost", 80), flags),
+        outcome(socket.getaddrinfo, "localhost", 80, 0, 0, 0, socket.AI_NUMERICHOST),
+        outcome(socket.getaddrinfo, None, None),
+        outcome(socket.gethostbyname, None),
+    ]
+
+
+def classes(_=None):
+    class Counting(socket.socket):
+        def __init__(self, *arguments, **options):
+            super().__init__(*arguments, **options)
+            self._state = self._table = self._error = self.sends = 0
+
+        def send(self, data):
+            self.sends += 1
+            return super().send(data)
+
+        def __del__(self):
+            pass
+
+    with socket.create_server((HERE, 0)) as server, Counting() as client:
+        client.connect(server.getsockname())
+        client.sendall(b"a\n")
+        client.send(b"b\n")
+        with server.accept()[0] as one, one.makefile("rb") as file, client.dup() as twin:
+            one.close()
+            found = [file.readline(), file.readline(), client.sends, type(twin).__name__]
+            found += [isinstance(one, kind) for kind in (socket.socket, REAL_CLASS, Counting)]
+            return [
+                *found,
+                one.family,
+                one.type,
+                one.proto,
+                one.timeout,
+                outcome(pickle.dumps, one),
+            ]
+
+
+def arguments(_=None):
+    with socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) as one:
+        found = [one.type, one.gettimeout(), outcome(one.settimeout, -1), outcome(one.recv, -1)]
+        found += [outcome(one.bind, address) for address in ([HERE, 0], (HERE,), (HERE, "0"))]
+        one.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 5)
+        one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
+        options = socket.SO_KEEPALIVE, socket.SO_RCVBUF, socket.SO_REUSEADDR
+        return found + [one.getsockopt(socket.SOL_SOCKET, option, 4) for option in options]
+
+
+@pytest.mark.parametrize("program", [lookups, classes, arguments])
+def test_the_module_socket(program):
+    assert results_of(program, transport="datagram") == [program()]
+
+
+def test_nodes_have_names_and_addresses():
+    async def look_up(_):
+        found = socket.gethostbyname_ex("node-1"), socket.gethostbyaddr("10.0.0.2")
+        named = await asyncio.get_running_loop().getnameinfo(("10.0.0.2", 7000))
+        return *found, named, socket.getfqdn("10.0.0.2")
+
+    entry = "node-1", [], ["10.0.0.2"]
+    assert results_of(look_up, nodes=2)[0] == (entry, entry, ("node-1", "7000"), "node-1")
+
+
+def test_a_library_can_probe_for_ipv6():
+    def probe(_):
+        return outcome(socket.socket, socket.AF_INET6), socket.has_dualstack_ipv6()
+
+    assert results_of(probe) == [(("OSError", errno.EAFNOSUPPORT), False)]
+
+
+def needs_ipv6(_=None):
+    socket.socket(socket.AF_INET6)
+
+
+def wraps_the_error(_):
+    try:
+        needs_ipv6()
+    except OSError as error:
+        raise RuntimeError from error
+
+
+def needs_ipv6_later(node):
+    node.tolerated = (OSError,)
+    asyncio.get_running_loop().call_soon(needs_ipv6)
+
+
+@pytest.mark.parametrize(
+    ("program", "what"),
+    [
+        (needs_ipv6, "IPv6"),
+        (wraps_the_error, "IPv6"),
+        (needs_ipv6_later, "IPv6"),
+        (lambda _: socket.socketpair(), "socket.socketpair"),
+        (lambda _: socket.socket().recvmsg(1), "socket.recvmsg"),
+        (lambda _: socket.socket(fileno=0), "the file descriptor 0"),
+    ],
+)
+def test_what_sockets_lack_is_unknown_with_its_line(program, what):
+    with pytest.raises(NotSimulatedError, match=f"uses {what}, .*test_like_real_sockets.py, line"):
+        results_of(program)

@@ -27,6 +27,7 @@ class Attempt:
     reached: Mapping[str, int] = field(default_factory=dict)  # likewise
     logged: Mapping[str, int] = field(default_factory=dict)  # likewise
     no_contact: str | None = None  # likewise
+    tcp_senders: Mapping[type, object] = field(default_factory=dict)  # see `Roster`
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,9 +41,11 @@ class RandomDelays:
     def attempt(self, seed: int, steer: Callable[[Cluster], object] = id) -> Attempt:
         """Run a seed. `steer` may change how the choices of the cluster are drawn."""
         behaviour = TraceSignature()
+        tcp_senders: dict[type, object] = {}
 
         def extend(cluster: Cluster) -> None:
             behaviour.observe(cluster)
+            cluster.roster.tcp_senders = tcp_senders
             steer(cluster)
 
         run = simulate(
@@ -67,4 +70,5 @@ class RandomDelays:
             run.reached,
             run.logged,
             run.no_contact,
+            tcp_senders,
         )
