@@ -353,6 +353,35 @@ def test_a_kill_can_come_between_two_sends_that_a_write_separates():
     assert failing(pair(Writes, faults=[KILL], fsync="1s")).verdict == "violated"
 
 
+def test_a_stream_ends_normally_only_after_all_that_was_sent_before_a_kept_write():
+    found = []
+
+    class Records(Pair):
+        async def main(self):
+            if "sent" in os.listdir():  # noqa: PTH208
+                found.append("kept")
+            await super().main()
+
+        async def talk(self, writer):
+            if not os.listdir():  # noqa: PTH208
+                for name in ("first", "second", "sent"):
+                    writer.write(name.encode())
+                    os.mkdir(name)  # noqa: PTH102
+
+        async def serve(self, reader, _):
+            found.append(await reader.read())
+
+    ends = set()
+    for seed in range(25):
+        found.clear()
+        kill = KILL | {"at": f"{50 + 6 * seed}ms", "duration": "50ms"}
+        keys = {"fsync": "100ms", "disk_faults": {"torn": 1.0}, "faults": [kill]}
+        simulate(pair(Records, **keys), seed=seed, record="nothing")
+        ends.add(frozenset(found))
+    assert {frozenset(["kept"]), frozenset([b"first"])} <= ends
+    assert not any("kept" in end and end & {b"first", b"firstsecond"} for end in ends)
+
+
 # All choices together.
 
 
