@@ -256,8 +256,11 @@ class Cluster:
         if self._connections is not None:
             machine.connections = self._connections
         if scenario.has_disks:
-            model = DiskFaultModel(fsync=scenario.fsync, torn=scenario.disk_faults.torn)
-            disk, faults = machine.use_disk(model), scenario.disk_faults
+            faults = scenario.disk_faults
+            model = DiskFaultModel(
+                fsync=scenario.fsync, torn=faults.torn, lost_names=faults.lost_names
+            )
+            disk = machine.use_disk(model)
             if faults.corrupt or faults.fsync_fails or faults.misdirected:
                 kind = compat("old_choices").UnreliableDisk
                 disk = kind.install(machine.stable_storage, model, faults)

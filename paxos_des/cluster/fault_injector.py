@@ -439,7 +439,7 @@ class FaultInjector:
             if fault.kind == "misdirected-write":
                 machine.disk.misdirect_next_write(detail)
             if fault.kind == "fsync-fails":
-                machine.disk.fail_next()
+                machine.fail_next_fsync()
         self.note(name, None, fault.kind, detail)
         return True
 

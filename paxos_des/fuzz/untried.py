@@ -12,6 +12,7 @@ _LEAVES = """--set 'nemesis.leaves=["crash","isolated","mute"]'"""
 
 def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
     """Yield a sentence for each kind, with the way to try it."""
+    yield from _untried_power_losses(scenario)
     is_own, nemesis = bool(scenario.definition.kinds), scenario.nemesis
     scheduling = ("pct",) if scenario.has_script else ("pct", "coverage-guided")
     is_scheduled = strategy in scheduling and is_schedulable(scenario)
@@ -46,6 +47,21 @@ def untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:
         elif splits is not True:
             joined = "and only sends of one event were joined"
             yield f"split sends: each send of TCP arrived whole, {joined}. {advice}"
+
+
+def _untried_power_losses(scenario: Scenario) -> Iterator[str]:
+    if not scenario.may_lose_power_of_files:
+        return
+    if not scenario.disk_faults.torn:
+        yield (
+            "torn writes: each loss of power took all that was not synced. "
+            "Add --set disk_faults.torn=0.5"
+        )
+    if not scenario.disk_faults.lost_names:
+        yield (
+            "lost renames: new, changed and removed names of files survived each loss of power, "
+            "even without an fsync of their folder. Add --set disk_faults.lost_names=0.3"
+        )
 
 
 def lacks_lasting_faults(scenario: Scenario) -> bool:

@@ -11,10 +11,12 @@ import stat
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-from paxos_des.hosting.file_system import FileSystem, Inode
+from paxos_des.hosting.file_system import Descriptor, FileSystem
 from paxos_des.hosting.gaps import RUNNING, gap, gap_function, os_error, running_system
+from paxos_des.hosting.inodes import Inode
 
 _FLAGS = {
     "r": 0,
@@ -91,14 +93,22 @@ def open_simulated(  # noqa: PLR0917
     if kind not in _FLAGS or (encoding if "b" in mode else not buffering):
         message = f"invalid mode: {mode!r}"
         raise ValueError(message)
+    if "b" in mode and (errors, newline) != (None, None):
+        message = "binary mode takes neither errors nor newline"
+        raise ValueError(message)
     number = file
     if not isinstance(file, int):
         file = os.fspath(file)
+        if not closefd:
+            message = "Cannot use closefd=False with file name"
+            raise ValueError(message)
         access = os.O_RDWR if plus else os.O_RDONLY if kind == "r" else os.O_WRONLY
-        number = (opener or files.open)(file, _FLAGS[kind] | access)
+        number = (opener or partial(files.open, mode=0o666))(file, _FLAGS[kind] | access)
     if files.descriptor(number).inode.is_folder:
+        if number is not file:
+            files.close(number)
         raise os_error(errno.EISDIR, file)
-    raw = RawFile(number, file, f"{kind}b{plus}", closes=closefd)
+    raw = RawFile(number, file, "rb+" if kind + plus == "w+" else f"{kind}b{plus}", closes=closefd)
     if kind == "a":
         raw.seek(0, os.SEEK_END)
     if not buffering:
@@ -121,6 +131,7 @@ class MappedFile(mmap.mmap):
     _files: FileSystem
     _inode: Inode
     _can_write: bool
+    opened: Descriptor
 
     def __new__(cls, fileno: int, length: int, *further: Any, **options: Any) -> Any:
         if RUNNING.system is None or fileno == -1:
@@ -140,6 +151,7 @@ class MappedFile(mmap.mmap):
             raise os_error(errno.EACCES)
         mapped = super().__new__(cls, -1, length or size, mmap.MAP_PRIVATE)
         mapped._files, mapped._inode, mapped._can_write = files, opened.inode, can_write
+        mapped.opened = opened
         mapped.refresh(opened.inode, 0, size)
         files.maps.append(mapped)
         return mapped
@@ -192,7 +204,7 @@ class MappedFile(mmap.mmap):
 
     def flush(self, *_: Any, **__: Any) -> None:
         self.require_recorded()
-        self._files.change("fsync", self._inode.number)
+        self._files.sync_file(self.opened)
 
     def close(self) -> None:
         if not self.closed:
@@ -206,18 +218,25 @@ class MappedFile(mmap.mmap):
 
 @dataclass
 class _FolderEntry:
-    name: str
-    path: str
-    _status: os.stat_result
+    name: Any
+    path: Any
+    _folder: int | None
+    _listed: os.stat_result
+    _status: os.stat_result | None = None
 
-    def __fspath__(self) -> str:
+    def __fspath__(self) -> Any:
         return self.path
 
     def stat(self, **_: bool) -> os.stat_result:
+        if self._status is None:
+            self._status = running_system().files.stat(self.path, dir_fd=self._folder)
         return self._status
 
+    def inode(self) -> int:
+        return self._listed.st_ino
+
     def is_dir(self, **_: bool) -> bool:
-        return stat.S_ISDIR(self._status.st_mode)
+        return stat.S_ISDIR(self._listed.st_mode)
 
     def is_file(self, **_: bool) -> bool:
         return not self.is_dir()
@@ -231,12 +250,15 @@ class _FolderEntry:
 class FolderScan(Iterator[_FolderEntry], AbstractContextManager[Any]):
     """The result of `os.scandir`."""
 
-    def __init__(self, path: Any = ".") -> None:
-        files = running_system().files
-        folder, number = ("", path) if isinstance(path, int) else (os.fsdecode(path), None)
+    def __init__(self, path: Any = None) -> None:
+        files, path = running_system().files, "." if path is None else path
+        folder, number = ("", path) if isinstance(path, int) else (os.fspath(path), None)
         paths = {name: posixpath.join(folder, name) for name in files.listdir(path)}
         self._entries = iter(
-            [_FolderEntry(name, one, files.stat(one, dir_fd=number)) for name, one in paths.items()]
+            [
+                _FolderEntry(name, one, number, files.stat(one, dir_fd=number))
+                for name, one in paths.items()
+            ]
         )
 
     def __next__(self) -> _FolderEntry:

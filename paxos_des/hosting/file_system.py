@@ -1,9 +1,4 @@
-"""The files of a node, as the functions of `os` show them.
-
-Each change is one record on the node's disk, and later output waits for it. So a crash leaves the
-files and messages of a process that was killed between two calls. A loss of power also resets the
-content of each file to that of its last fsync.
-"""
+"""The files of a node, as the functions of `os` and `fcntl` show them."""
 
 # ruff: noqa: ANN401, ARG002 - the signatures are those of `os`
 
@@ -11,37 +6,43 @@ import errno
 import os
 import posixpath
 import stat
-from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Iterator
+from dataclasses import dataclass
+from hashlib import blake2b
+from math import floor
+from operator import index
+from typing import TYPE_CHECKING, Any
 
+from paxos_des.hosting.failed_fsync import fsync_error
+from paxos_des.hosting.file_paths import DOTS, READ, SEARCH, WRITE, Paths, Place, require_permission
+from paxos_des.hosting.file_tree import recover_files
 from paxos_des.hosting.gaps import gap, os_error, outside_node
+from paxos_des.hosting.inodes import HOME, PAGE_BYTES, SECTOR_BYTES, FileChange, Inode
+from paxos_des.hosting.package_files import PackageFiles
 
-FileChange = tuple[Any, ...]
+if TYPE_CHECKING:
+    from paxos_des.hosting.system import System
+
 _SYNCHRONOUS = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
 _DIRECTORY = getattr(os, "O_DIRECTORY", 0)
-_SYSTEM_FOLDERS = ("/dev/", "/proc/", "/sys/")
-TEMPORARY = "/tmp"  # noqa: S108 - it is simulated
+_UNNAMED = getattr(os, "O_TMPFILE", 0) & ~_DIRECTORY
+_UNKNOWN_FLAGS = getattr(os, "O_PATH", 0) | getattr(os, "O_DIRECT", 0)
+_OWNER = (os.getuid(), os.getgid()) if hasattr(os, "getuid") else (0, 0)
+_SHARED, _EXCLUSIVE, _NOT_BLOCKING, _UNLOCKED = 1, 2, 4, 8
+_FILE_BYTES_MAX = 2**31
+_ORDERS = 2**20
+_SECOND_NS = 10**9
 
 
 @dataclass(eq=False, slots=True)
-class Inode:
-    """A file or a folder. It outlives its name."""
-
-    number: int
-    is_folder: bool
-    content: bytearray = field(default_factory=bytearray)
-    synced: bytes = b""
-
-
-@dataclass(slots=True)
 class Descriptor:
-    """An open file."""
+    """An open file. Its duplicates share it."""
 
     inode: Inode
-    path: str
     flags: int
+    seen_failures: int  # each one that was open is told of a failed fsync, once
     position: int = 0
+    lock: int = _UNLOCKED
 
     @property
     def can_read(self) -> bool:
@@ -53,233 +54,424 @@ class Descriptor:
 
 
 class FileSystem:
-    """The result of earlier changes. It passes new ones to `record`."""
+    """One life's view of the files. `log` has the records of all lives: see `file_tree`."""
 
     def __init__(
         self,
-        changes: Iterable[FileChange],
-        record: Callable[[FileChange], None],
+        system: "System",
+        log: list[FileChange],
         numbers: Iterator[int],
+        hosted: tuple[str, ...],
     ) -> None:
-        self._record, self._numbers = record, numbers
-        self._inodes: list[Inode] = []
-        self._paths: dict[str, Inode] = {}
+        self._system, self._log, self._numbers = system, log, numbers
+        self._tree = recover_files(log, system.machine)
+        self._notes = system.machine.file_notes or []
+        self._packaged = PackageFiles(hosted)
+        self._paths = Paths(self._tree, self._packaged)
         self._open: dict[int, Descriptor] = {}
-        self._folder = "/node"
-        self.maps: list[Any] = []  # see `MappedFile`
-        for change in (("mkdir", "/"), ("mkdir", TEMPORARY), ("mkdir", self._folder), *changes):
-            self._apply(change)
+        self._folder = self._tree.find(HOME) or self._tree.root
+        self._umask = 0o022
+        self.maps = self._tree.maps
+        self.has_failed_fsync = False
 
     def change(self, *change: Any) -> None:
-        self._apply(change)
-        self._record(change)
+        self._note_time()
+        self._tree.apply(change)
+        self._system.later(self._log.append, change)
 
-    def _apply(self, change: FileChange) -> None:  # noqa: C901 - one case for each change
-        paths, inodes = self._paths, self._inodes
-        match change:
-            case "write", number, start, data:
-                content = inodes[number].content
-                content += bytes(max(0, start - len(content)))
-                content[start : start + len(data)] = data
-                for mapped in self.maps:
-                    mapped.refresh(inodes[number], start, start + len(data))
-            case "truncate", number, size:
-                content = inodes[number].content
-                before = len(content)
-                content[size:] = bytes(max(0, size - before))
-                for mapped in self.maps:
-                    mapped.refresh(inodes[number], before, size)
-            case "fsync", number:
-                inodes[number].synced = bytes(inodes[number].content)
-            case ("create" | "mkdir") as kind, path:
-                paths[path] = Inode(len(inodes), is_folder=kind == "mkdir")
-                inodes.append(paths[path])
-            case "remove", path:
-                del paths[path]
-            case "rename", old, new:
-                for path in [one for one in paths if f"{one}/".startswith(f"{old}/")]:
-                    paths[new + path.removeprefix(old)] = paths.pop(path)
-            case ("power-loss",):
-                for inode in inodes:
-                    inode.content[:] = inode.synced
+    def _note(self, *change: Any) -> None:
+        self._tree.apply(change)
+        self._system.later(self._keep_note, change)
 
-    def _resolve(self, path: Any, folder: int | None = None) -> str:
-        """Return the absolute form of a path whose folder exists."""
-        if isinstance(path, int):
-            return self.descriptor(path).path
-        start = self._folder if folder is None else self.descriptor(folder).path
-        text = os.fsdecode(path)
-        if (full := f"{start}/{text}") in self._paths and text:
-            return full
-        full = "/" + posixpath.normpath(posixpath.join(start, text)).lstrip("/")
-        if full in self._paths and text:
-            return full
-        if full.startswith(_SYSTEM_FOLDERS):
-            gap(f"the real file {full}")
-        known = parent = posixpath.dirname(full)
-        while known not in self._paths:
-            known = posixpath.dirname(known)
-        if not self._paths[known].is_folder:
-            raise os_error(errno.ENOTDIR, text)
-        if known != parent or not text:
-            raise os_error(errno.ENOENT, text)
-        return full
+    def _keep_note(self, change: FileChange) -> None:
+        self._notes.append((len(self._log), change))
 
-    def _find(self, path: Any, folder: int | None = None, *, is_folder: bool | None = None) -> str:
-        full = self._resolve(path, folder)
-        if full not in self._paths:
-            raise os_error(errno.ENOENT, os.fspath(path))
-        if is_folder not in (None, self._paths[full].is_folder):
-            raise os_error(errno.ENOTDIR if is_folder else errno.EISDIR, path)
-        return full
+    def _note_time(self) -> int:
+        if (now_ns := self._system.clock.file_time_ns) != self._tree.now_ns:
+            self._note("now", now_ns)
+        return now_ns
 
     def descriptor(self, number: Any) -> Descriptor:
         number = number if isinstance(number, int) else number.fileno()
         if number not in self._open:
+            if number in self._system.sockets.by_number:
+                gap("a socket as a file")
             if number in (0, 1, 2) or outside_node(os.path.exists, number):
                 gap(f"the file descriptor {number}")
             raise os_error(errno.EBADF)
         return self._open[number]
 
-    # Names.
+    def _place(self, path: Any, dir_fd: int | None = None) -> Place:
+        is_plain = dir_fd is None or posixpath.isabs(path)
+        return self._paths.place(path, self._folder if is_plain else self.descriptor(dir_fd).inode)
 
-    def stat(self, path: Any, *, dir_fd: int | None = None, **_: Any) -> os.stat_result:
-        is_open = isinstance(path, int)
-        inode = self.descriptor(path).inode if is_open else self._paths[self._find(path, dir_fd)]
-        mode = stat.S_IFDIR | 0o755 if inode.is_folder else stat.S_IFREG | 0o644
-        further = {"st_atime_ns": 0, "st_mtime_ns": 0, "st_ctime_ns": 0, "st_blksize": 4096}
-        fields = mode, inode.number + 1, 1, 1, 0, 0, len(inode.content), 0, 0, 0
-        return os.stat_result(fields, further)
+    def _find(self, path: Any, dir_fd: int | None = None) -> Inode:
+        if isinstance(path, int):
+            return self._paths.current(self.descriptor(path).inode)
+        return self._paths.find(self._place(path, dir_fd))
 
-    def access(self, path: Any, mode: int, **options: Any) -> bool:
+    def _find_folder(self, path: Any, permission: int) -> Inode:
+        if not (folder := self._find(path)).is_folder:
+            raise os_error(errno.ENOTDIR, path if isinstance(path, int) else os.fspath(path))
+        require_permission(folder, permission)
+        return folder
+
+    def _require_own(self, inode: Inode) -> None:
+        if inode.number < 0 or (inode.is_folder and self._packaged.is_shown(inode.path)):
+            gap(f"a change of the real file {inode.path}")
+
+    # Attributes.
+
+    def stat(
+        self, path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True
+    ) -> os.stat_result:
+        inode = self._find(path, dir_fd)
+        size = PAGE_BYTES if inode.is_folder else len(inode.content)
+        times = {"a": inode.accessed_ns, "m": inode.modified_ns, "c": inode.changed_ns}
+        further: dict[str, float] = {"st_blksize": PAGE_BYTES, "st_rdev": 0}
+        further["st_blocks"] = -(-size // PAGE_BYTES) * PAGE_BYTES // SECTOR_BYTES
+        for kind, time_ns in times.items():
+            further[f"st_{kind}time_ns"] = time_ns
+            further[f"st_{kind}time"] = time_ns // _SECOND_NS + time_ns % _SECOND_NS * 1e-9
+        mode = (stat.S_IFDIR if inode.is_folder else stat.S_IFREG) | inode.mode
+        number, device = (inode.number + 1, 1) if inode.number >= 0 else (-inode.number, 2)
+        fields = mode, number, device, int(not inode.is_removed), *_OWNER, size
+        return os.stat_result((*fields, *(one // _SECOND_NS for one in times.values())), further)
+
+    def access(self, path: Any, mode: int, *, dir_fd: int | None = None, **_: bool) -> bool:
         try:
-            return self.stat(path, **options).st_mode >> 6 & mode == mode
+            inode = self._find(path, dir_fd)
         except OSError:
             return False
+        if mode & os.X_OK and not inode.is_folder and not inode.mode & 0o111:
+            return False
+        require_permission(inode, mode << 6)
+        return True
 
-    def chmod(self, path: Any, *_: Any, **options: Any) -> None:
-        """Only require that the file exists: it has neither permissions nor times."""
-        self.stat(path, **options)
+    def chmod(
+        self, path: Any, mode: int, *, dir_fd: int | None = None, follow_symlinks: bool = True
+    ) -> None:
+        self._require_own(inode := self._find(path, dir_fd))
+        self._note_time()
+        self._note("mode", inode.number, stat.S_IMODE(mode))
+
+    def umask(self, mask: int) -> int:
+        old, self._umask = self._umask, mask & 0o777
+        return old
+
+    def utime(
+        self,
+        path: Any,
+        times: Any = None,
+        *,
+        ns: Any = None,
+        dir_fd: int | None = None,
+        follow_symlinks: bool = True,
+    ) -> None:
+        if times is not None and ns is not None:
+            message = "utime: you may specify either 'times' or 'ns' but not both"
+            raise ValueError(message)
+        if (pair := ns if times is None else times) is None:
+            ns = pair = (self._note_time(),) * 2
+        if not isinstance(pair, tuple) or len(pair) != len(("accessed", "modified")):
+            message = "utime: 'times' and 'ns' must be tuples of two numbers"
+            raise TypeError(message)
+        times_ns = [*map(_nanoseconds if ns is None else index, pair)]
+        self._require_own(inode := self._find(path, dir_fd))
+        self._note_time()
+        self._note("times", inode.number, *times_ns)
+
+    # Names.
 
     def getcwd(self) -> str:
-        return self._folder
+        if self._folder.is_removed:
+            raise os_error(errno.ENOENT)
+        return self._folder.path
+
+    def getcwdb(self) -> bytes:
+        return os.fsencode(self.getcwd())
 
     def chdir(self, path: Any) -> None:
-        self._folder = self._find(path, is_folder=True)
+        self._folder = self._find_folder(path, SEARCH)
 
-    def listdir(self, path: Any = ".") -> list[str]:
-        full = self._find(path, is_folder=True)
-        parts = map(posixpath.split, self._paths)
-        return [name for folder, name in parts if folder == full and name]
+    def listdir(self, path: Any = None) -> list[Any]:
+        folder = self._find_folder("." if path is None else path, READ)
+        names = [*dict.fromkeys((*self._packaged.names_in(folder.path), *folder.entries))]
+        if len(names) > 1:
+            if self._tree.order is None:
+                self._note("order", self._system.choose("folder-order", "folders", _ORDERS, 0.5))
+            names = _in_order(names, self._tree.order or 0)
+        is_text = path is None or isinstance(path, int) or isinstance(os.fspath(path), str)
+        return names if is_text else [*map(os.fsencode, names)]
 
-    def mkdir(self, path: Any, mode: int = 0, *, dir_fd: int | None = None) -> None:
-        full = self._resolve(path, dir_fd)
-        if full in self._paths:
-            raise os_error(errno.EEXIST, path)
-        self.change("mkdir", full)
+    def _prepare_entry(self, place: Place) -> None:
+        """Require that a name can be made. Give the node its own folder in place of a real one."""
+        folder = place.folder
+        if folder.is_removed or (folder.number < 0 and not self._packaged.is_shown(folder.path)):
+            raise place.error(errno.ENOENT)
+        require_permission(folder, WRITE)
+        for one in reversed(folder.ancestry()) if folder.number < 0 else ():
+            if one.parent is not None and self._tree.find(one.path) is None:
+                self.change("mkdir", one.path)
+                self._note("fsync", self._paths.current(one.parent).number)
+
+    def _create(self, kind: str, place: Place, mode: int) -> Inode:
+        mode = stat.S_IMODE(mode) & ~self._umask
+        self._prepare_entry(place)
+        self.change(kind, place.path)
+        inode = self._paths.current(place.folder).entries[place.name]
+        if mode != inode.mode:
+            self._note("mode", inode.number, mode)
+        return inode
+
+    def mkdir(self, path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
+        if self._paths.look_up(place := self._place(path, dir_fd)) is not None:
+            raise place.error(errno.EEXIST)
+        self._create("mkdir", place, mode)
 
     def rmdir(self, path: Any, *, dir_fd: int | None = None) -> None:
-        full = self._find(path, dir_fd, is_folder=True)
-        if full == "/" or self.listdir(full):
-            raise os_error(errno.ENOTEMPTY, path)
-        self.change("remove", full)
+        place = self._place(path, dir_fd)
+        if place.name in DOTS:
+            raise place.error(errno.EINVAL if place.name == "." else errno.ENOTEMPTY)
+        inode = self._paths.find(place)
+        self._require_removable(place, inode)
+        if inode.entries or not inode.is_folder:
+            raise place.error(errno.ENOTEMPTY if inode.is_folder else errno.ENOTDIR)
+        self.change("remove", place.path)
 
     def remove(self, path: Any, *, dir_fd: int | None = None) -> None:
-        self.change("remove", self._find(path, dir_fd, is_folder=False))
+        inode = self._paths.find(place := self._place(path, dir_fd))
+        self._require_removable(place, inode)
+        if inode.is_folder:
+            raise place.error(errno.EISDIR)
+        self.change("remove", place.path)
+
+    def _require_removable(self, place: Place, inode: Inode) -> None:
+        self._require_own(inode)
+        require_permission(place.folder, WRITE)
 
     def rename(self, src: Any, dst: Any, *, src_dir_fd: Any = None, dst_dir_fd: Any = None) -> None:
-        self._resolve(src, src_dir_fd)  # Linux looks for both folders first
-        new, old = self._resolve(dst, dst_dir_fd), self._find(src, src_dir_fd)
-        if new.startswith(f"{old}/"):
-            raise os_error(errno.EINVAL, src)
-        if old.startswith(f"{new}/"):
-            raise os_error(errno.ENOTEMPTY, src)
-        if new != old and new in self._paths:
-            is_folder = self._paths[old].is_folder
-            self._find(new, is_folder=is_folder)
-            if is_folder and self.listdir(new):
-                raise os_error(errno.ENOTEMPTY, src)
-        self.change("rename", old, new)
+        try:
+            self._rename(self._place(src, src_dir_fd), self._place(dst, dst_dir_fd))
+        except OSError as error:
+            raise os_error(error.errno or 0, os.fspath(src), None, os.fspath(dst)) from None
+
+    def _rename(self, old: Place, new: Place) -> None:
+        if old.name in DOTS or new.name in DOTS:
+            raise old.error(errno.EBUSY)
+        inode = self._paths.find(old._replace(has_slash=False))
+        replaced = self._paths.look_up(new)
+        if new.folder.is_removed:
+            raise old.error(errno.ENOENT)
+        if not inode.is_folder and (old.has_slash or new.has_slash):
+            raise old.error(errno.ENOTDIR)
+        if inode in new.folder.ancestry():
+            raise old.error(errno.EINVAL)
+        if replaced in old.folder.ancestry():
+            raise old.error(errno.ENOTEMPTY)
+        self._require_removable(old, inode)
+        if inode.is_folder and old.folder is not new.folder:
+            require_permission(inode, WRITE)
+        if replaced is not None and replaced is not inode:
+            self._require_removable(new, replaced)
+            if replaced.is_folder != inode.is_folder:
+                raise old.error(errno.EISDIR if replaced.is_folder else errno.ENOTDIR)
+            if replaced.entries:
+                raise old.error(errno.ENOTEMPTY)
+        self._prepare_entry(new)
+        self.change("rename", old.path, new.path)
 
     # Descriptors.
 
-    def open(self, path: Any, flags: int, mode: int = 0, *, dir_fd: int | None = None) -> int:
+    def open(self, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+        if flags & _UNNAMED:  # as on some file systems. `tempfile` then removes a named file.
+            raise os_error(errno.EOPNOTSUPP, os.fspath(path))
+        if flags & _UNKNOWN_FLAGS or (flags & os.O_CREAT and flags & _DIRECTORY):
+            gap("os.open with O_PATH, with O_DIRECT, or with O_CREAT and O_DIRECTORY")
         try:
-            full = (self._resolve if flags & os.O_CREAT else self._find)(path, dir_fd)
+            place = self._place(path, dir_fd)
+            if flags & os.O_CREAT and place.has_slash and place.name not in DOTS:
+                raise place.error(errno.EISDIR)
+            if flags & os.O_CREAT and self._paths.look_up(place) is None:
+                opened = Descriptor(self._create("create", place, mode), flags, 0)
+            else:
+                opened = self._open_existing(place, flags)
         except FileNotFoundError:
             _refuse_real_file(os.fsdecode(path))
             raise
-        if full not in self._paths:
-            self.change("create", full)
-        elif flags & os.O_CREAT and flags & os.O_EXCL:
-            raise os_error(errno.EEXIST, path)
-        opened = Descriptor(self._paths[full], full, flags)
-        if opened.can_write or flags & _DIRECTORY:
-            self._find(full, is_folder=not opened.can_write)
-        if flags & os.O_TRUNC and opened.inode.content:
-            self.change("truncate", opened.inode.number, 0)
+        self._open[number := next(self._numbers)] = opened
+        return number
+
+    def _open_existing(self, place: Place, flags: int) -> Descriptor:
+        inode = self._paths.find(place)
+        opened = Descriptor(inode, flags, inode.failed_fsyncs)
+        writes = opened.can_write or flags & os.O_TRUNC
+        if flags & os.O_CREAT and flags & os.O_EXCL:
+            raise place.error(errno.EEXIST)
+        if (writes or flags & os.O_CREAT) if inode.is_folder else flags & _DIRECTORY:
+            raise place.error(errno.EISDIR if inode.is_folder else errno.ENOTDIR)
+        require_permission(inode, (READ if opened.can_read else 0) | (WRITE if writes else 0))
+        if writes:
+            self._require_own(inode)
+        if flags & os.O_TRUNC and inode.content:
+            self.change("truncate", inode.number, 0)
+        elif flags & os.O_TRUNC:
+            self._note("times", inode.number, inode.accessed_ns, self._note_time())
+        return opened
+
+    def dup(self, fd: int) -> int:
+        opened = self.descriptor(fd)
         self._open[number := next(self._numbers)] = opened
         return number
 
     def close(self, fd: int) -> None:
-        self.descriptor(fd)
+        self.descriptor(index(fd))
         del self._open[fd]
 
     def pread(self, fd: int, size: int, start: int) -> bytes:
+        if size < 0 or start < 0:
+            raise os_error(errno.EINVAL)
         opened = self.descriptor(fd)
         if opened.inode.is_folder or not opened.can_read:
             raise os_error(errno.EISDIR if opened.can_read else errno.EBADF)
         return bytes(opened.inode.content[start : start + size])
 
     def read(self, fd: int, size: int) -> bytes:
-        opened = self.descriptor(fd)
-        data = self.pread(fd, size, opened.position)
-        opened.position += len(data)
+        data = self.pread(fd, size, 0 if size < 0 else self.descriptor(fd).position)
+        self._open[fd].position += len(data)
         return data
 
-    def pwrite(self, fd: int, data: Any, start: int) -> int:
-        opened, data = self.descriptor(fd), bytes(memoryview(data))
+    def _write(self, opened: Descriptor, data: bytes, start: int) -> int:
+        """Return where the data ends."""
         if not opened.can_write:
             raise os_error(errno.EBADF)
         if data:
+            if opened.flags & os.O_APPEND:  # on Linux, also for `pwrite`
+                start = len(opened.inode.content)
+            _require_small(start)
             self.change("write", opened.inode.number, start, data)
         if opened.flags & _SYNCHRONOUS:
-            self.fsync(fd)
+            self.sync_file(opened)
+        return start + len(data)
+
+    def pwrite(self, fd: int, data: Any, start: int) -> int:
+        data = bytes(memoryview(data))
+        if start < 0:
+            raise os_error(errno.EINVAL)
+        self._write(self.descriptor(fd), data, start)
         return len(data)
 
     def write(self, fd: int, data: Any) -> int:
-        opened = self.descriptor(fd)
-        if opened.flags & os.O_APPEND and len(data):
-            opened.position = len(opened.inode.content)
-        size = self.pwrite(fd, data, opened.position)
-        opened.position += size
-        return size
+        data, opened = bytes(memoryview(data)), self.descriptor(fd)
+        opened.position = self._write(opened, data, opened.position)
+        return len(data)
+
+    def writev(self, fd: int, buffers: Any) -> int:
+        return self.write(fd, b"".join(buffers))
 
     def lseek(self, fd: int, offset: int, whence: int) -> int:
         opened = self.descriptor(fd)
-        position = offset + (0, opened.position, len(opened.inode.content))[whence]
+        if whence not in (os.SEEK_SET, os.SEEK_CUR, os.SEEK_END):
+            gap(f"a seek with whence={whence}")
+        if opened.inode.is_folder:
+            gap("a seek in a folder")
+        position = index(offset) + (0, opened.position, len(opened.inode.content))[whence]
         if position < 0:
             raise os_error(errno.EINVAL)
         opened.position = position
         return position
 
     def truncate(self, path: Any, length: int) -> None:
-        if length < 0 or (isinstance(path, int) and not self.descriptor(path).can_write):
-            raise os_error(errno.EINVAL)
-        if not isinstance(path, int):
-            self._find(path, is_folder=False)
-        self.change("truncate", self.stat(path).st_ino - 1, length)
+        if index(length) < 0 or (isinstance(path, int) and not self.descriptor(path).can_write):
+            raise os_error(errno.EINVAL, *() if isinstance(path, int) else (os.fspath(path),))
+        inode = self._find(path)
+        if inode.is_folder:
+            raise os_error(errno.EISDIR, os.fspath(path))
+        require_permission(inode, 0 if isinstance(path, int) else WRITE)
+        self._require_own(inode)
+        _require_small(length)
+        self.change("truncate", inode.number, length)
 
-    def fsync(self, fd: Any) -> None:
-        self.change("fsync", self.descriptor(fd).inode.number)
+    def posix_fallocate(self, fd: int, offset: int, length: int) -> None:
+        opened = self.descriptor(fd)
+        if offset < 0 or length <= 0:
+            raise os_error(errno.EINVAL)
+        if not opened.can_write:
+            raise os_error(errno.EBADF)
+        if offset + length > len(opened.inode.content):
+            self.truncate(fd, offset + length)
 
     def sendfile(self, *_: Any) -> int:
         """Fail as some file systems do. `shutil` then reads and writes."""
         raise os_error(errno.EINVAL)
 
+    def fsync(self, fd: Any) -> None:
+        self.sync_file(self.descriptor(fd))
+
+    def sync_file(self, opened: Descriptor) -> None:
+        inode, disk = self._paths.current(opened.inode), self._system.machine.disk
+        if inode.number < 0:
+            return
+        fails = disk is not None and not self._system.has_ended and disk.take_error()
+        self.change("failed-fsync" if fails else "fsync", inode.number)
+        if opened.seen_failures < inode.failed_fsyncs:
+            opened.seen_failures = inode.failed_fsyncs
+            self.has_failed_fsync = True
+            raise fsync_error()
+
+    def sync(self) -> None:
+        self.change("sync")
+
+    # Locks.
+
+    def flock(self, fd: Any, operation: int) -> None:
+        """Lock for one open file: two of them conflict, although a node is one process."""
+        wanted = operation & ~_NOT_BLOCKING
+        if wanted not in (_SHARED, _EXCLUSIVE, _UNLOCKED):
+            raise os_error(errno.EINVAL)
+        opened = self.descriptor(fd)
+        opened.lock = _UNLOCKED  # Linux gives up the old lock first
+        others = (*self._open.values(), *(mapped.opened for mapped in self.maps))
+        held = {one.lock for one in others if one.inode is opened.inode} - {_UNLOCKED}
+        if held and wanted != _UNLOCKED and _EXCLUSIVE in (wanted, *held):
+            if not operation & _NOT_BLOCKING:
+                gap("a blocking flock")
+            raise os_error(errno.EWOULDBLOCK)
+        opened.lock = wanted
+
+    def lockf(self, fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0) -> None:
+        """Lock for the process, which never conflicts with itself."""
+        if cmd != _UNLOCKED and not cmd & (_SHARED | _EXCLUSIVE):
+            message = "unrecognized lockf argument"
+            raise ValueError(message)
+        opened = self.descriptor(fd)
+        origins = dict(enumerate((0, opened.position, len(opened.inode.content))))
+        if whence not in origins or origins[whence] + start + min(0, length) < 0:
+            raise os_error(errno.EINVAL)
+        if cmd != _UNLOCKED and not (opened.can_read if cmd & _SHARED else opened.can_write):
+            raise os_error(errno.EBADF)
+
     lstat = fstat = stat
-    utime = fchmod = chmod
+    fchmod, fchdir = chmod, chdir
     unlink, replace, ftruncate, fdatasync = remove, rename, truncate, fsync
+
+
+def _in_order(names: list[str], order: int) -> list[str]:
+    """Return the oldest first, the newest first as tmpfs may, or sort by a hash as ext4 does."""
+    if order <= 1:
+        return names[::-1] if order else names
+    salt = order.to_bytes(8)
+    return sorted(names, key=lambda name: blake2b(os.fsencode(name), salt=salt).digest())
+
+
+def _nanoseconds(seconds: float) -> int:
+    whole = floor(seconds)
+    return whole * _SECOND_NS + floor((seconds - whole) * 1e9)
+
+
+def _require_small(size: int) -> None:
+    if size > _FILE_BYTES_MAX:
+        gap("a file of over 2 GiB")
 
 
 def _refuse_real_file(path: str) -> None:

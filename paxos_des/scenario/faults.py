@@ -232,7 +232,8 @@ RULES: dict[FaultKind, Rule] = {
                  (), _END),
     "corrupt": Rule("corrupt", "node", "A record on the node's disk is damaged.", (), _DAMAGE),
     "fsync-fails": Rule("fsync-fails", "node",
-                        "The node's next fsync fails, and the node crashes.", (), _END),
+                        "The node's next fsync fails, and the node crashes. A `Program` gets an "
+                        "`OSError` instead.", (), _END),
     "misdirected-write": Rule("misdirected-write", "node",
                               "The node's next write goes to the place of an older record.",
                               (), _DAMAGE),

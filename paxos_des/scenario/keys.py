@@ -169,7 +169,10 @@ class CommonKeys:
     output of `ioping`, `fio` or `strace -T`.
     """
     disk_faults: rules.DiskFaults = rules.DiskFaults()
-    """`torn`: the probability that a crash keeps some of the bytes that were being written."""
+    """`torn`: the probability that a crash keeps some of the bytes that were being written,
+    and that a loss of power keeps a part of what a `Program` has not synced. `lost_names`: the
+    probability that it undoes a rename, creation or removal in a folder that was not synced.
+    """
     horizon_us: Duration = 60_000_000
     """Simulated time at which the run ends at the latest."""
     grace_period_us: DurationOrZero = 0

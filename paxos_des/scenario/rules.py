@@ -182,12 +182,14 @@ def failed_counts(found: object, where: str) -> int | NodeCounts:
 class DiskFaults(Table, frozen=True):
     """The probability that a crash keeps some of the bytes that were on their way to the disk
     (`torn`) or damages a record (`corrupt`), and that an fsync fails or is `misdirected`.
+    `lost_names`: that a loss of power undoes a change of a folder which was not synced.
     """
 
     torn: Probability = 0.0
     corrupt: Probability = 0.0
     fsync_fails: Probability = 0.0
     misdirected: Probability = 0.0
+    lost_names: Probability = 0.0
 
     def to_dict(self) -> dict[str, Any]:
         return {name: share for name, share in super().to_dict().items() if share}

@@ -37,6 +37,7 @@ class DiskFaultModel:
 
     fsync: Delay = Constant(0)  # noqa: RUF009 - it is frozen
     torn: float = 0.0
+    lost_names: float = 0.0  # only for the files of a `Program`
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +88,10 @@ class Disk:
     `on_durable` is called with each batch when it is durable, in order, and never from within
     itself. If an fsync takes no time, that is before `append` or `replace_log` returns.
     """
+
+    is_failing = False  # a fault `fsync-fails` lasts, which a `Program` is to see
+    has_failed = False  # such a fault has had an effect on a `Program`
+    _has_error = False
 
     def __init__(
         self,
@@ -221,6 +226,15 @@ class Disk:
     def fail_next(self) -> None:
         self._fails_next = True
 
+    def report_next_error(self) -> None:
+        """Let the next fsync that a `Program` calls raise an error, and go on storing records."""
+        self.is_failing = self._has_error = True
+
+    def take_error(self) -> bool:
+        has_error, self._has_error = self._has_error, False
+        self.has_failed |= has_error
+        return has_error
+
     def misdirect_next_write(self, back: int) -> None:
         """Let the next fsync write over the records from the `back`-th last one on."""
         assert back > 0, back
@@ -229,6 +243,7 @@ class Disk:
     def clear_pending_faults(self) -> None:
         """Cancel `fail_next`, also for the current fsync, and `misdirect_next_write`."""
         self._fails_next, self._misdirects_next = False, 0
+        self.is_failing = self._has_error = False
         fsync = self._fsync
         if fsync is not None and fsync.marked_from_us is None:
             fsync.marked_from_us = self._env.now

@@ -58,7 +58,7 @@ class Machine:
     _has_started = False
     _lives = 0
     power_losses = 0  # a `Program` applies them to its files when it restarts
-    power_losses_at: tuple[int, ...] = ()  # for each that it has applied: the changes before it
+    file_notes: list[tuple[int, Any]] | None = None  # of a `Program`: see `file_tree`
     pump: AdversarialPump | None = None
     processor: Processor | None = None  # if messages cost time
     connections: OrderedNetwork | None = None  # the network, if its links are ordered
@@ -368,6 +368,17 @@ class Machine:
         self.crash()
         assert self.stable_storage is not None, self.name
         self.stable_storage.wipe()
+        self.file_notes = None
+
+    def fail_next_fsync(self) -> None:
+        """Crash at the next write. With a seed, a `Program` gets an error from `os.fsync`."""
+        disk, is_hosted = self.disk, hasattr(self.node, "_hosted_packages")
+        assert disk is not None, self.name
+        if is_hosted and self.choices.system(self.name, "fsync-error", "disk", 2, 1):
+            disk.report_next_error()
+        else:
+            disk.has_failed = True
+            disk.fail_next()
 
     def restart(self) -> None:
         """Begin another life with what the disk has kept, unless that cannot be relied on."""

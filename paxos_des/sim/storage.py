@@ -40,7 +40,7 @@ class StableStorage:
     """A node's disk, and the calls that wait for it."""
 
     def __init__(self, machine: "Machine", model: DiskFaultModel) -> None:
-        self._machine = machine
+        self._machine, self.model = machine, model
         self.disk = Disk(machine.env, machine.choices, machine.name, model, self._on_durable)
         self.disk.on_failed = machine.crash
         self.outbox = Outbox()
@@ -178,14 +178,22 @@ class StableStorage:
     def _crash_soon(self) -> None:
         """Let nothing leave any more, and crash the node when its current handler has returned."""
         if not self.outbox.is_closed and self.confirm_crash():
-            env = self._machine.env
-            if self.crashes_when == "after-send":
-                env.call_at(env.now + RESTART_US, lambda _: self._machine.restart(), None)
-            else:
-                self.awaits_restart = True
-            self.outbox.close()
-            self.crashes_when = "now"
-            env.call_at(env.now, self._crash_now, None)
+            self._close(restarts=self.crashes_when == "after-send")
+
+    def crash_after_error(self) -> None:
+        """Crash when the current handler has returned, and stay down while the fault lasts."""
+        if not self.outbox.is_closed:
+            self._close(restarts=not self.disk.is_failing)
+
+    def _close(self, *, restarts: bool) -> None:
+        env = self._machine.env
+        if restarts:
+            env.call_at(env.now + RESTART_US, lambda _: self._machine.restart(), None)
+        else:
+            self.awaits_restart = True
+        self.outbox.close()
+        self.crashes_when = "now"
+        env.call_at(env.now, self._crash_now, None)
 
     def _crash_now(self, _: None) -> None:
         if self.outbox.is_closed:

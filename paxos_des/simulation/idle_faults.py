@@ -242,6 +242,9 @@ def _doubts_about_kind(it: Scenario, kind: str, names: Names, subject: str) -> I
     """Yield what a kind of fault needs of the nodes that it hits."""
     if kind in (*_DAMAGES, "fsync-fails", "disk-latency"):
         yield Doubt(subject, NOTHING_STORED, partial(has_stored, names))
+        if kind == "fsync-fails":
+            why = "the Program called no fsync while it lasted"
+            yield Doubt(subject, why, partial(_has_failed_fsync, names))
     elif kind == "wipe":
         yield Doubt(subject, NOTHING_STORED, partial(has_stored, names), " beyond a crash")
     elif kind == "power-loss":
@@ -403,6 +406,12 @@ def _reads_no_other_clock(names: Names, cluster: Cluster) -> bool:
 def _uses_rate(names: Names, cluster: Cluster) -> bool:
     clocks = (one for clock in _clocks(names, cluster) for one in (clock, clock.steady))
     return any(clock.is_read or clock.has_timers for clock in clocks)
+
+
+def _has_failed_fsync(names: Names, cluster: Cluster) -> bool:
+    machines = [cluster.machines[name] for name in names]
+    disks = [one.disk for one in machines if hasattr(one.node, "_hosted_packages")]
+    return not disks or any(one.disk is not None and one.disk.has_failed for one in machines)
 
 
 def _has_files(names: Names, cluster: Cluster) -> bool:

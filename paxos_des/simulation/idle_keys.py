@@ -80,6 +80,9 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
+    if "disk_faults" in asked.keys and it.disk_faults.lost_names:
+        why = "it needs a Program, and the fault power-loss"
+        yield Doubt("disk_faults.lost_names", why, it.may_lose_power_of_files)
     yield from _doubts_about_nodes_needed(it)
     for kind in it.definition.classes:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):

@@ -1,0 +1,36 @@
+"""How a library may end after an fsync has failed. That is correct behaviour, and no violation."""
+
+import errno
+from typing import NoReturn
+
+from paxos_des.hosting.gaps import Abandoned, gap, os_error, running_system
+
+_MARK = "_is_failed_fsync"
+
+
+def fsync_error() -> OSError:
+    """Return a marked error. A list of them would keep their frames, and so files, open."""
+    error = os_error(errno.EIO)
+    setattr(error, _MARK, True)
+    return error
+
+
+def exit_process(function: str, *_: object) -> NoReturn:
+    """Stand for `os._exit` and `os.abort`."""
+    system = running_system()
+    if not system.files.has_failed_fsync:
+        gap(function)
+    system.exit()
+    raise Abandoned
+
+
+def is_due_to_fsync(error: BaseException) -> bool:
+    """Whether it is the error of an fsync, was raised while handling that, or is a later exit."""
+    if not running_system().files.has_failed_fsync or not isinstance(error, Exception | SystemExit):
+        return False
+    chain = [error]
+    for one in chain:
+        parts = one.exceptions if isinstance(one, BaseExceptionGroup) else ()
+        further = (one.__cause__, one.__context__, *parts)
+        chain += [other for other in further if other is not None and other not in chain]
+    return any(isinstance(one, SystemExit) or _MARK in vars(one) for one in chain)

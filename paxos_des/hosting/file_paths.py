@@ -1,0 +1,112 @@
+"""Finds what a path names, one part after another, as Linux does."""
+
+# ruff: noqa: ANN401 - a path is text, bytes or an object
+
+import errno
+import os
+import posixpath
+import sys
+from typing import Any, NamedTuple
+
+from paxos_des.hosting.file_tree import FileTree
+from paxos_des.hosting.gaps import gap, os_error
+from paxos_des.hosting.inodes import Inode, short_path
+from paxos_des.hosting.package_files import PackageFiles
+
+READ, WRITE, SEARCH = 0o400, 0o200, 0o100
+DOTS = (".", "..")
+_NAME_BYTES_MAX, _PATH_BYTES_MAX = 255, 4095
+_SYSTEM_FOLDERS = ("/dev/", "/proc/", "/sys/")
+
+
+class Place(NamedTuple):
+    """A name in a folder that exists."""
+
+    folder: Inode
+    name: str
+    given: str | bytes
+    has_slash: bool  # at its end
+
+    @property
+    def path(self) -> str:
+        return self.folder.path_of(self.name)
+
+    def error(self, code: int) -> OSError:
+        return os_error(code, self.given)
+
+
+def require_permission(inode: Inode, bits: int) -> None:
+    """Refuse what only root may do: the result depends on who runs the library."""
+    if inode.mode & bits != bits:
+        gap(f"{short_path(inode.path)} against its permissions")
+
+
+class Paths:
+    """A node's own files hide real ones with the same path."""
+
+    def __init__(self, tree: FileTree, packaged: PackageFiles) -> None:
+        self._tree, self._packaged = tree, packaged
+
+    def place(self, path: Any, start: Inode) -> Place:
+        given = os.fspath(path)
+        text = os.fsdecode(given)
+        if "\0" in text:
+            message = "embedded null byte"
+            raise ValueError(message)
+        if not text or len(os.fsencode(text)) > _PATH_BYTES_MAX:
+            raise os_error(errno.ENAMETOOLONG if text else errno.ENOENT, given)
+        folder = self._tree.root if text[0] == "/" else self.current(start)
+        *above, last = [name for name in text.split("/") if name] or ["."]
+        for name in above:
+            found = self.look_up(Place(folder, name, given, has_slash=True), is_passed=True)
+            if found is None:
+                if (full := posixpath.normpath(text)).startswith(_SYSTEM_FOLDERS):
+                    gap(f"the real file {full}")
+                raise os_error(errno.ENOENT, given)
+            folder = found
+        if not folder.is_folder:
+            raise os_error(errno.ENOTDIR, given)
+        return Place(folder, last, given, text[-1] == "/")
+
+    def look_up(self, place: Place, *, is_passed: bool = False) -> Inode | None:
+        """Return what is there. A path can pass through real folders that are not shown."""
+        folder, name = place.folder, place.name
+        if not folder.is_folder:
+            raise place.error(errno.ENOTDIR)
+        require_permission(folder, SEARCH)
+        if (found := folder.entries.get(name)) is not None:
+            return found
+        if name in DOTS:
+            return self.current(folder if name == "." else folder.parent or folder)
+        if folder.is_removed:
+            return None
+        if len(os.fsencode(name)) > _NAME_BYTES_MAX:
+            raise place.error(errno.ENAMETOOLONG)
+        path, packaged = place.path, self._packaged
+        if packaged.is_shown(path) or (
+            packaged.leads_to_shown(path) and (is_passed or _is_resolving())
+        ):
+            return packaged.inode(folder, name)
+        return None
+
+    def find(self, place: Place) -> Inode:
+        inode = self.look_up(place)
+        if inode is None:
+            raise place.error(errno.ENOENT)
+        if place.has_slash and not inode.is_folder:
+            raise place.error(errno.ENOTDIR)
+        return inode
+
+    def current(self, inode: Inode) -> Inode:
+        """Return the node's own folder in place of a real one, if it has got one since."""
+        return inode if inode.number >= 0 else self._tree.find(inode.path) or inode
+
+
+def _is_resolving() -> bool:
+    """Whether `realpath` asks. To `makedirs`, the folders above a package must be missing: else the
+    changes of a node would depend on where its library is installed.
+    """
+    frame: Any = sys._getframe()
+    while frame.f_globals.get("__name__", "").startswith("paxos_des."):
+        frame = frame.f_back
+    return bool(frame.f_code.co_name.endswith("realpath"))
