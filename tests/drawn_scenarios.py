@@ -183,7 +183,7 @@ def _free_keys(scale: Scale) -> Strategies:
         "fsync": _mostly(
             "0us", unparse_duration(unit_us), f"exponential {unparse_duration(5 * unit_us)}"
         ),
-        "disk_faults": st.sampled_from(({}, {"torn": 0.5}, {"torn": 1.0})),
+        "disk_faults": st.sampled_from(({}, {"torn": 0.5}, {"torn": 1.0, "lost_names": 0.5})),
         "horizon_us": time(1_000, 100, 2_000),
         "grace_period_us": time(0, 1, 100),
         "stop_when": _one_of("learned", "answered", "horizon"),

@@ -59,6 +59,7 @@ class RawFile(io.RawIOBase):
         return len(data)
 
     def write(self, data: Any) -> int:
+        data = memoryview(data)
         self._checkWritable()  # type: ignore[attr-defined]
         return self._files.write(self.fileno(), data) if self._system.is_running else len(data)
 
@@ -90,7 +91,7 @@ def open_simulated(  # noqa: PLR0917
 ) -> Any:
     files, plus = running_system().files, "+" * ("+" in mode)
     kind = mode.replace("+", "", 1).replace("b" if "b" in mode else "t", "", 1)
-    if kind not in _FLAGS or (encoding if "b" in mode else not buffering):
+    if kind not in _FLAGS or (encoding and "b" in mode):
         message = f"invalid mode: {mode!r}"
         raise ValueError(message)
     if "b" in mode and (errors, newline) != (None, None):
@@ -112,7 +113,11 @@ def open_simulated(  # noqa: PLR0917
     if kind == "a":
         raw.seek(0, os.SEEK_END)
     if not buffering:
-        return raw
+        if "b" in mode:
+            return raw
+        raw.close()  # Python has opened the file by now, too
+        message = "can't have unbuffered text I/O"
+        raise ValueError(message)
     buffered = (
         io.BufferedRandom if plus else io.BufferedReader if kind == "r" else io.BufferedWriter
     )

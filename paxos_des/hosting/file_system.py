@@ -91,6 +91,9 @@ class FileSystem:
             self._note("now", now_ns)
         return now_ns
 
+    def _touch(self, inode: Inode) -> None:
+        self._note("times", inode.number, inode.accessed_ns, self._note_time())
+
     def descriptor(self, number: Any) -> Descriptor:
         number = number if isinstance(number, int) else number.fileno()
         if number not in self._open:
@@ -316,7 +319,7 @@ class FileSystem:
         if flags & os.O_TRUNC and inode.content:
             self.change("truncate", inode.number, 0)
         elif flags & os.O_TRUNC:
-            self._note("times", inode.number, inode.accessed_ns, self._note_time())
+            self._touch(inode)
         return opened
 
     def dup(self, fd: int) -> int:
@@ -400,6 +403,7 @@ class FileSystem:
             raise os_error(errno.EBADF)
         if offset + length > len(opened.inode.content):
             self.truncate(fd, offset + length)
+        self._touch(opened.inode)
 
     def sendfile(self, *_: Any) -> int:
         """Fail as some file systems do. `shutil` then reads and writes."""

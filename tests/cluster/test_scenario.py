@@ -66,7 +66,7 @@ FULL = Scenario(
     ],
     disks="on",
     fsync="bimodal 100us 10ms 0.01",
-    disk_faults={"torn": 0.5},
+    disk_faults={"torn": 0.5, "lost_names": 0.25},
     grace_period="100us",
 )
 

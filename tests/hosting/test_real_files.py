@@ -54,6 +54,10 @@ def content(folder):
     return {one.name: one.is_file() and one.read_bytes() for one in folder.iterdir()}
 
 
+def attributes(folder):
+    return {one.name: (one.stat().st_mode, one.stat().st_mtime_ns) for one in folder.iterdir()}
+
+
 @pytest.fixture
 def folder(tmp_path, monkeypatch):
     """The current folder. Its files must stay as they are."""
@@ -62,11 +66,13 @@ def folder(tmp_path, monkeypatch):
         (work / name).write_text("mine")
     monkeypatch.chdir(work)
     monkeypatch.syspath_prepend(tmp_path)
-    before = content(work)
+    before, status = content(work), attributes(work)
     yield work
     sys.modules.pop("shared", None)
     gc.collect()
     assert content(work) == before
+    assert attributes(work) == status
+    assert not (tmp_path / "beside").exists()
 
 
 def write_shared(folder, source):
@@ -319,7 +325,7 @@ def test_each_setting_ends_with_the_run(read, change):
 
 
 WRITES = """
-import os, weakref
+import os, tempfile, weakref
 from pathlib import Path
 from paxos_des import Program
 
@@ -336,6 +342,10 @@ class Writes(Program):
     def on_request(self, request):
         Path("issued").write_text("simulated")
         os.replace("issued", "snapshot")
+        os.utime("snapshot", (1, 1))
+        os.chmod("snapshot", 0o600)
+        tempfile.NamedTemporaryFile(dir=".").close()
+        Path(__file__).with_name("beside").write_text("simulated")
         self.reply(request)
 
 class Fails(Writes):
