@@ -1,6 +1,7 @@
 """Logs on files, each with one mistake or without, and the nodes that keep them."""
 
-# ruff: noqa: PTH - these functions are the subject
+# These calls of files are the subject.
+# ruff: noqa: PTH105, PTH123
 
 import os
 from pathlib import Path

@@ -28,7 +28,7 @@ def is_due_to_fsync(error: BaseException) -> bool:
     """Whether it is the error of an fsync, was raised while handling that, or is a later exit."""
     if not running_system().files.has_failed_fsync or not isinstance(error, Exception | SystemExit):
         return False
-    chain = [error]
+    chain: list[BaseException] = [error]
     for one in chain:
         parts = one.exceptions if isinstance(one, BaseExceptionGroup) else ()
         further = (one.__cause__, one.__context__, *parts)

@@ -8,6 +8,7 @@ import mmap
 import os
 import posixpath
 import stat
+import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -25,6 +26,9 @@ _FLAGS = {
     "a": os.O_CREAT | os.O_APPEND,
 }
 _BUFFER_BYTES = 4096
+_COMPARED_BYTES = 2**16
+"""Of a mapped file, on average for each event and each flush."""
+UNRECORDED = "a write to an mmap through its buffer, as by struct.pack_into"
 _RealMap = mmap.mmap
 
 
@@ -79,7 +83,7 @@ class RawFile(io.RawIOBase):
             self._files.close(self._number)
 
 
-def open_simulated(  # noqa: PLR0917
+def open_simulated(  # noqa: C901, PLR0917
     file: Any,
     mode: str = "r",
     buffering: int = -1,
@@ -136,6 +140,7 @@ class MappedFile(mmap.mmap):
     _files: FileSystem
     _inode: Inode
     _can_write: bool
+    _allowance = 0
     opened: Descriptor
 
     def __new__(cls, fileno: int, length: int, *further: Any, **options: Any) -> Any:
@@ -154,6 +159,8 @@ class MappedFile(mmap.mmap):
             raise ValueError(message)
         if not opened.can_read or (can_write and not opened.can_write):
             raise os_error(errno.EACCES)
+        for other in files.maps:
+            other.require_recorded(0, size if other._inode is opened.inode else 0)
         mapped = super().__new__(cls, -1, length or size, mmap.MAP_PRIVATE)
         mapped._files, mapped._inode, mapped._can_write = files, opened.inode, can_write
         mapped.opened = opened
@@ -167,11 +174,27 @@ class MappedFile(mmap.mmap):
             part = slice(start, min(end, len(self)))
             super().__setitem__(part, inode.content[part])
 
-    def require_recorded(self) -> None:
-        """Refuse changes of the memory whose order among other effects is not known."""
+    def is_recorded(self, start: int = 0, size: int = sys.maxsize) -> bool:
+        """Whether the memory has no change that the file lacks."""
         content = self._inode.content
-        if not content.startswith(self) and self[: len(content)] != content:
-            gap("a write to an mmap through its buffer, as by struct.pack_into")
+        with memoryview(self) as view:
+            part = view[start : min(start + size, len(content))]
+            return not part or content.startswith(part, start)
+
+    def require_recorded(self, start: int = 0, size: int = sys.maxsize) -> None:
+        """Refuse changes of the memory whose order among other effects is not known."""
+        if not self.is_recorded(start, size):
+            gap(UNRECORDED)
+
+    def check_sometimes(self) -> None:
+        """Compare a large file only now and then. Nothing can depend on a change that is missed
+        here: reads of the file and the end of a life compare too.
+        """
+        self._allowance += _COMPARED_BYTES
+        is_shared = sum(one._inode is self._inode for one in self._files.maps) > 1
+        if self._allowance >= len(self) or is_shared:
+            self._allowance = 0
+            self.require_recorded()
 
     def _require_writable(self) -> None:
         if not self._can_write:
@@ -208,7 +231,7 @@ class MappedFile(mmap.mmap):
         self.refresh(self._inode, 0, newsize)
 
     def flush(self, *_: Any, **__: Any) -> None:
-        self.require_recorded()
+        self.check_sometimes()
         self._files.sync_file(self.opened)
 
     def close(self) -> None:

@@ -337,6 +337,9 @@ class FileSystem:
         opened = self.descriptor(fd)
         if opened.inode.is_folder or not opened.can_read:
             raise os_error(errno.EISDIR if opened.can_read else errno.EBADF)
+        for mapped in self.maps:
+            if mapped.opened.inode is opened.inode:
+                mapped.require_recorded(start, size)
         return bytes(opened.inode.content[start : start + size])
 
     def read(self, fd: int, size: int) -> bytes:

@@ -225,7 +225,7 @@ RULES: dict[FaultKind, Rule] = {
     "partition": Rule("partition", "parts", "Nodes in different groups cannot exchange messages.",
                       (), ("draw", "duration")),
     "power-loss": Rule("power-loss", "node",
-                       "The node crashes and restarts. Files of a `Program` keep only synced data.",
+                       "The node crashes and restarts. Files of a `Program` lose unsynced data.",
                        (), _END),
     "wipe": Rule("wipe", "node",
                  "The node crashes, and restarts with an empty disk, by default after 1 ms.",

@@ -59,6 +59,7 @@ class Machine:
     _lives = 0
     power_losses = 0  # a `Program` applies them to its files when it restarts
     file_notes: list[tuple[int, Any]] | None = None  # of a `Program`: see `file_tree`
+    has_unrecorded_write = False  # an earlier life of a `Program` had one: see `MappedFile`
     pump: AdversarialPump | None = None
     processor: Processor | None = None  # if messages cost time
     connections: OrderedNetwork | None = None  # the network, if its links are ordered

@@ -1,6 +1,7 @@
 """Mistakes with files are found, and their corrections pass."""
 
-# ruff: noqa: PTH, SIM115 - these functions are the subject
+# These calls of files are the subject.
+# ruff: noqa: ASYNC230, ASYNC240, PTH123, PTH208, SIM115
 
 import asyncio
 import errno

@@ -1,10 +1,14 @@
 """The order of folders, times, locks and permissions, and the files of packages."""
 
-# ruff: noqa: PTH, SIM115 - these functions are the subject
+# These calls of files are the subject.
+# ruff: noqa: ASYNC240, PTH101, PTH102, PTH104, PTH107, PTH116, PTH123, PTH204, PTH207, PTH208
+# ruff: noqa: SIM115
 
 import asyncio
 import glob
+import mmap
 import os
+import struct
 import sys
 import time
 from importlib import import_module, invalidate_caches
@@ -105,6 +109,26 @@ def test_a_lock_ends_with_a_crash_and_waiting_for_one_is_unknown():
 def test_what_files_cannot_do_is_unknown_with_its_line(call, what):
     with pytest.raises(NotSimulatedError, match=rf"uses {what}.*test_file_features"):
         results_of(lambda _: (Path("a").touch(), call()))
+
+
+@pytest.mark.parametrize("use", ["flush", "read", "map", "crash"])
+def test_a_write_through_the_buffer_of_an_mmap_is_unknown_before_it_matters(use):
+    def main(node):
+        assert not node.now
+        os.truncate(number := os.open("a", os.O_CREAT | os.O_RDWR), 8 if use == "flush" else 2**20)
+        struct.pack_into("i", mapped := mmap.mmap(number, 0), 4, 1)
+        {
+            "flush": mapped.flush,
+            "read": lambda: os.pread(number, 2, 3),
+            "map": lambda: mmap.mmap(number, 0),
+            "crash": int,
+        }[use]()
+        used.append(use)
+
+    used = []
+    with pytest.raises(NotSimulatedError, match="through its buffer"):
+        results_of(main, faults=[at(1, "crash")])
+    assert used == ["crash"] * (use == "crash")
 
 
 HEAD = """

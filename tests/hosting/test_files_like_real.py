@@ -1,6 +1,8 @@
 """Drawn calls give the same results and errors on simulated files and in a real folder."""
 
-# ruff: noqa: PTH, SIM115, S311 - these functions are the subject
+# These calls of files are the subject.
+# ruff: noqa: PTH101, PTH103, PTH104, PTH109, PTH110, PTH112, PTH116, PTH121, PTH123, PTH208, S311
+# ruff: noqa: SIM115
 
 import mmap
 import os
@@ -98,8 +100,9 @@ class Caller:
     def rename(self):
         old, new = self.path(), self.path()
         call = partial(os.rename, old, new, src_dir_fd=self.folder(), dst_dir_fd=self.folder())
+        has_slash = any(os.fsdecode(one).endswith("/") for one in (old, new))
         # If there are two reasons to fail, versions of Linux differ in which they find first.
-        return outcome(call) is None if os.fsdecode(new).endswith("/") else call()
+        return outcome(call) is None if has_slash else call()
 
     def map(self):
         with mmap.mmap(self.number(), 0) as mapped:

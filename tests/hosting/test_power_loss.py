@@ -1,6 +1,7 @@
 """After a crash or a loss of power, the files are in a state that POSIX allows."""
 
-# ruff: noqa: PTH, S311 - these functions are the subject
+# These calls of files are the subject.
+# ruff: noqa: PTH102, PTH104, PTH106, PTH107, PTH120, PTH123, S311
 
 import asyncio
 import os
@@ -116,7 +117,7 @@ def after(fault, steps, done, seed, disk_faults):
         for step in steps:
             await asyncio.sleep(STEP_MS / 1000)
             call(*step)
-        await asyncio.sleep(9)
+        return await asyncio.sleep(9)
 
     faults = [
         {"at": at, kind: "node-0", "duration": "1ms"}
