@@ -10,13 +10,12 @@ from typing import Any, NamedTuple
 
 from paxos_des.hosting.file_tree import FileTree
 from paxos_des.hosting.gaps import gap, os_error
-from paxos_des.hosting.inodes import Inode, short_path
-from paxos_des.hosting.package_files import PackageFiles
+from paxos_des.hosting.inodes import Inode, from_home
+from paxos_des.hosting.package_files import SYSTEM_FOLDERS, PackageFiles
 
 READ, WRITE, SEARCH = 0o400, 0o200, 0o100
 DOTS = (".", "..")
 _NAME_BYTES_MAX, _PATH_BYTES_MAX = 255, 4095
-_SYSTEM_FOLDERS = ("/dev/", "/proc/", "/sys/")
 
 
 class Place(NamedTuple):
@@ -38,7 +37,7 @@ class Place(NamedTuple):
 def require_permission(inode: Inode, bits: int) -> None:
     """Refuse what only root may do: the result depends on who runs the library."""
     if inode.mode & bits != bits:
-        gap(f"{short_path(inode.path)} against its permissions")
+        gap(f"{from_home(inode.path)} against its permissions")
 
 
 class Paths:
@@ -60,7 +59,7 @@ class Paths:
         for name in above:
             found = self.look_up(Place(folder, name, given, has_slash=True), is_passed=True)
             if found is None:
-                if (full := posixpath.normpath(text)).startswith(_SYSTEM_FOLDERS):
+                if (full := posixpath.normpath(text)).startswith(SYSTEM_FOLDERS):
                     gap(f"the real file {full}")
                 raise os_error(errno.ENOENT, given)
             folder = found
@@ -83,9 +82,7 @@ class Paths:
         if len(os.fsencode(name)) > _NAME_BYTES_MAX:
             raise place.error(errno.ENAMETOOLONG)
         path, packaged = place.path, self._packaged
-        if packaged.is_shown(path) or (
-            packaged.leads_to_shown(path) and (is_passed or _is_resolving())
-        ):
+        if packaged.is_shown(path) or (packaged.may_pass(path) and (is_passed or _is_resolving())):
             return packaged.inode(folder, name)
         return None
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.hosting.inodes import HOME, Choose, FileChange, Inode, edit, short_path
+from paxos_des.hosting.inodes import HOME, Choose, FileChange, Inode, edit, from_home
 from paxos_des.hosting.time_functions import EPOCH_US
 from paxos_des.hosting.unsynced_names import Entry, UnsyncedNames
 
@@ -95,13 +95,13 @@ class FileTree:
     def _set_name(self, kind: str, path: str, inode: Inode | None) -> None:
         folder, name = entry = self._entry(path)
         if self._names is not None:
-            self._names.add(f"{_WORDS[kind]} of {short_path(path)}", [entry])
+            self._names.add(f"{_WORDS[kind]} of {from_home(path)}", [entry])
         folder.put(name, inode)
 
     def _rename(self, old: str, new: str) -> None:
         (source, old_name), (target, new_name) = self._entry(old), self._entry(new)
         if self._names is not None and old != new:
-            words = f"renaming of {short_path(old)} to {short_path(new)}"
+            words = f"renaming of {from_home(old)} to {from_home(new)}"
             self._names.add(words, [(target, new_name), (source, old_name)])
         inode = source.entries[old_name]
         source.put(old_name, None)

@@ -84,7 +84,7 @@ class Inode:
         self.reload()
 
     def _keep_some(self, changes: list[FileChange], choose: Choose, torn: float) -> None:
-        before, name = bytes(self.synced), short_path(self.path)
+        before, name = bytes(self.synced), from_home(self.path)
         kept = changes[: choose("kept-changes", name, len(changes) + 1, torn / 2)]
         for change in kept:
             edit(self.synced, change)
@@ -130,5 +130,6 @@ def edit(content: bytearray, change: FileChange) -> tuple[int, int]:
     return min(size, place), end
 
 
-def short_path(path: str) -> str:
+def from_home(path: str) -> str:
+    """Return a path as a node writes it that stays in its first folder."""
     return path.removeprefix(f"{HOME}/")

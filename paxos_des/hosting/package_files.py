@@ -14,6 +14,7 @@ from paxos_des.hosting.gaps import outside_node
 from paxos_des.hosting.inodes import HOME, Inode
 from paxos_des.hosting.time_functions import EPOCH_US
 
+SYSTEM_FOLDERS = ("/dev/", "/proc/", "/sys/")
 _CODE = tuple(all_suffixes())
 
 
@@ -28,8 +29,7 @@ class PackageFiles:
         self._modules = 0  # the size of `sys.modules` when these were looked for
 
     def is_shown(self, path: str) -> bool:
-        is_own = path.startswith(HOME) and f"{path}/".startswith(f"{HOME}/")
-        return not is_own and outside_node(self._is_shown, path)
+        return not f"{path}/".startswith(f"{HOME}/") and outside_node(self._is_shown, path)
 
     def _is_shown(self, path: str) -> bool:
         if "/__pycache__" in path or not os.path.exists(path):  # noqa: PTH110 - it never raises
@@ -43,12 +43,10 @@ class PackageFiles:
             for one in (Path(path), *Path(path).parents)
         )
 
-    def leads_to_shown(self, path: str) -> bool:
-        """Whether it is a folder above one that is shown."""
-        if f"{path}/".startswith(f"{HOME}/") or not outside_node(os.path.isdir, path):
-            return False
-        self._find_modules()
-        return any(one.startswith(f"{path}/") for one in self._homes | self._packages)
+    def may_pass(self, path: str) -> bool:
+        """Whether it is a real folder, through which the path of a module may lead."""
+        is_closed = f"{path}/".startswith((f"{HOME}/", *SYSTEM_FOLDERS))
+        return not is_closed and outside_node(os.path.isdir, path)
 
     def _find_modules(self) -> None:
         if len(sys.modules) == self._modules:
