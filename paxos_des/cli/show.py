@@ -3,6 +3,7 @@
 import json
 import sys
 from collections.abc import Iterable
+from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, Literal
@@ -30,6 +31,7 @@ from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import TRACE_FORMAT
+from paxos_des.simulation.guard.guard import quiet_nodes
 from paxos_des.simulation.run import Run, require_simulated, simulate
 from paxos_des.simulation.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.support.files import short_path
@@ -165,4 +167,8 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     heading = [f"{path}: {named}, {choices_of(header)}"]
     if violation is not None:
         heading += ["", f"{violation.check} is violated: {violation.message}"]
-    return "\n".join(map(printable, heading)) + "\n", violation, read_known_entries(path), scenario
+    entries: Iterable[dict[str, Any]] = read_known_entries(path)
+    if scenario.definition.has_programs:  # the file has only the first bytes of each send
+        with suppress(InputError), limited_time(), quiet_nodes():
+            entries = _run_of_trace(path, trust=trust).trace
+    return "\n".join(map(printable, heading)) + "\n", violation, entries, scenario

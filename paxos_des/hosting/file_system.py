@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.hosting.failed_fsync import fsync_error
 from paxos_des.hosting.file_paths import DOTS, READ, SEARCH, WRITE, Paths, Place, require_permission
 from paxos_des.hosting.file_tree import recover_files
+from paxos_des.hosting.file_words import change_in_words, files_in_words, name_and_size
 from paxos_des.hosting.gaps import gap, os_error, outside_node
 from paxos_des.hosting.inodes import HOME, PAGE_BYTES, SECTOR_BYTES, FileChange, Inode
 from paxos_des.hosting.package_files import PackageFiles
@@ -66,6 +67,7 @@ class FileSystem:
         self._system, self._log, self._numbers = system, log, numbers
         self._tree = recover_files(log, system.machine)
         self._notes = system.machine.file_notes or []
+        self._watchers = system.machine.roster.on_file_change
         self._packaged = PackageFiles(hosted)
         self._paths = Paths(self._tree, self._packaged)
         self._open: dict[int, Descriptor] = {}
@@ -76,8 +78,20 @@ class FileSystem:
 
     def change(self, *change: Any) -> None:
         self._note_time()
+        if self._watchers:
+            inode = self._tree.inode_of(change)
+            self._system.later(self._tell, change, *(name_and_size(inode) if inode else ()))
         self._tree.apply(change)
         self._system.later(self._log.append, change)
+
+    def _tell(self, change: FileChange, *before: Any) -> None:
+        words = change_in_words(change, *before)
+        for watcher in self._watchers:
+            watcher(self._system.name, len(self._log), words)
+
+    def in_words(self) -> dict[str, str]:
+        """Return what each file contains, by its path."""
+        return dict(files_in_words(self._tree.root))
 
     def _note(self, *change: Any) -> None:
         self._tree.apply(change)

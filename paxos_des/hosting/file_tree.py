@@ -46,6 +46,11 @@ class FileTree:
             found = found and found.entries.get(name)
         return found
 
+    def inode_of(self, change: FileChange) -> Inode | None:
+        """Return the file that a change names by its number, if it does."""
+        number = change[1] if len(change) > 1 else None
+        return self._inodes[number] if isinstance(number, int) else None
+
     def apply(self, change: FileChange) -> None:  # noqa: C901, PLR0912 - one case for each change
         inodes = self._inodes
         match change:

@@ -8,6 +8,7 @@ A library that catches all exceptions of its tasks would else hide its failed as
 import logging
 import sys
 import traceback
+from contextlib import suppress
 from itertools import chain
 from types import FrameType
 from typing import Any
@@ -23,7 +24,9 @@ _PARSE = (vars(traceback)["_parse_value_tb"],)  # no function in a tuple is repl
 def note_logged(error: object) -> None:
     """Report an exception of the running node, with the line that has raised or else logged it."""
     system = RUNNING.system
-    if system is None or not system.is_running or not isinstance(error, BaseException):
+    if system is None or not system.is_running or system.refusal:
+        return
+    if not isinstance(error, BaseException):
         return
     system.logged_count += 1
     raised = reversed([*traceback.walk_tb(error.__traceback__)])
@@ -66,21 +69,38 @@ def _exception_of(call: FrameType, level: int) -> object:
     error, caller = sys.exception(), call.f_back
     while caller is not None and caller.f_globals is _OF_LOGGING:
         caller = caller.f_back
-    is_handled = error and error.__traceback__ and error.__traceback__.tb_frame is caller
+    is_handled = getattr(getattr(error, "__traceback__", None), "tb_frame", None) is caller
     return error if is_handled and level >= logging.ERROR else None
 
 
+def _keep_only_text(record: logging.LogRecord) -> None:
+    """Let a record hold no objects of a node. They would be closed later at some levels only."""
+    with suppress(Exception):  # the handler will report it
+        record.msg, record.args = record.getMessage(), ()
+    if record.exc_info:
+        record.exc_text = record.exc_text or logging.Formatter().formatException(record.exc_info)
+        record.exc_info = None
+
+
 class _LogWatch:
-    """Replaces the method that each call of a logger asks first, even if nothing is written."""
+    """Replaces the method that each call of a logger asks first, even if nothing is written, and
+    the one that writes.
+    """
 
     def start(self) -> None:
-        real = self._real = logging.Logger.isEnabledFor
+        real, call_real = self._real = logging.Logger.isEnabledFor, logging.Logger.callHandlers
+
+        def call_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
+            references = sys.getrefcount(record)
+            call_real(logger, record)
+            if RUNNING.system is not None and sys.getrefcount(record) > references:  # as by pytest
+                _keep_only_text(record)
 
         def is_enabled_for(logger: logging.Logger, level: int) -> bool:
             is_enabled, system = real(logger, level), RUNNING.system
             if system is None:
                 return is_enabled
-            if not system.is_running:  # a killed process logs nothing
+            if not system.is_running or system.refusal:  # a killed process logs nothing
                 return False
             call: Any = sys._getframe(1)
             if call.f_code is _OF_ADAPTER and not is_enabled:  # it will not call its logger
@@ -90,9 +110,10 @@ class _LogWatch:
             return is_enabled
 
         logging.Logger.isEnabledFor = is_enabled_for  # type: ignore[method-assign,assignment]
+        logging.Logger.callHandlers = call_handlers  # type: ignore[method-assign,assignment]
 
     def stop(self) -> None:
-        logging.Logger.isEnabledFor = self._real  # type: ignore[method-assign]
+        logging.Logger.isEnabledFor, logging.Logger.callHandlers = self._real  # type: ignore[method-assign]
 
 
 LOG_WATCH = _LogWatch()

@@ -6,6 +6,7 @@ time to the right. A message is drawn where it arrives, with the time that it to
 """
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from paxos_des.checks.check import Violation
 from paxos_des.errors import printable
@@ -18,7 +19,7 @@ LINES_MAX = 60
 AFTER = 2
 """Lines that follow the last one that proves a violation."""
 
-_COLUMN, _TIME, _TEXT_MAX = 11, 12, 160
+_COLUMN, _TIME, _TEXT_MAX, _FURTHER_MAX = 11, 12, 160, 8
 
 
 def diagram_of(
@@ -45,7 +46,9 @@ def draw(
         if isinstance(one, int):
             lines.append(f"{'':{_TIME}}… {one:,} left out")
         else:
-            lines.append(_line(one, nodes, violation))
+            first, further = _with_further_changes(one)
+            lines.append(_line(first, nodes, violation))
+            lines += [f"{'':{_TIME}}{'|'.ljust(_COLUMN) * len(nodes)}{text}" for text in further]
     signs = signs_of(events, wording) | ({">": "proves the violation"} if violation else {})
     lines += ["", "  ".join(f"{sign} {text}" for sign, text in signs.items())]
     return "".join(f"{printable(line.rstrip())}\n" for line in lines)
@@ -90,10 +93,23 @@ def sort_nodes(found: Iterable[NodeId]) -> list[NodeId]:
     return sorted(nodes, key=lambda name: (groups.index(group_of(name)), len(name), name))
 
 
+def _with_further_changes(event: TimelineEvent) -> tuple[TimelineEvent, list[str]]:
+    """Return an event, and the texts of further lines if it changes files."""
+    kept = int(event.peer is None)  # else the message needs the first line
+    if sum("says" in entry for entry in event.entries) <= kept:
+        return event, []
+    further = ["".join(one)[:_TEXT_MAX] for one in event.details[kept:]]
+    if (more := len(further) - _FURTHER_MAX) > 1:
+        further[_FURTHER_MAX:] = [f"… and {more:,} more"]
+    return replace(event, details=event.details[:kept]), further
+
+
 def _line(event: TimelineEvent, nodes: Sequence[NodeId], violation: Violation | None) -> str:
     text = event.text
     if event.peer == event.node:  # there is no arrow for its type
         text = f"{event.label} to itself: {text}".removesuffix(": ")
+    elif " " in event.label and len(event.label) > _COLUMN - 4:  # the arrow has only its start
+        text = f"{event.label}: {text}".removesuffix(": ")
     if len(text) > _TEXT_MAX:
         text = f"{text[:_TEXT_MAX]}…"
     sign = " "

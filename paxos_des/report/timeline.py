@@ -23,6 +23,7 @@ from paxos_des.sim.describe import describe_fault, describe_message, format_dura
 from paxos_des.sim.events import OUTSIDE_CORE, STEP
 from paxos_des.sim.link_words import describe_links
 from paxos_des.simulation.narrator import describe_action
+from paxos_des.simulation.result import RunTrace
 
 SENDS = ("send", "duplicate")
 _FAULTS = {
@@ -179,7 +180,7 @@ def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
     `deliver` and `drop` have three more fields here: `peer`, the sender; `message`; and `sent_us`.
     On a link with a bandwidth, they also have `size` and `wire_us`.
     """
-    entries = list(entries)
+    entries = list(entries._for_reports() if isinstance(entries, RunTrace) else entries)
     exceptions = {(one["message_id"], one["node"]) for one in entries if "message_id" in one}
     sent: dict[int, Entry] = {}
     due: list[tuple[int, int, NodeId]] = []  # the time, the number of the message, and the receiver

@@ -33,7 +33,11 @@ class Wording:
     def fields(self, message: object) -> str:
         """Return what a message says."""
         items = message.items() if isinstance(message, dict) else ()
-        return ", ".join(f"{name} {describe_data(one)}" for name, one in items if name != "type")
+        return ", ".join(
+            f"{name} {describe_data(one)}" if name else describe_data(one)
+            for name, one in items
+            if name != "type"
+        )
 
     def field(self, name: str, value: object) -> str:
         return format_value(value) if command_of(value) else describe_data(value)
@@ -51,6 +55,8 @@ class Wording:
 
     def effect(self, entry: Entry) -> tuple[str, Text]:
         """Return the letter for what a node did, which may be empty, and the words."""
+        if "says" in entry:  # see `Readable`
+            return "", (describe_data(entry["says"]),)
         item = truncate(stored_item({key: entry[key] for key in ("item", "key") if key in entry}))
         if entry.get("deleted"):
             return "", (f"deletes {item}",)

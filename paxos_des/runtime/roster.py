@@ -45,6 +45,8 @@ class Roster:
         self.copied_types: set[type] = set()
         # Called with a node, and with the name of what it stores.
         self.on_write: Callable[[NodeId, str], object] | None = None
+        # Called with a `Program`, the place of a change in its log of files, and its words.
+        self.on_file_change: list[Callable[[NodeId, int, str], object]] = []
         # Called before a node sends, writes, sets a timer or reports something.
         self.on_action: Callable[[], object] | None = None
         # To whom each node has a link, if that has to be checked before it sends.

@@ -4,6 +4,7 @@
 a crash that waits for a write happens, and whether a fault or a timer lasts as long as it should.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -43,6 +44,7 @@ from paxos_des.sim.link_words import describe_links, join_names
 from paxos_des.sim.storage import RESTART_US, LostWrite
 from paxos_des.sim.trace import observe_all_data
 from paxos_des.simulation.fault_steps import FaultSteps
+from paxos_des.simulation.readable import Readable
 
 _LINKS_MAX = 200
 """Characters in which a sentence lists the links of a partition."""
@@ -128,6 +130,8 @@ class Narrator:
         self._timed: set[NodeId] = set()
         self._fired: set[tuple[NodeId, str, int]] = set()
         self._steps: FaultSteps | None = None
+        self._readable: Readable | None = None
+        self._file_changes: dict[ChoiceKey, str | None] = {}  # with which an fsync begins
 
     def watch(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -144,6 +148,8 @@ class Narrator:
             injector.on_apply = lambda fault: self._on_apply(fault, injector, trace.events)
         if cluster.choices.injected_faults:
             self._steps = FaultSteps(cluster)
+        if cluster.protocol.has_programs:
+            self._readable = Readable(cluster)
         for kind in (*STOPS, *CONTINUES, RecoverEvent, NemesisEvent):
             trace.observe(kind, self._on_fault)
         trace.observe(PrimaryEvent, self._on_primary)
@@ -198,6 +204,14 @@ class Narrator:
         yield f"at {format_duration(at_us)}, fail {who}{result}"
 
     def describe(self, override: Choice) -> str:
+        key, sentence = override.key, self._describe(override)
+        if change := self._file_changes.get(key):
+            sentence = re.sub(r"(fsync of )?files\[\d+\]", lambda _: f"change ({change})", sentence)
+        if self._readable is None:
+            return sentence
+        return self._readable.reword(sentence, key, self._sent.get(key))
+
+    def _describe(self, override: Choice) -> str:
         key, answer = override.key, override.answer
         if key.kind in ("nemesis", "fault"):
             return self._injection(override)
@@ -229,6 +243,9 @@ class Narrator:
     # What the run does.
 
     def _on_used(self, key: ChoiceKey, now_us: int) -> None:
+        if self._readable is not None and key.what.startswith('{"append"'):
+            place = msgspec.json.decode(key.what)["append"].get("key")
+            self._file_changes[key] = self._readable.change_at(key.place[0], place)
         if len(key.place) > 1:
             self._sending.append(key)
         elif key.kind == "timer":

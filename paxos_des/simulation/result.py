@@ -20,6 +20,7 @@ from paxos_des.scenario.user_code import hashes_of_classes
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, PrimaryEvent
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, Trace, TraceHeader
+from paxos_des.simulation.readable import Readable
 from paxos_des.support.first_release import entry_reader
 
 _entry_of = msgspec.json.Decoder(dict[str, Any]).decode
@@ -47,9 +48,9 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
 class RunTrace:
     """A trace: a sequence of entries, which are dicts. It can be saved to a file."""
 
-    def __init__(self, header: TraceHeader, trace: Trace) -> None:
+    def __init__(self, header: TraceHeader, trace: Trace, readable: Readable | None = None) -> None:
         self.header = header
-        self._trace = trace
+        self._trace, self._readable = trace, readable
 
     @cached_property
     def _lines(self) -> tuple[bytes, ...]:
@@ -63,6 +64,10 @@ class RunTrace:
 
     def __iter__(self) -> Iterator[dict[str, Any]]:
         return map(entry_reader(_entry_of), self._trace.lines())
+
+    def _for_reports(self) -> Iterator[dict[str, Any]]:
+        """Yield the entries, with the packets and files of a `Program` as people read them."""
+        return iter(self) if self._readable is None else self._readable.entries(self)
 
     def save(self, path: str | Path) -> None:
         """Write the header and the entries to a file, as JSON Lines."""

@@ -37,6 +37,7 @@ from paxos_des.sim.events import (
 )
 from paxos_des.sim.trace import VERSION_WITH_LOGS, Recording, Trace
 from paxos_des.simulation.narrator import Words, narrate
+from paxos_des.simulation.readable import Readable
 from paxos_des.simulation.result import (
     ClientRecord,
     HistoryRecorder,
@@ -143,6 +144,7 @@ class _Finished(NamedTuple):
     histories: dict[str, LeaderHistory]
     faults: int  # see `_FaultChecksum`
     no_contact: str | None
+    readable: Readable | None
 
 
 class _FaultChecksum:
@@ -222,7 +224,7 @@ class Run:
         self.checks = checks
         self.extend = extend
         done = self._simulate(record, observe=observe, is_first=True)
-        cluster, suite, choices, collector, self.leader_histories, self._faults, _ = done
+        cluster, suite, choices, collector, self.leader_histories, self._faults, *_ = done
         roster = cluster.roster
         self.logs: Logs = logs_of(roster.learned, roster.names) if roster.has_logs else {}
         self.digest = cluster.trace.digest()
@@ -241,7 +243,7 @@ class Run:
         self.nemesis: NemesisRecord | None = nemesis_record(cluster)
         self._violations = suite.violations if self.verdict == "violated" else ()
         if record == "trace":
-            self.__dict__["trace"] = self._trace_of(cluster)
+            self.__dict__["trace"] = self._trace_of(done)
 
     def __repr__(self) -> str:
         """Return code that repeats the run. Comments say what the overrides of its schedule do."""
@@ -284,13 +286,13 @@ class Run:
         again = self._repeat("trace")
         if self._violations:
             self._violations = again.suite.violations  # with all their evidence
-        return self._trace_of(again.cluster)
+        return self._trace_of(again)
 
-    def _trace_of(self, cluster: Cluster) -> RunTrace:
+    def _trace_of(self, done: _Finished) -> RunTrace:
         header = header_of(self.scenario, self.seed, self.overrides, self.verdicts)
-        if cluster.roster.has_logs:
+        if done.cluster.roster.has_logs:
             header = msgspec.structs.replace(header, version=VERSION_WITH_LOGS)
-        return RunTrace(header, cluster.trace)
+        return RunTrace(header, done.cluster.trace, done.readable)
 
     @cached_property
     def client_history(self) -> tuple[ClientRecord, ...]:
@@ -409,6 +411,8 @@ class Run:
         )
         cluster, suite = simulation.cluster, simulation.suite
         collector = StatsCollector(trace, suite.votes)
+        is_shown = record == "trace" and cluster.protocol.has_programs
+        readable = Readable(cluster) if is_shown else None
         if self.extend is not None:
             faults.observe(trace)
             self.extend(cluster)
@@ -424,5 +428,6 @@ class Run:
             histories = cluster.protocol.histories(cluster)
             simulation.break_cycles()
         return _Finished(
-            cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact
-        )
+            cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,
+            readable,
+        )  # fmt: skip

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import logging
+import socket
 import traceback
 import warnings
 from contextlib import suppress
@@ -101,7 +102,7 @@ def test_the_commands_have_the_rows_also_with_jobs_and_a_journal(tmp_path):
     options = "--protocol", greeting().protocol, "--set", "transport=ordered"
     options += "--set", "nemesis=none", "--set", "horizon=1s", "--set", "params.port=8"
     assert f"no contact   {NONE}" in in_process("run", *options)[1]
-    search = "fuzz", *options, "--strategy", "random-delays", "--jobs", "2", "--out", tmp_path
+    search = "fuzz", *options, "--strategy", "random-delays", "--jobs", "2", "--out", str(tmp_path)
     for seeds in (6, 4, 8):
         _, said, errors = in_process(*search, "--seeds", f"0:{seeds}")
         assert NONE in said
@@ -188,6 +189,31 @@ def test_an_error_that_is_logged_in_an_except_clause_counts():
                 LOG.error(f"failed: {error}")  # noqa: G004, TRY400 - as libraries do
 
     assert list(simulate(scenario_of(Catcher)).logged.values()) == [1]
+
+
+def test_a_handler_that_keeps_records_does_not_keep_a_socket_open(caplog):
+    def connect():
+        link = socket.socket()
+        link.settimeout(0)
+        link.connect(("node-1", 7))
+
+    class Dropper(Program):
+        packages = ()
+
+        def main(self):
+            self.server = socket.create_server(("", 7))
+            try:
+                connect()
+            except OSError:
+                LOG.info("%s is busy", self.name, exc_info=True)
+
+    digests = set()
+    for level in (logging.ERROR, logging.INFO):
+        caplog.set_level(level)
+        digests.add(simulate(scenario_of(Dropper, nodes=2)).digest)
+    assert len(digests) == 1
+    assert "node-0 is busy" in caplog.messages[0]
+    assert "BlockingIOError" in caplog.records[0].exc_text
 
 
 @pytest.mark.lengthy

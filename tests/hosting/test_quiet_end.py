@@ -49,7 +49,8 @@ class Loud(Program):
         await anext(self.numbers)
         self.inner = stubborn()
         self.tasks = [*map(asyncio.create_task, (stubborn(), asyncio.wait_for(self.inner, None)))]
-        self.server = await asyncio.start_server(lambda reader, _: reader.read(), "0.0.0.0", 80)
+        self.accepted = []
+        self.server = await asyncio.start_server(lambda *it: self.accepted.append(it), "", 80)
         self.streams = await asyncio.open_connection(self.peers[0], 80)
         if find_spec("aiohttp"):
             import aiohttp

@@ -1,8 +1,10 @@
 """Watches the attributes of any node, and notes how each event changes them."""
 
+from collections import defaultdict
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId, group_of
 from paxos_des.node import Node
 from paxos_des.report.snapshots import ObjectCopy, snapshot_of
@@ -28,28 +30,39 @@ class AttributeRecorder(Recorder):
         super().__init__(has_all_checks=has_all_checks)
         self.differences = []
         self._last: dict[NodeId, tuple[Node, dict[str, _Attribute]]] = {}
+        self._file_changes: defaultdict[NodeId, list[str]] = defaultdict(list)  # not yet told
+
+    def watch(self, cluster: Cluster) -> None:
+        super().watch(cluster)
+        changes = self._file_changes
+        cluster.roster.on_file_change.append(lambda node, _, words: changes[node].append(words))
 
     def state_of(self, node: Node, slot: Slot | None) -> tuple[Line, ...]:
         if slot is not None or group_of(node.name) == "client":
             return super().state_of(node, slot)
         known = {name: one for name, one in vars(node).items() if name not in _OF_ANY_NODE}
         stored = {f"stored {key}": one for key, one in node.storage.items() if key not in known}
+        files: dict[str, str] = {}
+        if hasattr(node, "_files_in_words"):  # a `Program`
+            files, stored = node._files_in_words(), {}
         life, old = self._last.get(node.name, (None, {}))
         none = _Attribute()
         new = {
             name: _read(value, old.get(name, none))
-            for name, value in (known | stored).items()
+            for name, value in (known | stored | files).items()
             if not name.startswith("_")
         }
         self._last[node.name] = node, new
+        file_changes = self._file_changes.pop(node.name, [])
         if life is not None:
             texts = [
                 text
                 for name in old | new
+                if life is not node or not name.startswith("/")
                 for text in describe_change(
                     name, old.get(name, none).value, new.get(name, none).value
                 )
-            ]
+            ] + file_changes
             if texts or life is not node:
                 self.differences.append(
                     AttributeChange(self._since, node.name, texts, life is not node)

@@ -71,7 +71,9 @@ def _outputs(entries: Iterable[Entry], row_of: Callable[[int], int]) -> dict[int
 def _cause(row: TimelineEvent, entries: Sequence[Entry]) -> str:
     if row.entries[0]["event"] == "durable":
         stored = ("".join(one) for one in row.details[:LINES_MAX])
-        return f"{row.node}, when its write is durable: {'; '.join(stored)}"
+        is_file = "says" in row.entries[0]  # that is durable only after an fsync
+        when = "its files are changed" if is_file else "its write is durable"
+        return f"{row.node}, when {when}: {'; '.join(stored)}"
     if row.peer is None:
         return f"{row.node}: {''.join(row.details[0])}"
     is_copy = entries[row.entries[0]["message_id"]]["event"] == "duplicate"
@@ -82,7 +84,8 @@ def _cause(row: TimelineEvent, entries: Sequence[Entry]) -> str:
 
 
 def _message(message: object, row: TimelineEvent) -> str:
-    return f"{message_type(message)}({row.wording.fields(message)})"
+    kind, fields = message_type(message), row.wording.fields(message)
+    return f"{kind} ({fields})".removesuffix(" ()") if " " in kind else f"{kind}({fields})"
 
 
 def _output(entry: Entry, row: TimelineEvent) -> str:

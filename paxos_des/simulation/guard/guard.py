@@ -179,7 +179,7 @@ def raise_if_signalled() -> None:
 
 
 def _label() -> str | None:
-    if (system := running_library()) is not None and not system.is_running:
+    if (system := running_library()) is not None and (system.refusal or not system.is_running):
         return None  # it cleans up after its end
     guard = None if IN_SIGNAL_HANDLER.get() else _active.get(get_ident())
     if guard is None or not (node := active_node(env := guard._cluster.env)):
