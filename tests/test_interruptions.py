@@ -437,3 +437,22 @@ def test_a_timeout_is_not_taken_for_a_missing_file(arm):
     arm(TimeoutError())
     with pytest.raises(TimeoutError):
         hash_of(Slow(__file__))
+
+
+def test_an_interrupted_run_leaves_no_process_to_the_garbage_collector():
+    loops = []
+
+    def interrupt(_):
+        loops.extend(
+            one
+            for one in gc.get_objects()
+            if type(one).__name__ == "generator" and one.__name__ == "_run_loop" and one.gi_frame
+        )
+        raise KeyboardInterrupt
+
+    gc.collect()
+    scenario = Scenario(protocol="multi-paxos")
+    with pytest.raises(KeyboardInterrupt):
+        simulate(scenario, extend=lambda cluster: cluster.env.call_at(9, interrupt, 0))
+    assert loops
+    assert not any(one.gi_frame for one in loops)

@@ -425,6 +425,9 @@ class Run:
                 if suite.gap is None:  # it is that of another run, which `extend` has started
                     raise
                 simulation.finish()
+            except BaseException:
+                simulation.close_processes()
+                raise
             histories = cluster.protocol.histories(cluster)
             simulation.break_cycles()
         return _Finished(

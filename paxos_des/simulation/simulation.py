@@ -1,7 +1,7 @@
 """A cluster under its checks. Every kind of run is a `Simulation`."""
 
 from collections.abc import Collection
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 
 from paxos_des.checks.check import NoErrors
@@ -157,6 +157,14 @@ class Simulation:
                 with self.guarded():
                     machine.handle(partial(roster.check_invariants, machine, left_out, AT_END))
                 return
+
+    def close_processes(self) -> None:
+        """End the processes of the built-in protocol after an exception. Python ignores the
+        exception of a signal handler while the garbage collector ends them, as in a later run.
+        """
+        for machine in self.cluster.machines.values() if self._guard is None else ():
+            with suppress(Exception):  # it may have been interrupted at any line
+                machine.processes.close()
 
     def break_cycles(self) -> None:
         """Free the nodes. The trace and the verdicts remain."""
