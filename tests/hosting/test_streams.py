@@ -200,6 +200,15 @@ def test_sends_that_wait_for_a_paused_node_are_joined():
     assert failing(pair(Bytes), 10) is None
 
 
+def test_data_is_not_held_for_a_send_that_a_slow_node_handles_later():
+    class Prompt(OneRead):
+        async def serve(self, reader, _):
+            assert await reader.read(99) == "één\n".encode()
+
+    slow = {"at": "0ms", "slow": "node-0", "amount": "30ms"}
+    assert failing(pair(Prompt, delay="5ms", faults=[slow]), 8) is None
+
+
 @pytest.mark.parametrize("value", [1, "yes", ()])
 def test_another_value_of_splits_sends_is_refused(value):
     with pytest.raises(ScenarioError, match=r"Lines\.splits_sends: expected True, False or None"):
