@@ -28,7 +28,7 @@ from paxos_des.hosting.sockets import (
     SocketTable,
 )
 
-_RealSocket = socket.socket
+_RealSocket, _real_create_server = socket.socket, socket.create_server
 _PEEK, _DONTWAIT, _NOSIGNAL, _MORE, _NONBLOCK, _CLOEXEC = (
     int(getattr(socket, name, 0))
     for name in (
@@ -46,6 +46,17 @@ _FLAGS = (
     (socket.IPPROTO_TCP, socket.TCP_NODELAY),
 )
 _DEFAULTS = dict.fromkeys(_FLAGS, 0) | dict.fromkeys(_BUFFERS, _BUFFER_BYTES) | {LINGER: bytes(8)}
+
+
+def no_ipv6() -> OSError:
+    return gap_unless_caught(os_error(errno.EAFNOSUPPORT), "IPv6")
+
+
+def create_server(address: Any, **options: Any) -> Any:
+    """Stand for `socket.create_server`, whose error for a dual stack would not tell its cause."""
+    if options.get("family") == socket.AF_INET6:
+        raise no_ipv6()
+    return _real_create_server(address, **options)
 
 
 class _Descriptor:
@@ -152,7 +163,7 @@ class Socket(_RealSocket, ABC):
         table, flags = running_system().sockets, 0 if type == -1 else int(type)
         kind = TCP if type == -1 else flags & ~(_NONBLOCK | _CLOEXEC)
         if family == socket.AF_INET6:
-            raise gap_unless_caught(os_error(errno.EAFNOSUPPORT), "IPv6")
+            raise no_ipv6()
         if family not in (-1, socket.AF_INET) or kind not in _PROTOCOLS:
             gap("a socket other than TCP or UDP over IPv4")
         if fileno is None:

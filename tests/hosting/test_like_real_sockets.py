@@ -281,6 +281,10 @@ def wraps_the_error(_):
         raise RuntimeError from error
 
 
+async def serves_ipv6(_):
+    await asyncio.start_server(print, "::1", 0)
+
+
 def needs_ipv6_later(node):
     node.tolerated = (OSError,)
     asyncio.get_running_loop().call_soon(needs_ipv6)
@@ -292,6 +296,11 @@ def needs_ipv6_later(node):
         (needs_ipv6, "IPv6"),
         (wraps_the_error, "IPv6"),
         (needs_ipv6_later, "IPv6"),
+        (serves_ipv6, "IPv6"),
+        (
+            lambda _: socket.create_server(("", 0), family=socket.AF_INET6, dualstack_ipv6=True),
+            "IPv6",
+        ),
         (lambda _: socket.socketpair(), "socket.socketpair"),
         (lambda _: socket.socket().recvmsg(1), "socket.recvmsg"),
         (lambda _: socket.socket(fileno=0), "the file descriptor 0"),
