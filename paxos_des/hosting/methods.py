@@ -22,6 +22,7 @@ from weakref import WeakKeyDictionary
 from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of
 from paxos_des.hosting.gaps import RUNNING, running_system
 from paxos_des.hosting.real_objects import C_FUNCTION
+from paxos_des.hosting.real_sets import prepare_shared_modules
 
 _TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 _OF_GENERATORS = ("random", "getrandbits", "gauss", "seed", "getstate", "setstate")
@@ -110,16 +111,22 @@ def _of_own_generator(shared: Random, is_fixed: bool, name: str, /, *values: Any
     return getattr(Random, name)(shared, *values, **by)
 
 
+def _imports() -> tuple[int, object]:
+    """Return what changes if a module is imported, also if another was removed."""
+    return len(sys.modules), list(sys.modules.values())[-1]
+
+
 class _Methods:
     def __init__(self) -> None:
         self._undo = ExitStack()
-        self._modules = 0  # the size of `sys.modules` after the last run
-        self._seen: set[str] = set()
+        self._modules: object = None  # `_imports` after the last run
+        self._seen: dict[str, object] = {}  # the modules that were searched for generators
         self._stored: list[tuple[Alias, Any]] = []
         self._generators: WeakKeyDictionary[Random, bool] = WeakKeyDictionary()
 
     def replace(self) -> None:
-        if len(sys.modules) != self._modules:
+        is_changed = _imports() != self._modules
+        if is_changed:
             self._stored = _stored_clocks()
         for name, (kind, method) in (_CLOCKS | {"seed": (Random, _seed)}).items():
             self._undo.callback(_set_in_class, kind, name, vars(kind)[name])
@@ -128,7 +135,9 @@ class _Methods:
             if alias.read() is real:
                 alias.write(method := getattr(real.__self__, real.__name__))
                 self._undo.callback(self._put_back, alias, method, real)
-        self._find_generators()
+        prepare_shared_modules(self._undo)
+        if is_changed or len(self._seen) != len(sys.modules):
+            self._find_generators()
         for generator, is_fixed in self._generators.items():
             for name in _OF_GENERATORS:
                 vars(generator)[name] = partial(_of_own_generator, generator, is_fixed, name)
@@ -136,7 +145,7 @@ class _Methods:
 
     def restore(self) -> None:
         self._undo.close()
-        self._modules = len(sys.modules)  # what was imported meanwhile has stored replacements
+        self._modules = _imports()  # what was imported meanwhile has stored replacements
 
     @staticmethod
     def _put_back(alias: Alias, method: object, real: object) -> None:
@@ -144,15 +153,14 @@ class _Methods:
             alias.write(real)
 
     def _find_generators(self) -> None:
-        if len(self._seen) != len(sys.modules):
-            seen, self._seen = self._seen, set(sys.modules)
-            for name in self._seen - seen:
-                package = name.partition(".")[0]
-                if package != "paxos_des" and package not in sys.stdlib_module_names:
-                    names = attributes_of(sys.modules.get(name))
-                    for generator in _generators_in(names):
-                        is_fixed = self._generators.get(generator) or _has_fixed_seed(names)
-                        self._generators[generator] = is_fixed
+        seen, self._seen = self._seen, dict(sys.modules)
+        for name, module in self._seen.items():
+            package = name.partition(".")[0]
+            is_foreign = package != "paxos_des" and package not in sys.stdlib_module_names
+            if is_foreign and seen.get(name) is not module:
+                for generator in _generators_in(names := attributes_of(module)):
+                    is_fixed = self._generators.get(generator) or _has_fixed_seed(names)
+                    self._generators[generator] = is_fixed
 
 
 METHODS = _Methods()

@@ -134,10 +134,10 @@ def _copy_of_container(value: Any, where: str) -> Any:
     kind: Any = type(value)
     if kind is deque:
         return deque(copy_of(list(value), where), value.maxlen)
-    base: Any = next(
+    base: Any = getattr(kind, "COPY_BASE", None) or next(
         (one for one in (OrderedDict, dict, list, set) if isinstance(value, one)), None
     )
-    if base is None or any(vars(one).get("__slots__") for one in kind.__mro__):
+    if base is None or any(vars(one).get("__slots__") for one in kind.__mro__ if one is not base):
         message = f"{where}: expected {_ALLOWED}, got {short_repr(value)}"
         raise TypeError(message)
     copied = base.__new__(kind)

@@ -128,6 +128,7 @@ def _is_excused(stack: Sequence[FrameType]) -> bool:
         return True
     return any(
         package_of(frame) in ("bdb", "importlib")
+        or (package_of(frame), frame.f_code.co_name) == ("paxos_des", "_code_of")  # a hosted import
         or getattr(frame.f_trace, "__module__", "") == "bdb"
         for frame in stack
     )

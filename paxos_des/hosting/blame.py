@@ -1,0 +1,76 @@
+"""Recognises exceptions that a library would not have raised in plain Python."""
+
+import dis
+import gc
+from collections.abc import Container
+from itertools import pairwise
+from traceback import walk_tb
+from types import FrameType, FunctionType, ModuleType
+
+from paxos_des.errors import NotSimulatedError
+from paxos_des.hosting.gaps import causes_of, first_foreign
+from paxos_des.hosting.module_copies import ModuleCopies
+from paxos_des.hosting.rewriting import is_rewritten
+from paxos_des.hosting.stable_set import StableSet
+from paxos_des.node import Node
+
+_DEPTH = 3
+"""A set counts as used by a call if so many references lead to it from the local variables."""
+
+
+def _has_stable_set(frame: FrameType) -> bool:
+    values = list(frame.f_locals.values())
+    for _ in range(_DEPTH):
+        if any(type(one) is StableSet for one in values):
+            return True
+        skipped = type, ModuleType, FunctionType
+        values = gc.get_referents(*(one for one in values if not issubclass(type(one), skipped)))
+    return any(type(one) is StableSet for one in values)
+
+
+def _needs_real_set(frame: FrameType) -> bool:
+    """Whether code that was not rewritten has `is set`, and a set for which that is false."""
+    if "set" not in frame.f_code.co_names or is_rewritten(frame):
+        return False
+    steps = pairwise(dis.get_instructions(frame.f_code))
+    has_test = any(one.argval == "set" and then.opname == "IS_OP" for one, then in steps)
+    return has_test and _has_stable_set(frame)
+
+
+def _missing_module(error: BaseException, left_out: list[str]) -> str | None:
+    """Return the compiled module that was left out, if an error is about a name that it gives."""
+    if isinstance(error, AttributeError) and isinstance(error.obj, ModuleType):
+        module = error.obj.__name__
+    elif isinstance(error, ImportError):
+        module = error.name or ""
+    else:
+        return None
+    return next((name for name in left_out if f"{name}.".startswith(f"{module}.")), None)
+
+
+def _cause_of(error: BaseException, modules: ModuleCopies, adapters: Container[str]) -> str | None:
+    if name := _missing_module(error, modules.left_out):
+        return f"a copy of the compiled module {name} (without it: {error})"
+    frames = [frame for frame, _ in walk_tb(error.__traceback__)]
+    for frame in frames[-1:]:
+        name, file = (frame.f_globals.get(key, "") for key in ("__name__", "__file__"))
+        is_original = file == frame.f_code.co_filename and not is_rewritten(frame)
+        if is_original and modules.hosts(name) and name not in adapters:
+            advice = "add the module that imports it to packages"
+            return f"a copy of {name} that all nodes share ({advice})"
+    is_named = any(StableSet.__module__ in one for one in error.args if isinstance(one, str))
+    if is_named or any(map(_needs_real_set, frames)):
+        return "a set of a hosted package where only the exact class `set` will do"
+    return None
+
+
+def gap_of_hosting(
+    error: BaseException, program: Node, modules: ModuleCopies
+) -> NotSimulatedError | None:
+    """Return what ends the run without a verdict, if the error is no bug of the library."""
+    adapters = {base.__module__ for base in type(program).__mro__}
+    for one in causes_of(error):
+        if what := _cause_of(one, modules, adapters):
+            _, where = first_foreign(reversed([*walk_tb(one.__traceback__)]))
+            return NotSimulatedError(f"{program.name} uses {what}, which is not simulated{where}")
+    return None
