@@ -3,7 +3,7 @@
 import dis
 import gc
 from collections.abc import Container
-from itertools import pairwise
+from itertools import chain, pairwise
 from traceback import walk_tb
 from types import FrameType, FunctionType, ModuleType
 
@@ -58,7 +58,9 @@ def _cause_of(error: BaseException, modules: ModuleCopies, adapters: Container[s
         if is_original and modules.hosts(name) and name not in adapters:
             advice = "add the module that imports it to packages"
             return f"a copy of {name} that all nodes share ({advice})"
-    is_named = any(StableSet.__module__ in one for one in error.args if isinstance(one, str))
+    asked = [frame.f_locals.values() for frame in frames if frame.f_code.co_name == "find_class"]
+    texts = (one for one in chain(error.args, *asked) if isinstance(one, str))
+    is_named = any(StableSet.__module__ in text for text in texts)
     if is_named or any(map(_needs_real_set, frames)):
         return "a set of a hosted package where only the exact class `set` will do"
     return None

@@ -116,6 +116,18 @@ def test_shared_code_that_needs_the_exact_class_gives_no_verdict(host):
         host("from shared import size\ndef main(): size({'items': {1}})", EXACT)
 
 
+def test_an_unpickler_that_shared_code_defines_in_a_node_gives_no_verdict(host):
+    shared = """
+        import io, pickle
+        def clone(value):
+            class Plain(pickle.Unpickler):
+                def find_class(self, module, name): raise pickle.UnpicklingError("forbidden")
+            return Plain(io.BytesIO(pickle.dumps(value))).load()
+    """
+    with pytest.raises(NotSimulatedError, match=r"exact class `set`.*line 5, in find_class"):
+        host("from shared import clone\ndef main(): clone({1})", shared)
+
+
 def test_the_same_error_for_a_list_is_a_violation(host):
     with pytest.raises(AssertionError, match="not a set"):
         host("from shared import size\ndef main(): size({'items': [1]})", EXACT)
