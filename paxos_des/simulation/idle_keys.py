@@ -84,12 +84,10 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         why = "it needs a Program, and the fault power-loss"
         yield Doubt("disk_faults.lost_names", why, it.may_lose_power_of_files)
     yield from _doubts_about_nodes_needed(it)
+    yield from _doubts_about_splits_sends(it)
     for kind in it.definition.classes:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
             yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
-        if hasattr(kind, "_hosted_packages") and type(getattr(kind, "splits_sends", None)) is bool:
-            why = "it sent no data to another node over TCP"
-            yield Doubt(f"{kind.__name__}.splits_sends", why, partial(_has_used_tcp, kind))
     yield from _doubts_about_eventually(it) if it.definition.eventually else ()
     if not it.definition.kinds and it.definition.conversion in ("added", "needed"):
         why = "a function makes the node (give the protocol its class instead)"
@@ -114,6 +112,13 @@ def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
         elif declaration_of(kind) is not None and declared_count(kind, sizes[kind]) is None:
             why = f"it is neither 'all' nor a number up to {sizes[kind]}, so a majority is needed"
             yield Doubt(subject, why, rest=" on faults")
+
+
+def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
+    for kind in it.definition.classes:
+        if hasattr(kind, "_hosted_packages") and type(getattr(kind, "splits_sends", None)) is bool:
+            why = "it sent no data to another node over TCP"
+            yield Doubt(f"{kind.__name__}.splits_sends", why, partial(_has_used_tcp, kind))
 
 
 def _doubts_about_eventually(it: Scenario) -> Iterator[Doubt]:
