@@ -24,6 +24,7 @@ _CALLS_ITS_ARGUMENT = re.compile(
 )
 """Functions, keywords and attributes that take a class in order to call it."""
 _DECORATORS = {"__del__": "__finalizer__", "find_class": "__knowing_sets__"}
+_OF_CLASSES = ("__module__", "__qualname__", "__mro__", "__bases__")
 _FIELD = type(msgspec.field())
 
 
@@ -111,8 +112,8 @@ def _stores_set(nodes: list[ast.AST]) -> bool:
             values.append(node.value)
         elif isinstance(node, ast.arguments):
             values += node.defaults + node.kw_defaults
-        elif isinstance(node, ast.Call) and _last_name(node.func) not in _OTHER_BUILTINS:
-            values += node.args
+        elif isinstance(node, ast.Call) and (name := _last_name(node.func)) not in _OTHER_BUILTINS:
+            values += node.args[1:] if _CALLS_ITS_ARGUMENT.fullmatch(name) else node.args
     return any(isinstance(value, ast.Name) and value.id == "set" for value in values)
 
 
@@ -171,7 +172,10 @@ class _Rewriter(ast.NodeTransformer):
         is_read = isinstance(node.ctx, ast.Load) and hasattr(set, node.attr)
         if is_read and isinstance(node.value, ast.Name) and node.value.id == "set":
             return _call("__member__", node, node.value, ast.Constant(node.attr))
-        return self.generic_visit(node)
+        self.generic_visit(node)
+        if node.attr in _OF_CLASSES:
+            node.value = _call("__to_compare__", node.value)
+        return node
 
     def visit_Compare(self, node: ast.Compare) -> ast.AST:
         self.generic_visit(node)

@@ -82,6 +82,18 @@ def test_a_shared_generator_with_a_fixed_seed_starts_anew_in_each_node(write):
     assert found == [random.Random(7).random()] * 2  # noqa: S311
 
 
+@pytest.mark.lengthy
+def test_compiled_code_gets_simulated_clocks_if_a_node_imports_their_module(write):
+    write(
+        "import datetime, pydantic, time\n"
+        "class Entry(pydantic.BaseModel):\n"
+        "    seconds: float = pydantic.Field(default_factory=time.time)\n"
+        "    at: datetime.datetime = pydantic.Field(default_factory=datetime.datetime.now)"
+    )
+    [entry] = results_of(lambda _: import_module("dependency").Entry())
+    assert (entry.seconds, entry.at.year) == (1_700_000_000, 2023)
+
+
 def test_a_run_leaves_classes_and_stored_functions_as_they_were(write):
     def state():
         classes = map(vars, (dt.datetime, dt.date, random.Random, module.Entry, module.OWN))
@@ -133,13 +145,15 @@ def test_aiohttp_has_the_simulated_clock(monkeypatch, kind):
                 await asyncio.sleep(1.5)
                 found.extend([first == second, first != await self.port_at("node-0")])
                 found.append(await self.echo_at("node-0"))
+                _, *ports = await asyncio.gather(*[self.port_at("node-2") for _ in range(12)])
+                found.append(ports == sorted(ports))  # they have waited for the lookup of the first
                 start = self.now
                 with pytest.raises(TimeoutError):
                     await self.port_at("node-0", wait=9)
                 found.append(round(self.now - start))
 
-    assert simulate(scenario_of(Client, nodes=2)).first_violation is None
-    assert found == [True, True, True, 2]
+    assert simulate(scenario_of(Client, nodes=3, horizon="8s")).first_violation is None
+    assert found == [True, True, True, True, 2]
 
 
 @pytest.mark.parametrize("kind", ["Shared", "Listed"])

@@ -54,7 +54,7 @@ def names_of_classes():
 
 
 def modules_of_classes():
-    return [(one.__module__, one.__qualname__) for one in (*KINDS, sched.scheduler)]
+    return [(one.__module__, one.__qualname__) for one in (*KINDS, sched.scheduler, type({1}))]
 
 
 def identity_of_classes():
@@ -234,6 +234,14 @@ def struct():
     view.members.add("a"), view.renamed.add(1), view.made.add(2)
     data = msgspec.json.encode([view, View(MOMENT)])
     return data, repr(msgspec.json.decode(data, type=list[View])), msgspec.convert([1], set)
+
+
+def conversions():
+    loose = pydantic.TypeAdapter(typing.Any), pydantic.TypeAdapter(list[int] | set[int])
+    return [
+        *(msgspec.to_builtins({1}), msgspec.msgpack.encode({1}), msgspec.convert({1}, list[int])),
+        *((one.dump_json({1}), one.dump_python({1}), one.validate_python({1})) for one in loose),
+    ]
 
 
 def model():
