@@ -190,6 +190,8 @@ class MappedFile(mmap.mmap):
         """Compare a large file only now and then. Nothing can depend on a change that is missed
         here: reads of the file and the end of a life compare too.
         """
+        if len(self) <= _COMPARED_BYTES and self._inode.content.startswith(self):
+            return
         self._allowance += _COMPARED_BYTES
         is_shared = sum(one._inode is self._inode for one in self._files.maps) > 1
         if self._allowance >= len(self) or is_shared:

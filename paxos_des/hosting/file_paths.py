@@ -48,6 +48,8 @@ class Paths:
 
     def place(self, path: Any, start: Inode) -> Place:
         given = os.fspath(path)
+        if isinstance(given, str) and given in start.entries:
+            return Place(start, given, given, has_slash=False)
         text = os.fsdecode(given)
         if "\0" in text:
             message = "embedded null byte"
