@@ -80,9 +80,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
-    if "disk_faults" in asked.keys and it.disk_faults.lost_names:
-        why = "it needs a Program, and the fault power-loss"
-        yield Doubt("disk_faults.lost_names", why, it.may_lose_power_of_files)
+    yield from _doubts_about_files(it, asked)
     yield from _doubts_about_nodes_needed(it)
     yield from _doubts_about_splits_sends(it)
     for kind in it.definition.classes:
@@ -119,6 +117,12 @@ def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
         if hasattr(kind, "_hosted_packages") and type(getattr(kind, "splits_sends", None)) is bool:
             why = "it sent no data to another node over TCP"
             yield Doubt(f"{kind.__name__}.splits_sends", why, partial(_has_used_tcp, kind))
+
+
+def _doubts_about_files(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    if "disk_faults" in asked.keys and it.disk_faults.lost_names:
+        why = "it needs a Program, and the fault power-loss"
+        yield Doubt("disk_faults.lost_names", why, it.may_lose_power_of_files)
 
 
 def _doubts_about_eventually(it: Scenario) -> Iterator[Doubt]:

@@ -96,8 +96,9 @@ def write_through(_):
     os.write(os.open("log", os.O_WRONLY | os.O_SYNC), b"new")
 
 
+@pytest.mark.parametrize("end", [LOSS, {"at": "3s", "crash": "node-0", "duration": "1ms"}])
 @pytest.mark.parametrize("sync", [os.fsync, flush_map, write_through])
-def test_a_failed_fsync_tells_each_open_file_once_and_never_writes_the_data(sync):
+def test_a_failed_fsync_tells_each_open_file_once_and_never_writes_the_data(sync, end):
     async def main(node):
         if node.now:
             return Path("log").read_bytes()
@@ -111,7 +112,7 @@ def test_a_failed_fsync_tells_each_open_file_once_and_never_writes_the_data(sync
         found += [outcome(os.fsync, number) for number in (later, other, other)]
         return [*found, Path("log").read_bytes()]
 
-    found = results_of(main, faults=[FAILS, LOSS], disk_faults={"torn": 1})
+    found = results_of(main, faults=[FAILS, end], disk_faults={"torn": 1})
     assert found == [[EIO, None, EIO, None, b"new"], b"old"]
 
 
