@@ -28,7 +28,8 @@ from paxos_des.hosting.sockets import (
     SocketTable,
 )
 
-_RealSocket, _real_create_server = socket.socket, socket.create_server
+_RealSocket = socket.socket
+_real_create_server = socket.create_server
 _PEEK, _DONTWAIT, _NOSIGNAL, _MORE, _NONBLOCK, _CLOEXEC = (
     int(getattr(socket, name, 0))
     for name in (
