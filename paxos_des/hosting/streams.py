@@ -10,7 +10,6 @@ from collections.abc import Hashable, Iterator, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.hosting.packets import Description, Packet, message_for, packet_of
 from paxos_des.sim.describe import describe_between
 from paxos_des.sim.ordered_network import Leftovers
@@ -22,14 +21,6 @@ if TYPE_CHECKING:
 EDGE_BYTES = 8
 """Lengths and delimiters are at the ends of a send, which a cut at a random place seldom hits."""
 NORMAL_END_PROBABILITY = 0.5
-
-
-def require_valid_splits(kind: type) -> None:
-    """Refuse a wrong `splits_sends`. A method of that name is the adapter's own."""
-    splits = getattr(kind, "splits_sends", None)
-    if not (splits is None or isinstance(splits, bool) or hasattr(splits, "__get__")):
-        where = f"{kind.__name__}.splits_sends"
-        raise ScenarioError(mismatch(where, "True, False or None", short_repr(splits)))
 
 
 class Streams:

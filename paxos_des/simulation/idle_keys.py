@@ -7,6 +7,7 @@ from itertools import permutations
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.errors import short_repr
 from paxos_des.names import NodeId
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.protocol.definition import KeyNeed
@@ -113,10 +114,13 @@ def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
 
 
 def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
-    for kind in it.definition.classes:
-        if hasattr(kind, "_hosted_packages") and type(getattr(kind, "splits_sends", None)) is bool:
+    for kind in (one for one in it.definition.classes if hasattr(one, "_hosted_packages")):
+        subject, value = f"{kind.__name__}.splits_sends", getattr(kind, "splits_sends", None)
+        if type(value) is bool:
             why = "it sent no data to another node over TCP"
-            yield Doubt(f"{kind.__name__}.splits_sends", why, partial(_has_used_tcp, kind))
+            yield Doubt(subject, why, partial(_has_used_tcp, kind))
+        elif value is not None and not hasattr(value, "__get__"):  # a method is the adapter's own
+            yield Doubt(subject, f"it needs True, False or None, not {short_repr(value)}")
 
 
 def _doubts_about_files(it: Scenario, asked: Asked) -> Iterator[Doubt]:

@@ -38,9 +38,6 @@ class FakeDisk:
         self._stage.note("corrupt", self._name, back)
         return back <= 3
 
-    def fail_next(self) -> None:
-        self._stage.note("fail_next", self._name)
-
     def misdirect_next_write(self, back: int) -> None:
         self._stage.note("misdirected-write", self._name, back)
 
@@ -146,7 +143,7 @@ PLAYED: list[tuple[list[dict[str, Any]], list[tuple[Any, ...]]]] = [
     # Corrupt records are found by a crash; a failed fsync is one.
     ([at(1, corrupt=A, records_back=2, duration="30ms")],
      [(1, "corrupt", A, 2), (31, "crash", A), (32, "restart", A)]),
-    ([at(1, fsync_fails=A, duration="30ms")], [(1, "fail_next", A), (31, "restart", A)]),
+    ([at(1, fsync_fails=A, duration="30ms")], [(1, "fail_next_fsync", A), (31, "restart", A)]),
     # A clock runs again as it did before.
     ([at(1, clock_rate=L, to=1.05, duration="50ms"), at(10, clock_rate=L, to=0.9, duration="10ms"),
       at(100, clock_jump=L, amount="-50ms")],

@@ -15,7 +15,6 @@ import pytest
 from programs import outcome, scenario_of
 
 from paxos_des import Program, simulate
-from paxos_des.errors import ScenarioError
 from paxos_des.failure import Failure
 from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.shrink.shrink import shrink
@@ -210,9 +209,9 @@ def test_data_is_not_held_for_a_send_that_a_slow_node_handles_later():
 
 
 @pytest.mark.parametrize("value", [1, "yes", ()])
-def test_another_value_of_splits_sends_is_refused(value):
-    with pytest.raises(ScenarioError, match=r"Lines\.splits_sends: expected True, False or None"):
-        simulate(pair(with_splits(Lines, value)))
+def test_another_value_of_splits_sends_has_no_effect(value):
+    with pytest.warns(UntestedWarning, match=r"splits_sends has no effect: it needs True, False"):
+        assert simulate(pair(with_splits(Lines, value))).verdict == "ok"
 
 
 def test_an_adapter_may_have_a_method_named_splits_sends():
