@@ -28,6 +28,7 @@ class Roster:
         self.has_early_output = False  # a node has sent with `waits=False`
         # Each `Program` that has sent TCP data to another node, with its `splits_sends`.
         self.tcp_senders: dict[type, object] = {}
+        self.shuffled: set[type] = set()  # each `Program` whose `shuffles_tasks` had a choice
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.

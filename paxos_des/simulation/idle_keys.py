@@ -84,6 +84,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _doubts_about_files(it, asked)
     yield from _doubts_about_nodes_needed(it)
     yield from _doubts_about_splits_sends(it)
+    yield from _doubts_about_shuffles_tasks(it)
     for kind in it.definition.classes:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
             yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
@@ -121,6 +122,16 @@ def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
             yield Doubt(subject, why, partial(_has_used_tcp, kind))
         elif value is not None and not hasattr(value, "__get__"):  # a method is the adapter's own
             yield Doubt(subject, f"it needs True, False or None, not {short_repr(value)}")
+
+
+def _doubts_about_shuffles_tasks(it: Scenario) -> Iterator[Doubt]:
+    for kind in (one for one in it.definition.classes if hasattr(one, "_hosted_packages")):
+        subject, value = f"{kind.__name__}.shuffles_tasks", getattr(kind, "shuffles_tasks", False)
+        if value is True:
+            why = "no two tasks or sockets of asyncio were ready together"
+            yield Doubt(subject, why, partial(_has_shuffled, kind))
+        elif value is not False and not hasattr(value, "__get__"):
+            yield Doubt(subject, f"it needs True or False, not {short_repr(value)}")
 
 
 def _doubts_about_files(it: Scenario, asked: Asked) -> Iterator[Doubt]:
@@ -242,6 +253,10 @@ def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> 
 
 def _has_used_tcp(kind: type, cluster: Cluster) -> bool:
     return kind in cluster.roster.tcp_senders
+
+
+def _has_shuffled(kind: type, cluster: Cluster) -> bool:
+    return kind in cluster.roster.shuffled
 
 
 def _is_bounded(cluster: Cluster) -> bool:
