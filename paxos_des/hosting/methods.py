@@ -23,8 +23,10 @@ from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of
 from paxos_des.hosting.gaps import RUNNING, running_system
 from paxos_des.hosting.real_objects import C_FUNCTION
 from paxos_des.hosting.real_sets import prepare_shared_modules
+from paxos_des.hosting.thread_functions import THREAD_METHODS
 
 _TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
+_IMMUTABLE = 1 << 8  # a flag of classes that are written in C
 _OF_GENERATORS = ("random", "getrandbits", "gauss", "seed", "getstate", "setstate")
 """The methods of `Random` that use its state. The others call these."""
 _FIXED_SEED = re.compile(rb"""(Random|\.seed)\((\w+=)?(\d|b?["']|[A-Z_]+\))""")
@@ -34,6 +36,17 @@ def _set_in_class(kind: type, name: str, value: object) -> None:
     """Like `setattr`, but also for a class that is written in C."""
     gc.get_referents(vars(kind))[0][name] = value
     C_FUNCTION.__call__(_TYPE_MODIFIED, kind)  # Python caches the attributes of classes
+
+
+def _set_members(kind: type, members: dict[str, Any]) -> None:
+    """Set members of any class, and remove those that are None."""
+    names = gc.get_referents(vars(kind))[0] if kind.__flags__ & _IMMUTABLE else None
+    for name, value in members.items():
+        if names is None:
+            delattr(kind, name) if value is None else setattr(kind, name, value)
+        elif name in names:
+            names[name] = value
+    C_FUNCTION.__call__(_TYPE_MODIFIED, kind)
 
 
 def _now(kind: Any, tz: dt.tzinfo | None = None) -> Any:
@@ -136,12 +149,18 @@ class _Methods:
                 alias.write(method := getattr(real.__self__, real.__name__))
                 self._undo.callback(self._put_back, alias, method, real)
         prepare_shared_modules(self._undo)
+        self._replace_for_threads()
         if is_changed or len(self._seen) != len(sys.modules):
             self._find_generators()
         for generator, is_fixed in self._generators.items():
             for name in _OF_GENERATORS:
                 vars(generator)[name] = partial(_of_own_generator, generator, is_fixed, name)
                 self._undo.callback(vars(generator).pop, name, None)
+
+    def _replace_for_threads(self) -> None:
+        for kind, members in THREAD_METHODS.items():
+            self._undo.callback(_set_members, kind, {one: vars(kind).get(one) for one in members})
+            _set_members(kind, members)
 
     def restore(self) -> None:
         self._undo.close()

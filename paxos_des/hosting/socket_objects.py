@@ -1,4 +1,4 @@
-"""The class that stands for `socket.socket`. No call may block."""
+"""The class that stands for `socket.socket`."""
 
 # ruff: noqa: ANN401, A002, FBT001 - the signatures are those of `socket`
 
@@ -6,6 +6,8 @@ import errno
 import socket
 import sys
 from abc import ABC
+from collections.abc import Callable
+from functools import partial
 from operator import index
 from typing import Any
 
@@ -30,10 +32,11 @@ from paxos_des.hosting.sockets import (
 
 _RealSocket = socket.socket
 _real_create_server = socket.create_server
-_PEEK, _DONTWAIT, _NOSIGNAL, _MORE, _NONBLOCK, _CLOEXEC = (
+_PEEK, _DONTWAIT, _WAITALL, _NOSIGNAL, _MORE, _NONBLOCK, _CLOEXEC = (
     int(getattr(socket, name, 0))
     for name in (
-        "MSG_PEEK", "MSG_DONTWAIT", "MSG_NOSIGNAL", "MSG_MORE", "SOCK_NONBLOCK", "SOCK_CLOEXEC",
+        "MSG_PEEK", "MSG_DONTWAIT", "MSG_WAITALL", "MSG_NOSIGNAL", "MSG_MORE",
+        "SOCK_NONBLOCK", "SOCK_CLOEXEC",
     )
 )  # fmt: skip
 _PROTOCOLS = {TCP: socket.IPPROTO_TCP, UDP: socket.IPPROTO_UDP}
@@ -88,12 +91,34 @@ class _Descriptor:
         host, port = self.address(given)
         return LOOPBACK if host == ANY_HOST else host, port
 
-    def refuse_wait(self, call: str, flags: int = 0) -> None:
-        """End the run if a call that cannot be completed now would wait."""
-        if self.timeout or (
-            (self.timeout is None or self.endpoint.is_blocking) and not flags & _DONTWAIT
-        ):
-            gap(f"a blocking {call}")
+    def may_wait(self, flags: int) -> bool:
+        is_blocking = self.timeout is None or self.endpoint.is_blocking
+        return bool(self.timeout) or (is_blocking and not flags & _DONTWAIT)
+
+    def wait(self, call: str, until: Callable[[], Any], then: Callable[[], Any]) -> Any:
+        """Wait until a call can be completed, and return the result of `then`. As on Linux, the
+        socket stays open meanwhile, even if another thread closes it.
+        """
+        endpoint, threads = self.endpoint, self.table.system.threads
+        endpoint.descriptors += 1
+        try:
+            if not threads.wait_until(f"a blocking {call}", self.timeout or None, until):
+                message = "timed out"
+                raise TimeoutError(message)
+            if self.timeout:
+                self.use()
+            return then()
+        finally:
+            endpoint.descriptors -= 1
+            if not endpoint.descriptors:
+                endpoint.close()
+
+    def fails_at_once(self, flags: int = 0) -> bool:
+        """Whether a call that cannot be completed now raises `BlockingIOError`."""
+        if self.may_wait(flags):
+            return False
+        self.table.system.threads.spin()
+        return True
 
     def send(self, data: Any, flags: int, *address: Any) -> int:
         data, peers = bytes(memoryview(data)), [*map(self.target, address)] if address else ()
@@ -108,21 +133,37 @@ class _Descriptor:
             else:
                 endpoint.send(data)
         except BlockingIOError:
-            self.refuse_wait("send", flags)
-            raise
+            if self.fails_at_once(flags):
+                raise
+        else:
+            return len(data)
+        self.wait("send", lambda: endpoint.state != "connecting", lambda: endpoint.send(data))
         return len(data)
 
     def receive(self, size: int, flags: int) -> tuple[bytes, Address | None]:
         if index(size) < 0:
             message = "negative buffersize in recv"
             raise ValueError(message)
-        if flags and int(flags) & ~(_PEEK | _DONTWAIT):
+        if flags and int(flags) & ~(_PEEK | _DONTWAIT | _WAITALL):
             gap(f"recv with the flags {flags}")
-        try:
-            return self.use().receive(size, is_peek=bool(flags & _PEEK))
-        except BlockingIOError:
-            self.refuse_wait("recv", flags)
-            raise
+        endpoint, is_peek, least = self.use(), bool(flags and flags & _PEEK), 1
+        if flags and flags & _WAITALL and self.timeout is None and self.may_wait(flags):
+            least = size
+        if not 0 < len(endpoint.stream) < least:
+            try:
+                return endpoint.receive(size, is_peek=is_peek)
+            except BlockingIOError:
+                if self.fails_at_once(flags):
+                    raise
+
+        def has_data() -> bool:
+            return bool(len(endpoint.stream) >= least or endpoint.waiting or endpoint.error)
+
+        def take() -> tuple[bytes, Address | None]:
+            is_shut_down = endpoint.kind == UDP and not has_data()
+            return (b"", None) if is_shut_down else endpoint.receive(size, is_peek=is_peek)
+
+        return self.wait("recv", lambda: has_data() or endpoint.has_read_end, take)  # type: ignore[no-any-return]
 
     def receive_into(self, buffer: Any, size: int, flags: int) -> tuple[int, Address | None]:
         with memoryview(buffer) as whole, whole.cast("B") as view:
@@ -267,11 +308,15 @@ class Socket(_RealSocket, ABC):
         self.__it.use().listen()
 
     def accept(self) -> Any:
-        try:
-            number, peer = self.__it.use().accept()
-        except BlockingIOError:
-            self.__it.refuse_wait("accept")
-            raise
+        it, endpoint = self.__it, self.__it.use()
+
+        def is_ready() -> bool:
+            return bool(endpoint.waiting) or endpoint.state != "listening"
+
+        if is_ready() or it.fails_at_once():
+            number, peer = endpoint.accept()
+        else:
+            number, peer = it.wait("accept", is_ready, endpoint.accept)
         return Socket(proto=self.__it.proto, fileno=number), peer
 
     def connect(self, address: Any) -> None:
@@ -279,17 +324,22 @@ class Socket(_RealSocket, ABC):
         try:
             it.use().connect(peer, may_wait=it.timeout != 0)
         except BlockingIOError:
-            it.refuse_wait("connect")
-            raise
+            if it.fails_at_once():
+                raise
+        else:
+            return
+        finish = partial(it.endpoint.connect, peer, may_wait=True)
+        it.wait("connect", lambda: it.endpoint.state != "connecting", finish)
 
     def connect_ex(self, address: Any) -> int:
         try:
             Socket.connect(self, address)
         except OSError as error:
-            return error.errno or 0
+            return error.errno or errno.EAGAIN  # a timeout has no number
         return 0
 
     def shutdown(self, how: int) -> None:
+        self.__it.table.system.threads.has_news = True
         self.__it.use().shutdown(how)
 
     # Data.

@@ -26,9 +26,9 @@ from paxos_des.simulation.guard.frames import (
 )
 from paxos_des.simulation.guard.node_output import NodeOutput
 from paxos_des.simulation.guard.storms import COUNT_EVERY, StormDetector
-from paxos_des.simulation.guard.unwinding import Unwinding
 from paxos_des.simulation.guard.watchdog import WATCHDOG, raise_in
 from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals, running_library
+from paxos_des.support.unwinding import Unwinding
 
 STALLED_S = 0.25
 """The CPU time of one event after which the stack of a hosted library is sampled."""
