@@ -23,6 +23,7 @@ from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of
 from paxos_des.hosting.gaps import RUNNING, running_system
 from paxos_des.hosting.real_objects import C_FUNCTION
 from paxos_des.hosting.real_sets import prepare_shared_modules
+from paxos_des.hosting.refused_methods import GUARDED_MODULES, guard_methods
 from paxos_des.hosting.thread_functions import THREAD_METHODS
 
 _TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
@@ -150,6 +151,8 @@ class _Methods:
                 self._undo.callback(self._put_back, alias, method, real)
         prepare_shared_modules(self._undo)
         self._replace_for_threads()
+        for module in GUARDED_MODULES:
+            self.add_module(module)
         if is_changed or len(self._seen) != len(sys.modules):
             self._find_generators()
         for generator, is_fixed in self._generators.items():
@@ -161,6 +164,9 @@ class _Methods:
         for kind, members in THREAD_METHODS.items():
             self._undo.callback(_set_members, kind, {one: vars(kind).get(one) for one in members})
             _set_members(kind, members)
+
+    def add_module(self, module: str) -> None:
+        guard_methods(module, self._undo)
 
     def restore(self) -> None:
         self._undo.close()

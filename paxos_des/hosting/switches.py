@@ -118,6 +118,7 @@ class Functions:
 
     def add_module(self, module: str) -> None:
         """Replace the unknown functions of a module that an import has just loaded."""
+        METHODS.add_module(module)
         if module in self._unseen:
             before = len(self._entries)
             self._refuse_unknown(module)

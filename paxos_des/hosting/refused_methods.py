@@ -1,0 +1,105 @@
+"""Refuses TLS, `multiprocessing`, and packages that reach the system through compiled code.
+
+Such code raises no audit event. It would open real sockets, or wait for good. Importing these
+packages is harmless, so a library may offer them as an option.
+"""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack
+from functools import partial, wraps
+from traceback import walk_stack
+from typing import Any
+
+from paxos_des.hosting.gaps import RUNNING, gap, gap_unless_caught, is_import_restricted
+
+Guard = Callable[..., Any]
+"""Stands for a method in a node. Its first argument is the real method."""
+
+
+def _refuse(what: str) -> Guard:
+    return lambda *_, **__: gap(what)
+
+
+def _zeromq(real: Any, *arguments: Any, **options: Any) -> Any:
+    """Refuse all but the kernel of a notebook, which sends what a node prints."""
+    callers = (str(frame.f_globals.get("__name__")) for frame, _ in walk_stack(sys._getframe()))
+    if next(one for one in callers if not one.startswith(("zmq.", __name__))) != _OF_NOTEBOOKS:
+        gap("ZeroMQ")
+    return real(*arguments, **options)
+
+
+def _load_certificate(real: Any, *arguments: Any, **options: Any) -> Any:
+    """OpenSSL reads real files. That it misses those of a node is no bug of the library."""
+    try:
+        return real(*arguments, **options)
+    except OSError as error:
+        gap_unless_caught(error, "TLS")
+        raise
+
+
+def _acquire(real: Any, block: bool = True, timeout: float | None = None) -> Any:  # noqa: FBT001, FBT002
+    if RUNNING.system is None or not block:
+        return real(block, timeout)
+    return real(False) or gap("a wait for a lock of multiprocessing")  # noqa: FBT003
+
+
+def _make_lock(real: Any, lock: Any) -> None:
+    real(lock)
+    lock.acquire = partial(_acquire, lock.acquire)
+
+
+_OF_NOTEBOOKS = "ipykernel.iostream"
+_GRPC, _TLS = _refuse("gRPC"), _refuse("TLS")
+_CALLS = ("UnaryUnary", "UnaryStream", "StreamUnary", "StreamStream")
+_GUARDS: dict[str, dict[str, Guard]] = {
+    "ssl": {
+        "SSLContext.wrap_socket": _TLS,
+        "SSLContext.wrap_bio": _TLS,
+        "SSLContext.load_cert_chain": _load_certificate,
+        "SSLContext.load_verify_locations": _load_certificate,
+    },
+    "multiprocessing.process": {"BaseProcess.start": _refuse("a process of multiprocessing")},
+    "multiprocessing.synchronize": {
+        "SemLock._make_methods": _make_lock,
+        "SemLock.__enter__": lambda _, lock: _acquire(lock._semlock.acquire),
+    },
+    "grpc._server": {"_Server.__init__": _GRPC, "_Server.start": _GRPC},
+    "grpc._channel": {"Channel.__init__": _GRPC}
+    | {f"_{call}MultiCallable.__call__": _GRPC for call in _CALLS},
+    "grpc.aio._server": {"Server.__init__": _GRPC},
+    "grpc.aio._channel": {"Channel.__init__": _GRPC},
+    "zmq.sugar.socket": {
+        f"Socket.{name}": _zeromq for name in ("__init__", "bind", "connect", "send", "recv")
+    },
+    "zmq.sugar.poll": {"Poller.poll": _zeromq},
+    "uvloop": {"Loop.__init__": _refuse("uvloop")},
+    "gevent.hub": {"Hub.__init__": _refuse("gevent")},
+}
+"""By module, class and method. Sockets and channels may have been made before the run."""
+GUARDED_MODULES = _GUARDS.keys()
+
+
+def guard_methods(module: str, undo: ExitStack) -> None:
+    """Replace the methods of a module, if it is loaded and has any to refuse."""
+    for path, guard in _GUARDS.get(module, {}).items():
+        owner, _, name = path.partition(".")
+        kind = getattr(sys.modules.get(module), owner, None)
+        if isinstance(kind, type) and hasattr(kind, name):
+            if name in vars(kind):
+                undo.callback(setattr, kind, name, vars(kind)[name])
+            else:
+                undo.callback(delattr, kind, name)
+            setattr(kind, name, _guarded(getattr(kind, name), guard))
+
+
+def _guarded(real: Any, guard: Guard) -> Any:
+    @wraps(real)
+    def method(*arguments: Any, **options: Any) -> Any:
+        if RUNNING.system is None and not is_import_restricted():
+            return real(*arguments, **options)
+        return guard(real, *arguments, **options)
+
+    return method
