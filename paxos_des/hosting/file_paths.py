@@ -6,6 +6,7 @@ import errno
 import os
 import posixpath
 import sys
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from paxos_des.hosting.file_tree import FileTree
@@ -40,6 +41,19 @@ def require_permission(inode: Inode, bits: int) -> None:
         gap(f"{from_home(inode.path)} against its permissions")
 
 
+@lru_cache(maxsize=1024, typed=True)
+def _parts_of(given: str | bytes) -> tuple[str, tuple[str, ...], str]:
+    """Return a path as text, the names of its folders, and its last name."""
+    text = os.fsdecode(given)
+    if "\0" in text:
+        message = "embedded null byte"
+        raise ValueError(message)
+    if not text or len(os.fsencode(text)) > _PATH_BYTES_MAX:
+        raise os_error(errno.ENAMETOOLONG if text else errno.ENOENT, given)
+    *above, last = [name for name in text.split("/") if name] or ["."]
+    return text, tuple(above), last
+
+
 class Paths:
     """A node's own files hide real ones with the same path."""
 
@@ -50,14 +64,8 @@ class Paths:
         given = os.fspath(path)
         if isinstance(given, str) and given in start.entries:
             return Place(start, given, given, has_slash=False)
-        text = os.fsdecode(given)
-        if "\0" in text:
-            message = "embedded null byte"
-            raise ValueError(message)
-        if not text or len(os.fsencode(text)) > _PATH_BYTES_MAX:
-            raise os_error(errno.ENAMETOOLONG if text else errno.ENOENT, given)
+        text, above, last = _parts_of(given)
         folder = self._tree.root if text[0] == "/" else self.current(start)
-        *above, last = [name for name in text.split("/") if name] or ["."]
         for name in above:
             found = self.look_up(Place(folder, name, given, has_slash=True), is_passed=True)
             if found is None:
