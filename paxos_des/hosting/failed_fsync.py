@@ -33,4 +33,9 @@ def is_due_to_fsync(error: BaseException) -> bool:
         parts = one.exceptions if isinstance(one, BaseExceptionGroup) else ()
         further = (one.__cause__, one.__context__, *parts)
         chain += [other for other in further if other is not None and other not in chain]
-    return any(isinstance(one, SystemExit) or _MARK in vars(one) for one in chain)
+    return any(
+        isinstance(one, SystemExit)
+        or _MARK in vars(one)
+        or vars(one).get("sqlite_errorname") == "SQLITE_IOERR_FSYNC"
+        for one in chain
+    )

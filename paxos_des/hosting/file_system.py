@@ -430,15 +430,17 @@ class FileSystem:
         self.sync_file(self.descriptor(fd))
 
     def sync_file(self, opened: Descriptor) -> None:
-        inode, disk = self._paths.current(opened.inode), self._system.machine.disk
-        if inode.number < 0:
+        if (inode := self._paths.current(opened.inode)).number < 0:
             return
-        fails = disk is not None and not self._system.has_ended and disk.take_error()
-        self.change("failed-fsync" if fails else "fsync", inode.number)
+        self.change("failed-fsync" if self.take_fsync_error() else "fsync", inode.number)
         if opened.seen_failures < inode.failed_fsyncs:
             opened.seen_failures = inode.failed_fsyncs
             self.has_failed_fsync = True
             raise fsync_error()
+
+    def take_fsync_error(self) -> bool:
+        disk = self._system.machine.disk
+        return disk is not None and not self._system.has_ended and disk.take_error()
 
     def sync(self) -> None:
         self.change("sync")

@@ -68,6 +68,13 @@ class FileTree:
                 inodes[number].sync()
                 if self._names is not None:
                     self._names.sync(inodes[number])
+            case "commit", number, size, parts, synced, _:  # see `sqlite_files`
+                for start, data in parts:
+                    self.apply(("write", number, start, data))
+                if size != len(inodes[number].content):
+                    self.apply(("truncate", number, size))
+                for one in synced:
+                    self.apply(("fsync", one))
             case "failed-fsync", number:
                 inodes[number].fail_sync()
             case ("create" | "mkdir") as kind, path:

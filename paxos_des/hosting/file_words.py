@@ -30,6 +30,11 @@ def change_in_words(change: FileChange, path: str = "", size: int = 0) -> str:
             if start == size:
                 return f"append {what} to {path}: {content}"
             return f"write {what} to {path} at offset {start:,}: {content}"
+        case "commit", _, _, parts, synced, statements:
+            what = _bytes(sum(len(data) for _, data in parts)) + ("" if synced else ", not synced")
+            if statements:
+                return f"commit to {path} ({what}): {statements}"
+            return f"write pages of SQLite to {path} ({what})"
         case "truncate", _, length:
             return f"{'extend' if length > size else 'truncate'} {path} to {_bytes(length)}"
     kind, *details = change

@@ -47,7 +47,7 @@ _FOR_IMPORTS = re.compile(
 
 _KNOWN_EVENTS = re.compile(
     r"compile|exec|import|builtins\.(id|breakpoint)|(array|code|function)\.__new__"
-    r"|os\.f?walk|time\.sleep|socket\.get(hostname|servby\w+)"
+    r"|sqlite3\.connect/handle|os\.f?walk|time\.sleep|socket\.get(hostname|servby\w+)"
     r"|sys\.(_\w+|\w*hook|set_asyncgen_\w+)|ctypes\.(?!dl|call_)[\w/]+"
     r"|(ftplib|gc|glob|http|imaplib|marshal|object|pathlib|pickle|poplib|shutil|smtplib|tempfile"
     r"|urllib)\..+"
@@ -56,6 +56,11 @@ _KNOWN_EVENTS = re.compile(
 _IMPORT_EVENTS = re.compile(
     r"ctypes\.\w+|os\.(listdir|scandir|[gl]\w+xattr)|socket\.(__new__|get\w+)"
 )
+_OWN_EVENTS = {
+    "ctypes.call_function": "paxos_des.",
+    "sqlite3.connect": "paxos_des.hosting.databases",
+}
+"""Each is allowed in the modules whose names start so."""
 _CACHING = ("open", "os.mkdir", "os.rename", "os.remove")
 """The events with which Python and pytest write compiled code."""
 SOURCE_READERS = ("tokenize", "importlib._bootstrap_external")
@@ -64,7 +69,10 @@ _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _NAMES = {
     "open": "a real file",
     "mmap.__new__": "a real file",
-    "sqlite3.connect": "SQLite",
+    "sqlite3.connect": "SQLite in a shared module's import, or without sqlite3.connect",
+    **dict.fromkeys(
+        ("sqlite3.enable_load_extension", "sqlite3.load_extension"), "an extension of SQLite"
+    ),
     "subprocess.Popen": "a subprocess",
     "_thread.start_new_thread": "a thread",
     "_thread.start_joinable_thread": "a thread",
@@ -145,7 +153,7 @@ def _is_allowed(event: str, arguments: tuple[Any, ...], caller: str) -> bool:
         case "ctypes.dlsym", (library, _):
             return not is_c_library(library)
         case _:
-            return event == "ctypes.call_function" and caller.startswith("paxos_des.")
+            return event in _OWN_EVENTS and caller.startswith(_OWN_EVENTS[event])
     return True
 
 

@@ -22,7 +22,7 @@ Table = dict[str, dict[str, Any]]
 """Functions, by module and name."""
 Entry = tuple[dict[str, Any], str, Any]
 """The names of a module, one of them, and a value for it."""
-_OF_CLOCKS_AND_CHANCE = re.compile(r"(time|random|uuid)\..+|os\.(getrandom|getpid)")
+_OF_CLOCKS_AND_CHANCE = re.compile(r"(time|random|uuid|sqlite3)\..+|os\.(getrandom|getpid)")
 """These are followed too. `random._urandom` is `os.urandom`."""
 
 
