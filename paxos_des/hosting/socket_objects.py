@@ -295,7 +295,7 @@ class Socket(_RealSocket, ABC):
     def getpeername(self) -> Address | None:
         if not (endpoint := self.__it.use()).is_connected:
             raise os_error(errno.ENOTCONN)
-        return endpoint.peer
+        return endpoint.peer and endpoint.table.shown(endpoint.kind, endpoint.peer)
 
     # Connections.
 

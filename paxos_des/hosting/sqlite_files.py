@@ -63,7 +63,7 @@ class DatabaseFile:
 
     @property
     def inode(self) -> Inode | None:
-        return self._opened and self._opened.inode
+        return None if self._opened is None else self._opened.inode
 
     @property
     def content(self) -> bytearray:

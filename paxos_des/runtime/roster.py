@@ -36,8 +36,11 @@ class Roster:
         self.reached: dict[str, int] = {}  # how often, by the name of a mark
         self.first_reached_us: dict[str, int] = {}
         # What became of the packets of hosted libraries, each with a node and a port that got one:
-        # "reached", "refused", "hidden" (the port is open only to the node itself) or "local".
+        # "reached", "refused", "hidden" (the port is open only to the node itself), "local", or
+        # "unbound" (local, although nodes share localhost).
         self.contacts: dict[str, tuple[NodeId, int]] = {}
+        self.localhost_ports: dict[tuple[int, int], Any] = {}  # see `SharedLocalhost`
+        self.has_shared_localhost = False  # one of these has led to another node
         self.may_have_logs = True  # the checks of Paxos know only one
         self.has_logs = False  # a node has reported a slot that is no integer
         # By index, a value and how it is recorded. Most nodes learn the same constant object.

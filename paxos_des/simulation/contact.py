@@ -7,10 +7,12 @@ from paxos_des.cluster.cluster import Cluster
 NO_CONTACT = "no node ever reached another"
 _CAUSES = {
     "hidden": "{node} listens on port {port} only as localhost, which is the node itself. Bind "
-    "to 0.0.0.0, or to the node's name",
+    "to 0.0.0.0 or to the node's name, or set shares_localhost = True",
     "refused": "they send to ports on which nothing listens, such as port {port} of {node}",
     "local": "they send only to themselves, such as {node} to its own port {port}. localhost and "
-    "127.0.0.1 are the node itself: use node names as hosts",
+    "127.0.0.1 are the node itself: use node names as hosts, or set shares_localhost = True",
+    "unbound": "they send to ports of localhost that no other node has bound, such as {node} to "
+    "port {port}",
 }
 """By what became of a packet, the most telling first: see `Roster.contacts`."""
 
@@ -29,7 +31,7 @@ def why_no_contact(cluster: Cluster) -> str | None:
     if has_sent and not protocol.has_programs:
         return None
     for outcome, cause in _CAUSES.items():
-        if outcome in roster.contacts and not (has_sent and outcome == "local"):
+        if outcome in roster.contacts and not (has_sent and outcome in ("local", "unbound")):
             node, port = roster.contacts[outcome]
             return f"{NO_CONTACT}: {cause.format(node=node, port=port)}"
     if has_sent:

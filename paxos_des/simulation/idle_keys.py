@@ -84,7 +84,10 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _doubts_about_files(it, asked)
     yield from _doubts_about_nodes_needed(it)
     yield from _doubts_about_splits_sends(it)
-    yield from _doubts_about_shuffles_tasks(it)
+    why = "no two tasks or sockets of asyncio were ready together"
+    yield from _doubts_about_switch(it, "shuffles_tasks", why, _has_shuffled)
+    why = "no node sent to a port of localhost that another had bound"
+    yield from _doubts_about_switch(it, "shares_localhost", why, _has_shared_localhost)
     for kind in it.definition.classes:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
             yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
@@ -124,12 +127,14 @@ def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
             yield Doubt(subject, f"it needs True, False or None, not {short_repr(value)}")
 
 
-def _doubts_about_shuffles_tasks(it: Scenario) -> Iterator[Doubt]:
+def _doubts_about_switch(
+    it: Scenario, name: str, why: str, has_effect: Callable[[type, Cluster], bool]
+) -> Iterator[Doubt]:
+    """Doubt an attribute of a `Program` that is True or False."""
     for kind in (one for one in it.definition.classes if hasattr(one, "_hosted_packages")):
-        subject, value = f"{kind.__name__}.shuffles_tasks", getattr(kind, "shuffles_tasks", False)
+        subject, value = f"{kind.__name__}.{name}", getattr(kind, name, False)
         if value is True:
-            why = "no two tasks or sockets of asyncio were ready together"
-            yield Doubt(subject, why, partial(_has_shuffled, kind))
+            yield Doubt(subject, why, partial(has_effect, kind))
         elif value is not False and not hasattr(value, "__get__"):
             yield Doubt(subject, f"it needs True or False, not {short_repr(value)}")
 
@@ -257,6 +262,10 @@ def _has_used_tcp(kind: type, cluster: Cluster) -> bool:
 
 def _has_shuffled(kind: type, cluster: Cluster) -> bool:
     return kind in cluster.roster.shuffled
+
+
+def _has_shared_localhost(_: type, cluster: Cluster) -> bool:
+    return cluster.roster.has_shared_localhost
 
 
 def _is_bounded(cluster: Cluster) -> bool:

@@ -48,7 +48,7 @@ def greeting(nodes=2, **params):
 @pytest.mark.parametrize(
     ("mistake", "cause"),
     [
-        ({"host": "localhost"}, "use node names as hosts"),
+        ({"host": "localhost"}, "use node names as hosts, or set shares_localhost = True"),
         ({"host": "127.0.0.1", "port": 8}, "use node names as hosts"),
         ({"port": 8}, "nothing listens, such as port 8 of node-"),
         ({"bind": "localhost"}, "listens on port 7 only as localhost"),

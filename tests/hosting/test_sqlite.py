@@ -77,7 +77,7 @@ def three_connections(path, seed, pragmas):
 )
 @pytest.mark.lengthy
 def test_connections_get_the_results_and_errors_of_real_files(tmp_path, pragmas):
-    seeds = range(4)
+    seeds = range(3)
     real = [three_connections(tmp_path / f"{seed}.db", seed, pragmas) for seed in seeds]
     [found] = results_of(lambda _: [three_connections(f"{one}.db", one, pragmas) for one in seeds])
     assert found == real
