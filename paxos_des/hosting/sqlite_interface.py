@@ -9,7 +9,6 @@ import ctypes
 import os
 import posixpath
 import threading
-import time
 from collections.abc import Callable
 from ctypes import CFUNCTYPE, POINTER, addressof, c_char_p, c_int, c_int64, c_void_p
 from functools import cache
@@ -17,7 +16,7 @@ from importlib import import_module
 from itertools import count
 from typing import Any
 
-from paxos_des.hosting.gaps import RUNNING
+from paxos_des.hosting.gaps import RUNNING, running_system
 from paxos_des.hosting.sqlite_files import RESERVED, DatabaseFile, DatabaseFiles
 
 VFS_NAME = "paxos_des"
@@ -95,6 +94,11 @@ def _control(address: int, operation: int, result: Any) -> int:
     return NOT_FOUND
 
 
+def _unless_busy(*, has_lock: bool) -> int:
+    """After an exception, SQLite must not try again."""
+    return OK if has_lock else BUSY if CALLS.error is None else IO_ERROR
+
+
 def _is_reserved(address: int, result: Any) -> int:
     file = _file(address)
     return _put(result, any(one.level >= RESERVED for one in (file, *file.others())))
@@ -107,7 +111,7 @@ def _map_region(address: int, index: int, size: int, _extends: int, result: Any)
 
 
 def _lock_slots(address: int, first: int, size: int, flags: int) -> int:
-    return OK if _file(address).lock_slots(range(first, first + size), flags) else BUSY
+    return _unless_busy(has_lock=_file(address).lock_slots(range(first, first + size), flags))
 
 
 _FILE_METHODS: dict[str, tuple[Any, ...]] = {
@@ -117,7 +121,7 @@ _FILE_METHODS: dict[str, tuple[Any, ...]] = {
     "truncate": (lambda it, size: _own_file(it).change("truncate", size), c_int64),
     "sync": (lambda it, _: OK if _own_file(it).sync() else FSYNC_ERROR, c_int),
     "size": (lambda it, result: _put(result, len(_file(it).content)), _LONG),
-    "lock": (lambda it, level: OK if _file(it).lock(level) else BUSY, c_int),
+    "lock": (lambda it, level: _unless_busy(has_lock=_file(it).lock(level)), c_int),
     "unlock": (lambda it, level: _file(it).unlock(level), c_int),
     "is_reserved": (_is_reserved, _INT),
     "control": (_control, c_int, _INT),
@@ -169,9 +173,16 @@ def _full_path(_: int, path: bytes, size: int, buffer: int) -> int:
     return OK
 
 
+def wait_for_lock(seconds: float) -> None:
+    threads = running_system().threads
+    deadline_us = threads.deadline_us(seconds)
+    while threads.wait("a wait for a lock of SQLite", deadline_us):
+        pass
+
+
 def _sleep(_: int, duration_us: int) -> int:
     if RUNNING.system is not None and CALLS.error is None:
-        time.sleep(duration_us / 1e6)
+        wait_for_lock(duration_us / 1e6)
     return duration_us
 
 

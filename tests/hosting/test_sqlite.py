@@ -3,6 +3,8 @@
 import shelve
 import sqlite3
 import sys
+import threading
+import time
 from contextlib import closing
 from pathlib import Path
 from random import Random
@@ -245,7 +247,7 @@ def test_other_files_of_sqlite_are_the_nodes_too():
         ),
         (
             lambda it: (it.execute("BEGIN EXCLUSIVE"), connect("a").execute("BEGIN EXCLUSIVE")),
-            "lock",
+            "a wait for a lock of SQLite",
         ),
     ],
 )
@@ -267,6 +269,39 @@ def test_each_life_has_its_own_converters():
 
     assert results_of(main, nodes=2) == ["node-0", 1]
     assert "OWN" not in sqlite3.converters
+
+
+def in_threads(main, **keys):
+    kind = type("Threaded", (Program,), {"packages": (), "threads": True, "main": main})
+    run = simulate(scenario_of(kind, **keys))
+    assert (run.first_violation, run.gap) == (None, None)
+
+
+@pytest.mark.parametrize(("timeout", "outcome"), [(2, "written"), (0.5, "database is locked")])
+def test_a_thread_waits_for_a_transaction_until_its_timeout(timeout, outcome):
+    found = []
+
+    def write(database):
+        start = time.monotonic()
+        try:
+            database.executescript("INSERT INTO t VALUES (2)")
+            found.append("written")
+        except sqlite3.Error as error:
+            found.append(str(error).partition(" objects")[0])
+        found.append(round(time.monotonic() - start, 1))
+
+    def main(_):
+        first, second = connect("db"), connect("db", timeout, check_same_thread=False)
+        first.executescript("CREATE TABLE IF NOT EXISTS t(a); BEGIN; INSERT INTO t VALUES (1)")
+        for database in (first, second):
+            threading.Thread(target=write, args=[database]).start()
+        time.sleep(0.1)
+        threading.Thread(target=second.close).start()  # it has to wait for the other thread
+        time.sleep(0.9)
+        first.commit()
+
+    in_threads(main, faults=[{"at": "200ms", "crash": "node-0", "duration": "1s"}])
+    assert found == ["SQLite", 0, "SQLite", 0, outcome, min(timeout, 1)]
 
 
 def test_an_invariant_can_read_a_database():
