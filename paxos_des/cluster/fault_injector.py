@@ -452,7 +452,7 @@ class FaultInjector:
 
     def _lose_data(self, fault: Fault) -> None:
         for (name,) in self.places(fault):
-            self._machines[name].on_kill = None  # its kernel stops too
+            self._machines[name].stop_kernel()
             self.apply(Fault(0, "crash", (name,), duration_us=fault.duration_us or RESTART_US))
             if fault.kind == "wipe":
                 self._machines[name].wipe()

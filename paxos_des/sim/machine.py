@@ -57,6 +57,7 @@ class Machine:
     has_drawn = False  # a node has used `random`
     _has_started = False
     _lives = 0
+    _is_silent = False  # see `stop_kernel`
     power_losses = 0  # a `Program` applies them to its files when it restarts
     file_notes: list[tuple[int, Any]] | None = None  # of a `Program`: see `file_tree`
     has_unrecorded_write = False  # an earlier life of a `Program` had one: see `MappedFile`
@@ -361,8 +362,15 @@ class Machine:
         storage.crash()
         if self.connections is not None:
             last = on_kill and partial(on_kill, _leftovers(unread, held, storage.kept_writes))
-            self.connections.on_crash(self.name, last)
+            self.connections.on_crash(self.name, last, is_silent=self._is_silent)
+            self._is_silent = False
         self.on_change(self.name)
+
+    def stop_kernel(self) -> None:
+        """Let the next crash be one of the whole machine. Peers of a `Program` may hear nothing."""
+        if self.on_kill is not None:
+            self.on_kill = None
+            self._is_silent = self.choices.system(self.name, "silent-end", "peers", 2, 0.5) > 0
 
     def wipe(self) -> None:
         """Crash, and lose all that is on the disk."""

@@ -44,7 +44,8 @@ class Segment(Protocol):
     """What a message of a `Program` carries."""
 
     @property
-    def lane(self) -> Hashable: ...
+    def lane(self) -> Hashable:
+        """Its connection; empty for a datagram."""
 
     @property
     def is_remainder(self) -> bool:
@@ -147,6 +148,9 @@ class OrderedNetwork(Network):
             transfer.is_reset or envelope.node in self._down
         ):
             link.ready_us = link.occupy_sender()
+        if self.segment_of is not None and (reason := self._datagram_loss(transfer)):
+            self._drop(link, envelope, reason)
+            return None
         if transfer.is_reset:
             transfer.is_late = True  # only that path of a machine looks for resets
         elif stream.known_connection < stream.connection and not (
@@ -163,6 +167,19 @@ class OrderedNetwork(Network):
             return None
         self._move(stream, transfer)
         return transfer.due_us - self.env.now
+
+    def _datagram_loss(self, transfer: _Transfer) -> DropReason | None:
+        """Choose whether a datagram is lost where TCP would send again. Each seed says so."""
+        link, message = transfer.link, transfer.envelope.message
+        is_cut = link.faults is not None and link.loses(message)
+        if not (is_cut or transfer.is_resent):
+            return None
+        if (segment := self._segment(transfer)) is None or segment.lane:
+            return None
+        of = describe_between(message, *link.place)
+        if not self.choices.system(link.place[0], "lost-datagram", of, 2, 1):
+            return None
+        return "partition" if is_cut else "loss"
 
     def _choose(self, link: Link, envelope: SendEvent, number: int) -> _Transfer:
         """Choose whether a message is lost, and its delay, which includes any further losses."""
@@ -268,8 +285,12 @@ class OrderedNetwork(Network):
                 self._drop_stalled(self._streams[place], "reset")
             self._renew(one, other)
 
-    def on_crash(self, node: NodeId, last_messages: LastMessages | None = None) -> None:
-        """End the connections of a node. Messages that have left it for good still arrive."""
+    def on_crash(
+        self, node: NodeId, last_messages: LastMessages | None = None, *, is_silent: bool = False
+    ) -> None:
+        """End the connections of a node; if it `is_silent`, only at its restart. Messages that have
+        left it for good still arrive.
+        """
         self._down.add(node)
         for peer in self.plan.links[node]:
             incoming, outgoing = self._streams[peer, node], self._streams[node, peer]
@@ -278,7 +299,7 @@ class OrderedNetwork(Network):
             outgoing.stall_from(self._needs_sender)
             lost = [one.envelope.message for one in outgoing.stalled]
             self._drop_stalled(outgoing, "reset")
-            if peer != node and self._is_open(node, peer):
+            if peer != node and self._is_open(node, peer) and not is_silent:
                 if last_messages is not None and peer not in self._down:
                     for message in last_messages(peer, lost):
                         self.send(node, (peer,), message)

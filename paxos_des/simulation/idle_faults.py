@@ -251,7 +251,8 @@ def _doubts_about_kind(it: Scenario, kind: str, names: Names, subject: str) -> I
         is_hosted = any(hasattr(one, "_hosted_packages") for one in it.definition.classes)
         rest = " beyond a crash"
         yield Doubt(subject, "only a Program has files that are not synced", is_hosted, rest)
-        yield Doubt(subject, "no file was written", partial(_has_files, names), rest)
+        why = "no file was written, and no TCP was used"
+        yield Doubt(subject, why, partial(_has_files_or_streams, names), rest)
     elif kind == "clock-rate":
         why = "no node with that clock set a timer or read the time"
         yield Doubt(subject, why, partial(_uses_rate, names))
@@ -414,10 +415,10 @@ def _has_failed_fsync(names: Names, cluster: Cluster) -> bool:
     return not disks or any(one.disk is not None and one.disk.has_failed for one in machines)
 
 
-def _has_files(names: Names, cluster: Cluster) -> bool:
+def _has_files_or_streams(names: Names, cluster: Cluster) -> bool:
     nodes = (cluster.machines[name].node for name in names)
     logs = (one.storage.get("files", ()) for one in nodes if hasattr(one, "_hosted_packages"))
-    return any(change[0] != "power-loss" for log in logs for change in log)
+    return any(logs) or bool(cluster.roster.tcp_senders)
 
 
 def _has_filtered(links: list[Link], types: tuple[str, ...], cluster: Cluster) -> bool:

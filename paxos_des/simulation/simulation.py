@@ -7,7 +7,7 @@ from functools import partial
 from paxos_des.checks.check import NoErrors
 from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.suite import CHECKS
-from paxos_des.cluster.check_selection import make_check_suite
+from paxos_des.cluster.check_selection import deadline_checks, make_check_suite
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.errors import AT_END, InputError, mismatch
 from paxos_des.names import NodeId
@@ -123,12 +123,17 @@ class Simulation:
         self.suite.finish(self.env.now)
         if (watch := WATCH.get()) is not None and watch.open:
             watch.look(self.cluster, is_whole=self._is_whole)
-        if (why := why_no_contact(self.cluster)) and self._is_whole:
+        if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
             self.no_contact = why
 
     @property
     def _is_whole(self) -> bool:
         return self.suite.verdict != "violated" and self.suite.gap is None
+
+    @property
+    def _is_stalled(self) -> bool:
+        late = deadline_checks(self.scenario)
+        return any(violation.check in late for violation in self.suite.violations)
 
     def check_invariants(self) -> None:
         """Call the invariants for the end of the run, and judge `eventually`, unless a violation or

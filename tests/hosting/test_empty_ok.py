@@ -40,6 +40,18 @@ class Greeter(Program):
         LOG.error("as if it had failed", exc_info=KeyError())
 
 
+def never(_):
+    raise AssertionError
+
+
+def test_the_cause_is_named_also_if_a_deadline_was_missed():
+    kind = type("Waiting", (Greeter,), {"eventually": (never,)})
+    keys = {"nodes": 2, "params": {"bind": "localhost"}, "liveness_deadline": "1s"}
+    run = simulate(scenario_of(kind, **keys))
+    assert run.verdict == "violated"
+    assert "only as localhost" in run.no_contact
+
+
 def greeting(nodes=2, **params):
     return scenario_of(Greeter, nodes=nodes, params=params, horizon="1s")
 

@@ -165,6 +165,63 @@ def test_a_bug_shrinks_to_one_choice_of_the_system_and_its_twin_passes(kind, twi
     assert simulate(scenario, schedule=()).verdict == "ok"
 
 
+def takes_over(nodes):
+    assert nodes[0].first.is_set()
+
+
+def is_told(nodes):
+    assert nodes[0].is_told
+
+
+class NeedsReset(Pair):
+    """node-0 takes over when its connection ends."""
+
+    eventually = (takes_over,)
+    nodes_needed, patience = 1, None
+
+    async def talk(self, writer):
+        writer.write(b"alive")
+
+    async def serve(self, reader, _):
+        with suppress(OSError):
+            await asyncio.wait_for(reader.read(), self.patience)
+        self.first.set()
+
+
+class SendsOnce(Program):
+    packages, sends = (), 1
+    eventually = (is_told,)
+
+    async def main(self):
+        self.is_told, loop = False, asyncio.get_running_loop()
+        with socket.socket(type=socket.SOCK_DGRAM) as own:
+            own.setblocking(False)  # noqa: FBT003
+            own.bind(("", PORT))
+            for _ in range(self.sends if self.name == "node-1" else 0):
+                await asyncio.sleep(0.05)
+                own.sendto(b"x", ("node-0", PORT))
+            self.is_told = bool(await loop.sock_recv(own, 1))
+
+
+@pytest.mark.parametrize(
+    ("kind", "fix", "fault", "words"),
+    [
+        (NeedsReset, {"patience": 0.3}, {"at": "200ms", "power-loss": "node-1"}, "without a reset"),
+        (SendsOnce, {"sends": 4}, {"at": "0ms", "cut": ["node-1", "node-0"]}, "a second time"),
+    ],
+)
+def test_a_peer_may_hear_nothing(kind, fix, fault, words):
+    fault = fault | {"duration": "60s" if kind is NeedsReset else "70ms"}
+    keys = {"faults": [fault], "liveness_deadline": "1s", "horizon": "2s"}
+    run = failing(pair(kind, **keys), 8)
+    assert run.verdict == "violated"
+    assert any(words in sentence for sentence in system_choices(run.schedule))
+    assert simulate(pair(kind, **keys), schedule=()).verdict == "ok"
+    twin = pair(type("Twin", (kind,), fix), **keys)
+    assert simulate(twin, schedule=run.schedule).verdict == "ok"
+    assert failing(twin, 8) is None
+
+
 def test_sends_of_one_instant_have_no_order_even_with_a_constant_delay():
     class AtOnce(OneOrder):
         async def talk(self, writer):
