@@ -165,10 +165,6 @@ def test_a_bug_shrinks_to_one_choice_of_the_system_and_its_twin_passes(kind, twi
     assert simulate(scenario, schedule=()).verdict == "ok"
 
 
-def takes_over(nodes):
-    assert nodes[0].first.is_set()
-
-
 def is_told(nodes):
     assert nodes[0].is_told
 
@@ -176,8 +172,7 @@ def is_told(nodes):
 class NeedsReset(Pair):
     """node-0 takes over when its connection ends."""
 
-    eventually = (takes_over,)
-    nodes_needed, patience = 1, None
+    patience = None
 
     async def talk(self, writer):
         writer.write(b"alive")
@@ -185,6 +180,7 @@ class NeedsReset(Pair):
     async def serve(self, reader, _):
         with suppress(OSError):
             await asyncio.wait_for(reader.read(), self.patience)
+        assert self.first.is_set() or self.now < 0.5
         self.first.set()
 
 
@@ -211,7 +207,7 @@ class SendsOnce(Program):
     ],
 )
 def test_a_peer_may_hear_nothing(kind, fix, fault, words):
-    fault = fault | {"duration": "60s" if kind is NeedsReset else "70ms"}
+    fault = fault | {"duration": "500ms" if kind is NeedsReset else "70ms"}
     keys = {"faults": [fault], "liveness_deadline": "1s", "horizon": "2s"}
     run = failing(pair(kind, **keys), 8)
     assert run.verdict == "violated"
