@@ -150,6 +150,8 @@ def _is_allowed(event: str, arguments: tuple[Any, ...], caller: str) -> bool:
             return is_source and not flags & _WRITING
         case "mmap.__new__", (number, *_):
             return bool(number == -1)
+        case "builtins.input", _ if RUNNING.system and sys.stdin is not sys.__stdin__:
+            pass  # see `StandardInput`
         case "ctypes.dlsym", (library, _):
             return not is_c_library(library)
         case _:

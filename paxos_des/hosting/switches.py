@@ -24,6 +24,12 @@ Entry = tuple[dict[str, Any], str, Any]
 """The names of a module, one of them, and a value for it."""
 _OF_CLOCKS_AND_CHANCE = re.compile(r"(time|random|uuid|sqlite3)\..+|os\.(getrandom|getpid)")
 """These are followed too. `random._urandom` is `os.urandom`."""
+_OF_TERMINAL = re.compile(r"readline\.(set_\w+|get_completer|parse_and_bind|add_history)")
+"""These have no effect, as nobody types. Importing their module would change the terminal."""
+
+
+def _nothing(*_: object) -> None:
+    pass
 
 
 class _Switch:
@@ -108,7 +114,8 @@ class Functions:
         self._unseen.remove(module)
         for name in (unknown := unknown_functions(module)):
             if name not in self._simulated.get(module, ()):
-                self._add(module, name, *[gap_function(f"{module}.{name}")] * 2)
+                is_ignored = _OF_TERMINAL.fullmatch(what := f"{module}.{name}")
+                self._add(module, name, *[_nothing if is_ignored else gap_function(what)] * 2)
         # A function is often in two modules, as in `os` and `posix`.
         wanted = {id(vars(sys.modules[module])[name]) for name in unknown}
         for _, _, switch in self._entries if wanted else ():
