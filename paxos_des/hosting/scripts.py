@@ -4,7 +4,7 @@ import asyncio
 import os
 from functools import partial
 from traceback import walk_tb
-from types import ModuleType
+from types import MethodType, ModuleType
 from typing import TYPE_CHECKING, NoReturn
 
 from paxos_des.errors import ScenarioError, mismatch, short_repr
@@ -68,11 +68,14 @@ def _as_text(argument: object, where: str) -> str:
 
 def _usage_error(error: SystemExit, *, is_start: bool) -> str | None:
     """Return what a script has said of its arguments, if they have made it exit."""
+    causes: list[object] = [*causes_of(error)]
     for frame, _ in walk_tb(error.__traceback__):
-        is_parser = frame.f_globals.get("__name__") in ("argparse", "optparse")
-        if is_parser and frame.f_code.co_name == "error":
+        module = frame.f_globals.get("__name__")
+        if module in ("argparse", "optparse") and frame.f_code.co_name == "error":
             return str(frame.f_locals[frame.f_code.co_varnames[1]])
-    for cause in causes_of(error):
+        if module == "click.core":  # it exits after its handler, and keeps a method of the error
+            causes += (one.__self__ for one in frame.f_locals.values() if type(one) is MethodType)
+    for cause in causes:
         is_usage = any(kind.__name__ == "UsageError" for kind in type(cause).__mro__)
         if is_usage and hasattr(cause, "format_message"):  # of click
             return " ".join(cause.format_message().split())
