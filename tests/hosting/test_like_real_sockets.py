@@ -301,7 +301,7 @@ def needs_ipv6_later(node):
             lambda _: socket.create_server(("", 0), family=socket.AF_INET6, dualstack_ipv6=True),
             "IPv6",
         ),
-        (lambda _: socket.socketpair(socket.AF_INET), "socket.socketpair"),
+        (lambda _: socket.socketpair(socket.AF_INET), "socket.socketpair with these arguments"),
         (lambda _: socket.socket().recvmsg(1), "socket.recvmsg"),
         (lambda _: socket.socket(fileno=0), "the file descriptor 0"),
     ],
