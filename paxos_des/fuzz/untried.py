@@ -4,9 +4,11 @@ from collections.abc import Iterator, Mapping
 
 from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.fuzz.strategies.pct import is_schedulable
+from paxos_des.fuzz.strategies.random_delays import Attempt
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
 
+_OF_FILES = frozenset(("power-loss", "fsync-fails"))
 _LEAVES = """--set 'nemesis.leaves=["crash","isolated","mute"]'"""
 
 
@@ -38,7 +40,19 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
         yield f"faults during the deadline: no node was down or cut off then. {advice}"
 
 
-def untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:
+def untried_of_programs(attempt: object) -> Iterator[str]:
+    """Yield a sentence for each fault that is off, although a `Program` has used its subject."""
+    if isinstance(attempt, Attempt):
+        yield from _untried_sends(attempt.tcp_senders)
+        if attempt.has_files and (off := sorted(_OF_FILES - attempt.scenario.fault_kinds)):
+            kinds = ",".join(f'"{kind}"' for kind in ("crash", *sorted(_OF_FILES)))
+            yield (
+                f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
+                f"Add --set 'nemesis.kinds=[{kinds}]'"
+            )
+
+
+def _untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:
     """Yield a sentence for each `Program` that has used TCP without `splits_sends`."""
     for kind, splits in tcp_senders.items():
         advice = f"Set splits_sends = True in {kind.__name__}"

@@ -21,7 +21,7 @@ from paxos_des.fuzz.strategies import make_strategy
 from paxos_des.fuzz.strategies.coverage_guided import CoverageGuided
 from paxos_des.fuzz.strategies.pct import is_schedulable
 from paxos_des.fuzz.strategies.random_delays import Attempt
-from paxos_des.fuzz.untried import untried_sends
+from paxos_des.fuzz.untried import untried_of_programs
 from paxos_des.fuzz.unused_functions import UnusedFunctions
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
@@ -96,7 +96,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
     logged: dict[int, dict[str, int]] = {}  # likewise
     no_contact: dict[str, str] = {}  # as `reached`, by the sentence of `Run.no_contact`
-    untried: dict[str, str] = {}  # likewise, by a sentence of `untried_sends`
+    untried: dict[str, str] = {}  # likewise, by a sentence of `untried_of_programs`
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
     doubts: list[str] = []  # likewise: see `SettingsWatch`
     is_late: bool = False  # the time of the search was up, so it may end before its last seed
@@ -253,7 +253,7 @@ class Worker:
                 if counts:
                     by_seed[seed] = dict(counts)
             _add_seed(seed, no_contact, filter(None, [attempt.no_contact]))
-            _add_seed(seed, untried, untried_sends(getattr(attempt, "tcp_senders", {})))
+            _add_seed(seed, untried, untried_of_programs(attempt))
             _add_seed(seed, skipped, self._skipped(attempt))
             _add_seed(seed, reached, attempt.reached)
             if attempt.verdict != "ok":

@@ -17,7 +17,7 @@ from typing import Any
 
 from paxos_des.hosting.file_system import Descriptor, FileSystem
 from paxos_des.hosting.gaps import RUNNING, gap, gap_function, os_error, running_system
-from paxos_des.hosting.inodes import Inode
+from paxos_des.hosting.inodes import PAGE_BYTES, Inode
 
 _FLAGS = {
     "r": 0,
@@ -83,6 +83,35 @@ class RawFile(io.RawIOBase):
             self._files.close(self._number)
 
 
+class _NullFile(io.RawIOBase):
+    """Stands for `/dev/null`."""
+
+    name = os.devnull
+
+    def readable(self) -> bool:
+        return True
+
+    writable = readable
+
+    def readinto(self, _: Any) -> int:
+        return 0
+
+    def write(self, data: Any) -> int:
+        return memoryview(data).nbytes
+
+    fileno = gap_function(f"the descriptor of {os.devnull}")
+
+
+class LogFile(io.StringIO):
+    """What a handler of `logging` writes to. The level of logging must not change a run."""
+
+    def __init__(self, path: str, *_: Any, **__: Any) -> None:
+        super().__init__()
+        running_system().files.logs.add(path)
+
+    fileno = gap_function("the descriptor of a log file of logging")
+
+
 def open_simulated(  # noqa: C901, PLR0917
     file: Any,
     mode: str = "r",
@@ -101,6 +130,8 @@ def open_simulated(  # noqa: C901, PLR0917
     if "b" in mode and (errors, newline) != (None, None):
         message = "binary mode takes neither errors nor newline"
         raise ValueError(message)
+    if file == os.devnull:
+        return _NullFile() if "b" in mode else io.TextIOWrapper(_NullFile(), "utf-8")
     number = file
     if not isinstance(file, int):
         file = os.fspath(file)
@@ -232,9 +263,11 @@ class MappedFile(mmap.mmap):
         self._files.change("truncate", self._inode.number, newsize)
         self.refresh(self._inode, 0, newsize)
 
-    def flush(self, *_: Any, **__: Any) -> None:
+    def flush(self, offset: int = 0, size: int | None = None, /) -> None:
+        size = len(self) if size is None else size
+        super().flush(offset, size)  # for its errors
         self.check_sometimes()
-        self._files.sync_file(self.opened)
+        self._files.sync_file(self.opened, offset, offset - (-size // PAGE_BYTES) * PAGE_BYTES)
 
     def close(self) -> None:
         if not self.closed:
@@ -275,6 +308,7 @@ class _FolderEntry:
         return False
 
     is_junction = is_symlink
+    __class__ = property(lambda _: os.DirEntry)  # for `isinstance`
 
 
 class FolderScan(Iterator[_FolderEntry], AbstractContextManager[Any]):

@@ -17,8 +17,8 @@ from paxos_des.hosting.failed_fsync import fsync_error
 from paxos_des.hosting.file_paths import DOTS, READ, SEARCH, WRITE, Paths, Place, require_permission
 from paxos_des.hosting.file_tree import recover_files
 from paxos_des.hosting.file_words import change_in_words, files_in_words, name_and_size
-from paxos_des.hosting.gaps import gap, os_error, outside_node
-from paxos_des.hosting.inodes import HOME, PAGE_BYTES, SECTOR_BYTES, FileChange, Inode
+from paxos_des.hosting.gaps import gap, gap_unless_caught, os_error, outside_node
+from paxos_des.hosting.inodes import HOME, PAGE_BYTES, SECTOR_BYTES, FileChange, Inode, from_home
 from paxos_des.hosting.package_files import PackageFiles
 
 if TYPE_CHECKING:
@@ -75,9 +75,11 @@ class FileSystem:
         self._umask = 0o022
         self.maps = self._tree.maps
         self.has_failed_fsync = False
+        self.logs: set[str] = set()  # the files of `logging`, which are discarded
 
     def change(self, *change: Any) -> None:
         self._note_time()
+        self._system.machine.roster.has_files = True
         if self._watchers:
             inode = self._tree.inode_of(change)
             self._system.later(self._tell, change, *(name_and_size(inode) if inode else ()))
@@ -88,6 +90,14 @@ class FileSystem:
         words = change_in_words(change, *before)
         for watcher in self._watchers:
             watcher(self._system.name, len(self._log), words)
+
+    def is_own(self, path: str) -> bool:
+        """Whether the node has made a file or folder of this name."""
+        full = self._absolute(path)
+        return self._tree.find(full) is not None and not self._packaged.is_shown(full)
+
+    def _absolute(self, path: Any) -> str:
+        return posixpath.normpath(posixpath.join(self._folder.path, os.fsdecode(path)))
 
     def in_words(self) -> dict[str, str]:
         """Return what each file contains, by its path."""
@@ -224,8 +234,10 @@ class FileSystem:
     def _prepare_entry(self, place: Place) -> None:
         """Require that a name can be made. Give the node its own folder in place of a real one."""
         folder = place.folder
-        if folder.is_removed or (folder.number < 0 and not self._packaged.is_shown(folder.path)):
+        if folder.is_removed:
             raise place.error(errno.ENOENT)
+        if folder.number < 0 and not self._packaged.is_shown(folder.path):
+            raise gap_unless_caught(place.error(errno.ENOENT), f"the real folder {folder.path}")
         require_permission(folder, WRITE)
         for one in reversed(folder.ancestry()) if folder.number < 0 else ():
             if one.parent is not None and self._tree.find(one.path) is None:
@@ -302,7 +314,7 @@ class FileSystem:
 
     def open(self, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
         if flags & _UNNAMED:  # as on some file systems. `tempfile` then removes a named file.
-            raise os_error(errno.EOPNOTSUPP, os.fspath(path))
+            raise gap_unless_caught(os_error(errno.EOPNOTSUPP, os.fspath(path)), "O_TMPFILE")
         if flags & _UNKNOWN_FLAGS or (flags & os.O_CREAT and flags & _DIRECTORY):
             gap("os.open with O_PATH, with O_DIRECT, or with O_CREAT and O_DIRECTORY")
         try:
@@ -315,6 +327,8 @@ class FileSystem:
                 opened = self._open_existing(place, flags)
         except FileNotFoundError:
             _refuse_real_file(os.fsdecode(path))
+            if self._absolute(path) in self.logs:
+                gap("the content of a log file of logging")
             raise
         self._open[number := next(self._numbers)] = opened
         return number
@@ -424,15 +438,25 @@ class FileSystem:
 
     def sendfile(self, *_: Any) -> int:
         """Fail as some file systems do. `shutil` then reads and writes."""
-        raise os_error(errno.EINVAL)
+        raise gap_unless_caught(os_error(errno.EINVAL), "os.sendfile")
+
+    def posix_fadvise(self, fd: int, *_: int) -> None:
+        self.descriptor(fd)
 
     def fsync(self, fd: Any) -> None:
         self.sync_file(self.descriptor(fd))
 
-    def sync_file(self, opened: Descriptor) -> None:
+    def sync_file(self, opened: Descriptor, *part: int) -> None:
+        """Sync the whole file, or perhaps only the `part` between two offsets."""
         if (inode := self._paths.current(opened.inode)).number < 0:
             return
-        self.change("failed-fsync" if self.take_fsync_error() else "fsync", inode.number)
+        is_partial = part and not inode.is_synced_outside(*part)
+        if self.take_fsync_error():
+            self.change("failed-fsync", inode.number)
+        elif is_partial and self._system.choose("partial-flush", from_home(inode.path), 2, 1):
+            self.change("msync", inode.number, *part)
+        else:
+            self.change("fsync", inode.number)
         if opened.seen_failures < inode.failed_fsyncs:
             opened.seen_failures = inode.failed_fsyncs
             self.has_failed_fsync = True

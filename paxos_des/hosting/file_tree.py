@@ -75,6 +75,8 @@ class FileTree:
                     self.apply(("truncate", number, size))
                 for one in synced:
                     self.apply(("fsync", one))
+            case "msync", number, start, end:
+                inodes[number].sync_part(start, end)
             case "failed-fsync", number:
                 inodes[number].fail_sync()
             case ("create" | "mkdir") as kind, path:

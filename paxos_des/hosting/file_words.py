@@ -10,6 +10,7 @@ _READ_MAX = 4096
 _TEMPLATES = {
     "fsync": "fsync {path}",
     "failed-fsync": "fsync {path}, which fails",
+    "msync": "flush the bytes from {1:,} up to {2:,} of {path}",
     "create": "create {0}",
     "mkdir": "create the folder {0}",
     "remove": "remove {0}",

@@ -1,5 +1,6 @@
 """A file or folder: what a program reads, and what the disk has."""
 
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
@@ -65,6 +66,23 @@ class Inode:
             edit(self.synced, change)
         self.unsynced.clear()
 
+    def is_synced_outside(self, start: int, end: int) -> bool:
+        writes = (change[2:] for change in self.unsynced if change[0] == "write")
+        return all(start <= place and place + len(data) <= end for place, data in writes)
+
+    def sync_part(self, start: int, end: int) -> None:
+        """Make the size durable, and the writes to a range of bytes."""
+        rest: list[FileChange] = []
+        for change in self.unsynced:
+            if change[0] == "truncate":
+                edit(self.synced, change)
+                rest = [part for one in rest for part in _within(one, 0, change[2])]
+                continue
+            for part in _within(change, start, end):
+                edit(self.synced, part)
+            rest += _within(change, 0, start) + _within(change, end, sys.maxsize)
+        self.unsynced = rest
+
     def fail_sync(self) -> None:
         """Linux marks the pages as clean: they can be read, but no later fsync writes them."""
         self.unsynced = [change for change in self.unsynced if change[0] != "write"]
@@ -102,6 +120,13 @@ class Inode:
         if skipped := choose("skipped-page", name, len(pages) + 1, torn / 2):
             page = slice(pages[skipped - 1] * PAGE_BYTES, (pages[skipped - 1] + 1) * PAGE_BYTES)
             self.synced[page] = before[page]
+
+
+def _within(write: FileChange, start: int, end: int) -> list[FileChange]:
+    """Return the part of a write that lies in a range, if it has one."""
+    kind, number, place, data = write
+    part = data[max(0, start - place) : max(0, end - place)]
+    return [(kind, number, max(start, place), part)] if part else []
 
 
 def _overwritten_pages(changes: list[FileChange], old_size: int, new_size: int) -> list[int]:

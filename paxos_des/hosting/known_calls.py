@@ -124,7 +124,8 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     elif RUNNING.system is not None or is_import_restricted():
         caller = str(sys._getframe(1).f_globals.get("__name__"))
         if not _is_allowed(event, arguments, caller):
-            gap(_NAMES.get(event, f"the real {event}"))
+            what = _NAMES.get(event, f"the real {event}")
+            gap(f"{what}, {arguments[0]}" if event == "open" else what)
     elif event == "sqlite3.connect" or (event == "open" and arguments[2] & _WRITING):
         REAL_OBJECTS.will_open(arguments[0])
 

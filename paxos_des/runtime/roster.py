@@ -29,6 +29,7 @@ class Roster:
         # Each `Program` that has sent TCP data to another node, with its `splits_sends`.
         self.tcp_senders: dict[type, object] = {}
         self.shuffled: set[type] = set()  # each `Program` whose `shuffles_tasks` had a choice
+        self.has_files = False  # a `Program` has changed one
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.

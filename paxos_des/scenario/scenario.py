@@ -236,12 +236,15 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         return self.to_dict() | format_keys({name: getattr(self, name) for name in _WRITTEN_IF_SET})
 
     @property
+    def fault_kinds(self) -> set[str]:
+        """The kinds of fault that a run may have."""
+        kinds = {fault.kind for fault in self.faults} | {one.fault for one in self.random_failures}
+        return {*kinds, *(() if self.nemesis is None else self.nemesis.may_inject)}
+
+    @property
     def may_lose_power_of_files(self) -> bool:
         """Whether the protocol has a `Program`, and the faults include a loss of power."""
-        kinds = {fault.kind for fault in self.faults} | {one.fault for one in self.random_failures}
-        kinds |= set(() if self.nemesis is None else self.nemesis.may_inject)
-        is_hosted = any(hasattr(one, "_hosted_packages") for one in self.definition.classes)
-        return is_hosted and "power-loss" in kinds
+        return self.definition.has_programs and "power-loss" in self.fault_kinds
 
     @cached_property
     def _has_overlapping_regions(self) -> bool:

@@ -388,9 +388,11 @@ class Narrator:
                     clauses.append(f"; {who} {ending} at once{self._why_it_ends(span[0])}")
             else:
                 is_long = (end_us if span[1] is None else span[1]) - span[0] > RESTART_US
+                is_joined = all(self._is_crashed_by_other(one, applied, *span) for one in nodes)
                 if is_long and fault.when == "after-send":  # which is said to restart it at once
-                    is_joined = all(self._is_crashed_by_other(one, applied, *span) for one in nodes)
                     who = f"but {'together with another fault, ' if is_joined else ''}{who}"
+                elif is_joined and fault.kind == "fsync-fails":  # a `Program` may have gone on
+                    who = f"together with another fault, {who}"
                 end = "on" if span[1] is None else f"to {self._end_in_words(span[1])}"
                 verb = "is" if len(nodes) == 1 else "are"
                 clauses.append(f"; {who} {verb} {state} from {format_duration(span[0])} {end}")

@@ -18,6 +18,7 @@ from programs import outcome, results_of, scenario_of
 from paxos_des import Program, Scenario, simulate
 from paxos_des.errors import NotSimulatedError
 from paxos_des.failure import Failure
+from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.fuzz.untried import untried_faults
 from paxos_des.hosting import inodes
 from paxos_des.shrink.shrink import shrink
@@ -85,6 +86,15 @@ def test_a_search_names_what_is_off_and_how_to_switch_it_on(key):
     assert is_named("power-loss")
     assert not is_named("power-loss", **{key: 0.5})
     assert not is_named("crash")
+
+
+@pytest.mark.parametrize(
+    ("kinds", "off"),
+    [(["crash"], ["fsync-fails and power-loss"]), (["power-loss", "fsync-fails"], [])],
+)
+def test_a_search_names_the_faults_of_files_that_are_off(kinds, off):
+    report = fuzz(with_faults(logs.Appends, kinds), seeds=range(1), jobs=1, shrink=False)
+    assert [one.partition(":")[0] for one in report.not_tried if "wrote files" in one] == off
 
 
 def flush_map(number):

@@ -6,10 +6,13 @@
 
 import asyncio
 import glob
+import importlib.util
+import logging
 import mmap
 import os
 import struct
 import sys
+import tarfile
 import time
 from importlib import import_module, invalidate_caches
 from itertools import permutations
@@ -74,6 +77,32 @@ def test_times_are_those_of_the_wall_clock_and_survive_with_permissions(fault):
     assert results_of(main, faults=faults) == [expected] * 3
 
 
+def test_home_archives_and_the_null_device_work():
+    def use(_):
+        (home := Path.home() / ".app").mkdir()
+        (home / "a").write_text("x")
+        with tarfile.open("all.tar", "w") as archive, open(os.devnull, "w") as nowhere:
+            archive.add(".app/a")
+            nowhere.write("lost")
+        with tarfile.open("all.tar") as archive:
+            return archive.getnames(), isinstance(next(os.scandir(home)), os.DirEntry)
+
+    assert results_of(use) == [([".app/a"], True)]
+
+
+def test_a_flush_of_an_mmap_need_only_write_its_range():
+    def flush(node):
+        if node.now:
+            return Path("a").read_bytes()[:: mmap.PAGESIZE]
+        with open("a", "w+b") as file:
+            file.truncate(3 * mmap.PAGESIZE)
+            with mmap.mmap(file.fileno(), 0) as mapped:
+                mapped[:] = b"".join(letter * mmap.PAGESIZE for letter in (b"a", b"b", b"c"))
+                return mapped.flush(0, 1)
+
+    assert results_of(flush, faults=[at(1, "power-loss")]) == [None, b"a\0\0"]
+
+
 def test_a_wipe_takes_times_and_permissions_too():
     def main(node):
         if not node.now:
@@ -104,6 +133,12 @@ def test_a_lock_ends_with_a_crash_and_waiting_for_one_is_unknown():
         (lambda: os.link("a", "b"), "os.link"),
         (lambda: os.truncate("a", 2**40), "a file of over 2 GiB"),
         (lambda: os.lseek(os.open("a", 0), 0, 3), "a seek with whence=3"),
+        (lambda: os.sendfile(os.open("a", 1), os.open("a", 0), 0, 1), "os.sendfile"),
+        (lambda: Path("/usr/state").touch(), "the real folder /usr"),
+        (lambda: importlib.util.spec_from_file_location("a", "a"), "the module a among its own"),
+        (lambda: (sys.path.append("."), os.rename("a", "b7.py"), __import__("b7")), "the module"),
+        (lambda: os.fsync(logging.FileHandler("log").stream), "the descriptor of a log file"),
+        (lambda: (logging.FileHandler("log"), open("log")), "the content of a log file"),
     ],
 )
 def test_what_files_cannot_do_is_unknown_with_its_line(call, what):

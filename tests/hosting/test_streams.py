@@ -369,13 +369,18 @@ def test_a_killed_process_ends_its_stream_as_on_linux(case):
 @pytest.mark.parametrize(
     ("case", "faults"),
     [
-        ("plain", [{"at": "200ms", "power-loss": "node-1", "duration": "1s"}]),
         ("plain", [{"at": "200ms", "reset": ["node-0", "node-1"]}]),
         ("unread", [{"at": "90ms", "pause": "node-1"}, KILL]),
     ],
 )
 def test_other_ends_are_resets(case, faults):
     assert simulated_ends(case, faults) == [ENDS["unread"]] * 8
+
+
+def test_a_loss_of_power_gives_a_reset_or_silence():
+    found = simulated_ends("plain", [{"at": "200ms", "power-loss": "node-1", "duration": "1s"}])
+    nothing = "BlockingIOError", 11
+    assert set(map(tuple, found)) == {tuple(ENDS["unread"]), (b"half", nothing, 1, 1, nothing)}
 
 
 def test_a_stream_that_has_lost_data_does_not_end_normally():

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.runtime.roster import Roster
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.simulation.run import require_simulated, simulate
@@ -28,6 +29,7 @@ class Attempt:
     logged: Mapping[str, int] = field(default_factory=dict)  # likewise
     no_contact: str | None = None  # likewise
     tcp_senders: Mapping[type, object] = field(default_factory=dict)  # see `Roster`
+    has_files: bool = False  # likewise
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,11 +43,11 @@ class RandomDelays:
     def attempt(self, seed: int, steer: Callable[[Cluster], object] = id) -> Attempt:
         """Run a seed. `steer` may change how the choices of the cluster are drawn."""
         behaviour = TraceSignature()
-        tcp_senders: dict[type, object] = {}
+        rosters: list[Roster] = []
 
         def extend(cluster: Cluster) -> None:
             behaviour.observe(cluster)
-            cluster.roster.tcp_senders = tcp_senders
+            rosters.append(cluster.roster)
             steer(cluster)
 
         run = simulate(
@@ -70,5 +72,6 @@ class RandomDelays:
             run.reached,
             run.logged,
             run.no_contact,
-            tcp_senders,
+            rosters[0].tcp_senders,
+            rosters.pop().has_files,
         )
