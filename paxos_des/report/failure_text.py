@@ -9,6 +9,7 @@ from paxos_des.errors import printable, raise_if_from_outside, short_repr
 from paxos_des.failure import Failure
 from paxos_des.failure.shell_commands import as_found, file_command, path_word, replay_as_found
 from paxos_des.names import index_of
+from paxos_des.report.ascii_diagram import proves
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.page.page import round_order, tell, value_names
 from paxos_des.report.story.story import Story
@@ -129,7 +130,23 @@ def _explanation(failure: Failure) -> tuple[list[str], list[str]]:
             cause = _hanging("", f"First broken rule, at {at}: {''.join(step.text)}")
     chart = chart_of_violation(story.overview.exchanges, story.run.first_violation, run.scenario)
     operations = [] if chart is None else ["", *chart.lines()]
-    return cause, [*operations, *_rounds(story)]
+    return cause, [*operations, *_rounds(story), *_threads(story)]
+
+
+def _threads(story: Story) -> list[str]:
+    """Return the last stalls, and the threads of the nodes that prove the violation."""
+    lines: list[str] = []
+    for at_us, node, one in story.stalls[-ITEMS_MAX:]:
+        time = f"from {format_duration(at_us)} to {format_duration(one.stalled_until_us or 0)}"
+        lines += labelled("" if lines else "stalls", f"{time}, {node}'s {one}")
+    if (more := len(story.stalls) - ITEMS_MAX) > 0:
+        lines += labelled("", f"… and {more:,} earlier ones")
+    violation = story.run.first_violation
+    for node in dict.fromkeys(row.node for row in story.rows if proves(row, violation)):
+        if threads := story.threads.get(node):
+            lines += ["", *labelled(node, f"at the end, {pluralize(len(threads), 'thread')}")]
+            lines += _first_of([str(one).removeprefix("thread ") for one in threads])
+    return ["", *lines] if story.stalls else lines
 
 
 def _rounds(story: Story) -> list[str]:

@@ -5,12 +5,14 @@ from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.hosting.thread_words import ThreadState
 from paxos_des.names import NodeId, group_of
 from paxos_des.node import Node
 from paxos_des.report.snapshots import ObjectCopy, snapshot_of
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
 from paxos_des.report.value_text import describe_change, describe_data
 from paxos_des.runtime.commands import Slot
+from paxos_des.sim.describe import format_duration
 
 _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params", "random"))
 
@@ -43,8 +45,11 @@ class AttributeRecorder(Recorder):
         known = {name: one for name, one in vars(node).items() if name not in _OF_ANY_NODE}
         stored = {f"stored {key}": one for key, one in node.storage.items() if key not in known}
         files: dict[str, str] = {}
+        threads: list[ThreadState] = []
         if hasattr(node, "_files_in_words"):  # a `Program`
             files, stored = node._files_in_words(), {}
+        if hasattr(node, "_threads_in_words"):
+            threads = node._threads_in_words()
         life, old = self._last.get(node.name, (None, {}))
         none = _Attribute()
         new = {
@@ -54,6 +59,7 @@ class AttributeRecorder(Recorder):
         }
         self._last[node.name] = node, new
         file_changes = self._file_changes.pop(node.name, [])
+        stalls = self._note_threads(node.name, threads)
         if life is not None:
             texts = [
                 text
@@ -62,19 +68,36 @@ class AttributeRecorder(Recorder):
                 for text in describe_change(
                     name, old.get(name, none).value, new.get(name, none).value
                 )
-            ] + file_changes
+            ]
+            texts = stalls + texts + file_changes
             if texts or life is not node:
                 self.differences.append(
                     AttributeChange(self._since, node.name, texts, life is not node)
                 )
         # Collections come last: they would push terms and roles out of view.
         names = sorted(new, key=lambda name: isinstance(new[name].value, list | dict | ObjectCopy))
-        return tuple((f"{name} = {new[name].text}", None) for name in names if new[name].text)
+        lines = [f"{name} = {new[name].text}" for name in names if new[name].text]
+        return tuple((line, None) for line in (*lines, *map(str, threads)))
+
+    def _note_threads(self, node: NodeId, threads: list[ThreadState]) -> list[str]:
+        """Return which stalls have ended and begun since the node's last event."""
+        old, self.threads[node] = self.threads.get(node, []), threads
+        texts = [
+            f"{one.subject} continues"
+            for one in old
+            if one.stalled_until_us is not None and one not in threads
+        ]
+        for one in threads:
+            if one.stalled_until_us is not None and one not in old:
+                self.stalls.append((self._since, node, one))
+                until = format_duration(one.stalled_until_us)
+                texts.append(f"{one.subject} stalls until {until}")
+        return texts
 
     def constant_lines(self) -> frozenset[str]:
-        """Return what all nodes know all the time."""
+        """Return what all nodes know all the time, except where their threads are."""
         states = [
-            {words for words, _ in change.lines}
+            {words for words, _ in change.lines if not words.startswith("thread ")}
             for change in self.changes
             if change.lines and group_of(change.node) != "client"
         ]

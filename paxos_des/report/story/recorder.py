@@ -9,6 +9,7 @@ from paxos_des.checks.check import Violation
 from paxos_des.checks.suite import CHECKS, Suite
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.hosting.thread_words import ThreadState
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.runtime.client import Client
@@ -79,6 +80,8 @@ class Recorder:
         self._machines: dict[NodeId, Machine] = {}
         self._states: defaultdict[NodeId, dict[Slot | None, tuple[Line, ...]]] = defaultdict(dict)
         self.differences: list[AttributeChange] | None = None  # None: attributes are not compared
+        self.stalls: list[tuple[int, NodeId, ThreadState]] = []  # each with its event
+        self.threads: dict[NodeId, list[ThreadState]] = {}  # after the node's last event
         self._status: dict[NodeId, str] = {}
         self._since = 0
         self._touched: dict[tuple[NodeId, Slot | None], None] = {}
@@ -144,6 +147,8 @@ class Recorder:
         lines: tuple[Line, ...] = ((status, None),) if status and slot is None else ()
         if status not in (STATUS["down"], STATUS["refused"]):
             lines += self.state_of(self._machines[node].node, slot)
+        else:
+            self.threads.pop(node, None)
         states = self._states[node]
         if states.get(slot, ()) != lines:
             states[slot] = lines
