@@ -20,6 +20,7 @@ from paxos_des.sim.events import (
     SendEvent,
     TimerEvent,
     TraceEvent,
+    stall_end_us,
 )
 
 NEW_DEADLINE = (*STOPS, *CONTINUES, NemesisEvent, InvokeEvent, CompleteEvent)
@@ -62,7 +63,7 @@ class Eventually(Check):
         if entry.check != self.name or self._deadline_us is None:
             return
         last = self._last
-        since_us, index = (0, -1) if last is None else (last.time_us, last.index)
+        since_us, index = (0, -1) if last is None else (stall_end_us(last), last.index)
         where = f" ({entry.traceback[-1]})" if entry.traceback else ""
         message = (
             f"{entry.error}{where}. It held at no moment within "

@@ -20,6 +20,7 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CONTINUES,
     OUTSIDE_CORE,
+    STALL,
     STEP,
     STOPS,
     CompleteEvent,
@@ -31,6 +32,7 @@ from paxos_des.sim.events import (
     SendEvent,
     TimerEvent,
     TraceEvent,
+    stall_end_us,
 )
 
 _DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
@@ -158,6 +160,7 @@ class Liveness(Check):
       later.
     - A leader has caught up when it has learned all slots in which any leader had learned a value
       by the time of the last fault. Of your own protocol, only the requests are judged.
+    - The stall of a thread is a fault, too.
     - Nodes that are down, or that a fault `leave` has put outside the core, are exempt.
     - A request that a client gives up may just have been lost. But clients must not give up one
       after another for longer than the deadline, without any answer in between.
@@ -322,8 +325,8 @@ class Liveness(Check):
         elif action == OUTSIDE_CORE:
             self._waiting.outside[node] = describe_outside(entry)
         # Deadlines start again.
-        self._fault_us, self._fault_number = entry.time_us, entry.index
-        self._late, self._longest_us = None, 0
+        self._fault_us, self._fault_number = max(self._fault_us, stall_end_us(entry)), entry.index
+        self._late, self._longest_us = self._late if action == STALL else None, 0
         self._livelock.restart()
         for prefix in self._learned.values():
             if prefix.top > self._target:  # noqa: PLR1730 - `max` takes longer

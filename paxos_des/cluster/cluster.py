@@ -163,6 +163,7 @@ class Cluster:
         self.choices = choices
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
+        self.roster.stall_max_us = scenario.stall_max_us
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`

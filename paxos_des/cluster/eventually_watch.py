@@ -24,7 +24,14 @@ from paxos_des.names import NodeId, invariant_name
 from paxos_des.node import Node
 from paxos_des.runtime.client import Client
 from paxos_des.runtime.roster import further_arguments
-from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, ErrorEvent, InvokeEvent, TraceEvent
+from paxos_des.sim.events import (
+    OUTSIDE_CORE,
+    CompleteEvent,
+    ErrorEvent,
+    InvokeEvent,
+    TraceEvent,
+    stall_end_us,
+)
 
 if TYPE_CHECKING:
     from paxos_des.cluster.cluster import Cluster
@@ -116,7 +123,7 @@ class EventuallyWatch:
                 yield node
 
     def _begin_again(self, event: TraceEvent) -> None:
-        self._due_us = event.time_us + self._deadline_us
+        self._due_us = max(self._due_us, stall_end_us(event) + self._deadline_us)
         self._held.clear()
         self._errors.clear()
         if not isinstance(event, InvokeEvent | CompleteEvent):

@@ -18,7 +18,7 @@ from paxos_des.failure.failure import Failure, allows_any_timing
 from paxos_des.failure.size_limits import fault_of
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import Choice, ChoiceSource
+from paxos_des.sim.choices import Choice, ChoiceSource, category_of
 from paxos_des.sim.delays import ALL, Delay, quantile_function
 from paxos_des.sim.events import CrashEvent, FailEvent, HealEvent, RestartEvent
 from paxos_des.sim.trace import Trace
@@ -44,6 +44,10 @@ def _could_be_drawn(scenario: Scenario, override: Choice) -> bool:
             return override.answer in range_of(scenario.link_model(*override.key.place).delay)
         case "fsync":
             return override.answer in range_of(scenario.fsync)
+        case "system" if category_of(override.key.what) == '"stall"':
+            kinds = (one for one in scenario.definition.classes if hasattr(one, "_stall_max_us"))
+            limits = (one._stall_max_us(scenario.stall_max_us) for one in kinds)
+            return int(override.answer) <= max(limits, default=0)
     return True
 
 

@@ -478,12 +478,16 @@ class FileSystem:
             raise os_error(errno.EINVAL)
         opened = self.descriptor(fd)
         opened.lock = _UNLOCKED  # Linux gives up the old lock first
-        others = (*self._open.values(), *(mapped.opened for mapped in self.maps))
-        held = {one.lock for one in others if one.inode is opened.inode} - {_UNLOCKED}
-        if held and wanted != _UNLOCKED and _EXCLUSIVE in (wanted, *held):
-            if not operation & _NOT_BLOCKING:
-                gap("a blocking flock")
-            raise os_error(errno.EWOULDBLOCK)
+
+        def is_free() -> bool:
+            others = (*self._open.values(), *(mapped.opened for mapped in self.maps))
+            held = {one.lock for one in others if one.inode is opened.inode} - {_UNLOCKED}
+            return not held or wanted == _UNLOCKED or _EXCLUSIVE not in (wanted, *held)
+
+        while not is_free():
+            if operation & _NOT_BLOCKING:
+                raise os_error(errno.EWOULDBLOCK)
+            self._system.threads.wait("a blocking flock", None, is_free, needs_news=False)
         opened.lock = wanted
 
     def lockf(self, fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0) -> None:

@@ -25,6 +25,7 @@ from paxos_des.hosting.real_objects import C_FUNCTION
 from paxos_des.hosting.real_sets import prepare_shared_modules
 from paxos_des.hosting.refused_methods import GUARDED_MODULES, guard_methods
 from paxos_des.hosting.thread_functions import THREAD_METHODS
+from paxos_des.hosting.thread_locals import SHARED_LOCALS
 
 _TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 _IMMUTABLE = 1 << 8  # a flag of classes that are written in C
@@ -164,6 +165,7 @@ class _Methods:
         for kind, members in THREAD_METHODS.items():
             self._undo.callback(_set_members, kind, {one: vars(kind).get(one) for one in members})
             _set_members(kind, members)
+        SHARED_LOCALS.prepare(self._undo, _imports())
 
     def add_module(self, module: str) -> None:
         guard_methods(module, self._undo)

@@ -20,6 +20,7 @@ from paxos_des.hosting.gaps import (
     running_system,
 )
 from paxos_des.hosting.host_names import ANY_HOST, LOOPBACK, PORT_MAX, Address
+from paxos_des.hosting.socket_files import make_file
 from paxos_des.hosting.sockets import (
     LINGER,
     REUSE_ADDRESS,
@@ -226,6 +227,8 @@ class Socket(_RealSocket, ABC):
     proto = property(lambda self: self.__it.proto)
     timeout = property(lambda self: self.__it.timeout)
 
+    makefile = make_file
+
     def fileno(self) -> int:
         return self.__it.number
 
@@ -371,5 +374,5 @@ class Socket(_RealSocket, ABC):
 
 
 for _name in dir(_RealSocket):
-    if not (_name.startswith("_") or _name in (*vars(Socket), "close", "makefile")):
+    if not (_name.startswith("_") or _name in (*vars(Socket), "close")):
         setattr(Socket, _name, gap_function(f"socket.{_name}"))

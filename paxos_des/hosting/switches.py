@@ -22,7 +22,9 @@ Table = dict[str, dict[str, Any]]
 """Functions, by module and name."""
 Entry = tuple[dict[str, Any], str, Any]
 """The names of a module, one of them, and a value for it."""
-_OF_CLOCKS_AND_CHANCE = re.compile(r"(time|random|uuid|sqlite3)\..+|os\.(getrandom|getpid)")
+_OF_CLOCKS_AND_CHANCE = re.compile(
+    r"(time|random|uuid|sqlite3)\..+|os\.(getrandom|getpid)|select\.(select|poll)"
+)
 """These are followed too. `random._urandom` is `os.urandom`."""
 _OF_TERMINAL = re.compile(r"readline\.(set_\w+|get_completer|parse_and_bind|add_history)")
 """These have no effect, as nobody types. Importing their module would change the terminal."""

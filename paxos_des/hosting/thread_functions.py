@@ -105,7 +105,8 @@ def _in_node(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callabl
 
 
 _NEXT_POOL = vars(ThreadPoolExecutor)["_counter"]
-THREAD_METHODS: dict[type, dict[str, Any]] = LOCK_METHODS | {
+THREAD_METHODS: dict[type, dict[str, Any]] = {
+    **LOCK_METHODS,
     threading.Thread: {
         "start": _in_node(threading.Thread.start, _start),
         "join": _in_node(threading.Thread.join, _join),

@@ -20,7 +20,7 @@ from paxos_des.report.value_text import (
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.runtime.logs import describe_slot
 from paxos_des.sim.describe import describe_fault, describe_message, format_duration, format_size
-from paxos_des.sim.events import OUTSIDE_CORE, STEP
+from paxos_des.sim.events import OUTSIDE_CORE, STALL, STEP
 from paxos_des.sim.link_words import describe_links
 from paxos_des.simulation.narrator import describe_action
 from paxos_des.simulation.result import RunTrace
@@ -270,6 +270,9 @@ def _describe_nemesis(entry: Entry, *, has_primary: bool) -> str:
             fault = describe_action(detail, "one node")
     elif fault == STEP and isinstance(detail, dict):
         fault = str(detail.get("says"))
+    elif fault == STALL and isinstance(detail, dict) and isinstance(detail.get("for_us"), int):
+        time = format_duration(detail["for_us"])
+        fault = f"stall the thread {detail.get('thread')} before {detail.get('before')} for {time}"
     elif fault == "hold-timers" and isinstance(detail, list):
         fault = f"hold the timers {', '.join(map(str, detail))}" if detail else "release the timers"
     elif fault == "timeout":

@@ -65,6 +65,10 @@ class CommonKeys:
     """Messages, or events, within one simulated second that count as a storm in your own protocol.
     An allowance for the number of nodes and requests is added.
     """
+    stall_max_us: DurationOrZero | None = None
+    """Longest time for which the threads of a `Program` lose the processor, each between two of its
+    waits. By default, the `stall_max` of the adapter, or 20 ms.
+    """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0

@@ -51,7 +51,14 @@ from paxos_des.support.first_release import compat
 
 SHIPPED = Path(__file__).parent / "presets"
 _FAILED_SETS_MAX = 1_000
-_WRITTEN_IF_SET = ("default_seed", "failed_at_us", "failed_order", "check_quorum", "bandwidth")
+_WRITTEN_IF_SET = (
+    "default_seed",
+    "failed_at_us",
+    "failed_order",
+    "check_quorum",
+    "bandwidth",
+    "stall_max_us",
+)
 """Keys that earlier versions cannot read."""
 KeyChanges = tuple[str, Mapping[str, object]]
 """Where some keys come from, for error messages, and their values."""

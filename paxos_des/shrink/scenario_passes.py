@@ -372,6 +372,7 @@ _OTHER_PASSES = (
     "liveness_deadline_us",
     "event_limit",
     "handler_cpu_limit_us",
+    "stall_max_us",
 )
 """Numbers that have passes of their own, and the limits that define what a failure is."""
 

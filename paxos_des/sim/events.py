@@ -134,6 +134,8 @@ CONTINUES = (HealEvent, RestartEvent, ResumeEvent)
 
 OUTSIDE_CORE = "outside-core"
 """The action which says that a node need not make progress, until all faults are healed."""
+STALL = "stall"
+"""The action which says that a thread of a `Program` stands still. Its `detail` has `for_us`."""
 STEP = "step"
 """The action which says that a fault begins or ends at a step. Its `detail` has the sentence, and
 the time up to which the fault may last."""
@@ -147,6 +149,13 @@ class NemesisEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="n
     peer: NodeId | None
     action: str
     detail: Any = None
+
+
+def stall_end_us(event: TraceEvent) -> int:
+    """Return when a stall ends; for any other event, its time."""
+    detail = getattr(event, "detail", None) if getattr(event, "action", None) == STALL else None
+    for_us = detail.get("for_us") if isinstance(detail, dict) else None
+    return event.time_us + (for_us if isinstance(for_us, int) else 0)
 
 
 class EmitEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="emit"):

@@ -84,6 +84,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _doubts_about_files(it, asked)
     yield from _doubts_about_nodes_needed(it)
     yield from _doubts_about_splits_sends(it)
+    yield from _doubts_about_threads(it, asked)
     why = "no two tasks or sockets of asyncio were ready together"
     yield from _doubts_about_switch(it, "shuffles_tasks", why, _has_shuffled)
     why = "no node sent to a port of localhost that another had bound"
@@ -137,6 +138,25 @@ def _doubts_about_switch(
             yield Doubt(subject, why, partial(has_effect, kind))
         elif value is not False and not hasattr(value, "__get__"):
             yield Doubt(subject, f"it needs True or False, not {short_repr(value)}")
+
+
+def _doubts_about_threads(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    programs: list[Any] = [one for one in it.definition.classes if hasattr(one, "_has_threads")]
+    needs, unused = (
+        "it needs a Program with threads = True",
+        "packages has no function that could stall",
+    )
+    if "stall_max" in asked.keys:
+        has_threads = any(one._has_threads() for one in programs)
+        yield Doubt("stall_max", needs, has_threads)
+        yield Doubt("stall_max", unused, not (has_threads and it.stall_max_us) or _may_stall)
+    for kind in programs:
+        value = getattr(kind, "threads", False)
+        if isinstance(value, int | str) and not isinstance(value, bool):
+            yield Doubt(f"{kind.__name__}.threads", f"it needs True, not {short_repr(value)}")
+        owns = (vars(one).get("stall_max") for one in kind.__mro__)
+        if any(isinstance(one, int | float) for one in owns):
+            yield Doubt(f"{kind.__name__}.stall_max", needs, kind._has_threads())
 
 
 def _doubts_about_files(it: Scenario, asked: Asked) -> Iterator[Doubt]:
@@ -266,6 +286,10 @@ def _has_shuffled(kind: type, cluster: Cluster) -> bool:
 
 def _has_shared_localhost(_: type, cluster: Cluster) -> bool:
     return cluster.roster.has_shared_localhost
+
+
+def _may_stall(cluster: Cluster) -> bool:
+    return cluster.roster.may_stall
 
 
 def _is_bounded(cluster: Cluster) -> bool:

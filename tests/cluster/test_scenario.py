@@ -88,6 +88,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
     unwritten = (
         "nodes",
         "default_seed",
+        "stall_max_us",
         "failed_at_us",
         "failed_order",
         "check_quorum",
