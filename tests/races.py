@@ -47,7 +47,7 @@ def stolen_item(fixed):
             items.pop()
 
     def take_later():
-        time.sleep(0.001)
+        time.sleep(0.0015)
         take()
 
     def give():

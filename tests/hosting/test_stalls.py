@@ -41,7 +41,7 @@ def stalls_of(run):
         ("lost_update", 0.1, "let a thread of node-0 stall before races.py:21 for 1"),
         ("lost_update", 0, "let node-0 switch to another thread before races.py:21"),
         ("lock_order", 0.1, "let a thread of node-0 stall before races.py:32 for 1"),
-        ("stolen_item", 0.1, ""),
+        ("stolen_item", 0.1, "let a thread of node-0 stall before races.py:"),
         ("early_signal", 0.1, "let a thread of node-0 stall before races.py:"),
         ("first_comes_first", 0.1, "let node-0's thread _worker go after the others"),
     ],
@@ -51,7 +51,7 @@ def test_a_race_is_found_and_shrunk_and_its_twin_passes(race, after, sentence):
     scenario = scenario_of(Racing, params=params)
     if race == "first_comes_first":
         scenario = scenario.replace(stall_max="0s")
-    assert simulate(scenario).verdict == "ok"
+    assert simulate(scenario, schedule=()).verdict == "ok"
     found = Failure.of(scenario, first_failure(scenario).schedule, "no-exceptions")
     small = shrink(found).failure
     (override,) = small.schedule

@@ -100,7 +100,7 @@ def test_requests_ticks_and_coroutines_may_wait():
             self.lock, self.ticks = threading.Lock(), 0
             await asyncio.sleep(0.2)
             with self.lock:
-                time.sleep(1)
+                time.sleep(1)  # noqa: ASYNC251 - it blocks the loop
             self.learned(0, self.ticks)
 
         def tick(self):
