@@ -21,6 +21,7 @@ from weakref import WeakKeyDictionary
 
 from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of
 from paxos_des.hosting.gaps import RUNNING, running_system
+from paxos_des.hosting.loop_functions import LOOP_METHODS
 from paxos_des.hosting.real_objects import C_FUNCTION
 from paxos_des.hosting.real_sets import prepare_shared_modules
 from paxos_des.hosting.refused_methods import GUARDED_MODULES, guard_methods
@@ -162,7 +163,7 @@ class _Methods:
                 self._undo.callback(vars(generator).pop, name, None)
 
     def _replace_for_threads(self) -> None:
-        for kind, members in THREAD_METHODS.items():
+        for kind, members in (THREAD_METHODS | LOOP_METHODS).items():
             self._undo.callback(_set_members, kind, {one: vars(kind).get(one) for one in members})
             _set_members(kind, members)
         SHARED_LOCALS.prepare(self._undo, _imports())

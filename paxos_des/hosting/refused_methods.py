@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial, wraps
 from traceback import walk_stack
+from types import ModuleType
 from typing import Any
 
 from paxos_des.hosting.gaps import RUNNING, gap, gap_unless_caught, is_import_restricted
@@ -75,7 +76,7 @@ _GUARDS: dict[str, dict[str, Guard]] = {
         f"Socket.{name}": _zeromq for name in ("__init__", "bind", "connect", "send", "recv")
     },
     "zmq.sugar.poll": {"Poller.poll": _zeromq},
-    "uvloop": {"Loop.__init__": _refuse("uvloop")},
+    "uvloop": dict.fromkeys(("Loop.__init__", "run"), _refuse("uvloop")),
     "gevent.hub": {"Hub.__init__": _refuse("gevent")},
 }
 """By module, class and method. Sockets and channels may have been made before the run."""
@@ -85,9 +86,9 @@ GUARDED_MODULES = _GUARDS.keys()
 def guard_methods(module: str, undo: ExitStack) -> None:
     """Replace the methods of a module, if it is loaded and has any to refuse."""
     for path, guard in _GUARDS.get(module, {}).items():
-        owner, _, name = path.partition(".")
-        kind = getattr(sys.modules.get(module), owner, None)
-        if isinstance(kind, type) and hasattr(kind, name):
+        owner, _, name = path.rpartition(".")
+        kind = getattr(sys.modules.get(module), owner, None) if owner else sys.modules.get(module)
+        if isinstance(kind, type | ModuleType) and hasattr(kind, name):
             if name in vars(kind):
                 undo.callback(setattr, kind, name, vars(kind)[name])
             else:

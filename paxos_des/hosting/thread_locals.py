@@ -115,8 +115,6 @@ class _SharedLocals:
 
     def prepare(self, undo: ExitStack, imports: object) -> None:
         """Search again if `imports` has changed."""
-        if "greenlet" not in sys.modules:  # no node has had a thread
-            return
         if imports != self._imports:
             self._imports = imports
             self.plain = list(map(weakref.ref, objects_of(gc.get_objects(), {_Real}.__contains__)))

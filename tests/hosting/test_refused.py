@@ -64,6 +64,7 @@ def test_a_free_lock_of_multiprocessing_and_an_unused_context_of_tls_work(host):
         ("grpc", "server(None)", "gRPC"),
         ("grpc", "aio.server()", "gRPC"),
         ("uvloop", "new_event_loop()", "uvloop"),
+        ("uvloop", "run(None)", "uvloop"),
         ("gevent", "sleep(0)", "gevent"),
     ],
 )

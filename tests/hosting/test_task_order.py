@@ -125,6 +125,7 @@ def test_sockets_that_are_ready_together_vary():
 
 
 @pytest.mark.parametrize("is_idle", [False, True])
+@pytest.mark.lengthy
 def test_a_search_says_if_there_was_nothing_to_shuffle(is_idle):
     kind = type("Alone", (PatientCommitter,), {"main": Program.main} if is_idle else {})
     with warnings.catch_warnings(record=True) as caught:
