@@ -77,6 +77,7 @@ from paxos_des.shrink.scenario_passes import (
     with_simpler_faults,
 )
 from paxos_des.shrink.script_cuts import ScriptCutter
+from paxos_des.shrink.single_stall import with_single_stall
 from paxos_des.shrink.stall_cuts import StallCutter
 from paxos_des.shrink.step_resampling import StepResampler
 from paxos_des.sim.choices import Choice
@@ -293,6 +294,7 @@ class _Shrinker:
         else:
             self._run_passes(first, ORDERS[0])
         self._search_randomly(found)
+        run("one stall", partial(with_single_stall, oracle, found), oracle.best, 4 * ALLOWANCE)
         if self._may_change_timing and oracle.best.events <= COSTLY:
             self._start_again(first)
         before = None
