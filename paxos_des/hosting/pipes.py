@@ -32,8 +32,8 @@ class _End(Endpoint):
 
     def close(self) -> None:
         super().close()
-        if self.other is not None:
-            self.other.other = self.other = None
+        if (other := self.other) is not None:
+            other.other = self.other = None
 
 
 def _pair(kind: socket.SocketKind) -> tuple[_End, _End]:

@@ -4,7 +4,6 @@ Planted bug: two threads that answer candidates can both find that the epoch is 
 """
 
 import argparse
-import random
 import socket
 import socketserver
 import threading
@@ -38,7 +37,7 @@ def ask(port, epoch):
 
 def campaign():
     for epoch in range(3):
-        time.sleep(random.uniform(0.1, 0.13))  # noqa: S311 - no secret
+        time.sleep(0.1)
         if ask(min(options.port, *options.peers), epoch):
             won.append(epoch)
 
