@@ -44,7 +44,7 @@ def _could_be_drawn(scenario: Scenario, override: Choice) -> bool:
             return override.answer in range_of(scenario.link_model(*override.key.place).delay)
         case "fsync":
             return override.answer in range_of(scenario.fsync)
-        case "system" if category_of(override.key.what) == '"stall"':
+        case "system" if category_of(override.key.what) in ('"stall"', '"job-start"', '"job-end"'):
             kinds = (one for one in scenario.definition.classes if hasattr(one, "_stall_max_us"))
             limits = (one._stall_max_us(scenario.stall_max_us) for one in kinds)
             return int(override.answer) <= max(limits, default=0)

@@ -83,7 +83,7 @@ class _Job(_WorkItem):  # type: ignore[type-arg] # it is generic only for mypy
         future.add_done_callback(partial(_after_job, self._name))
 
     def run(self, *context: Any) -> None:
-        _delay("job-start", self._name)
+        running_system().threads.delay_job("job-start", self._name, f"the job {self._name}")
         super().run(*context)
 
 
@@ -96,18 +96,7 @@ def _name_of(function: Any) -> str:
 
 def _after_job(name: str, future: Any) -> None:
     if not future.cancelled():
-        _delay("job-end", name)
-
-
-def _delay(behaviour: str, name: str) -> None:
-    system = running_system()
-    # Not in the first event: requests would meet half of a library.
-    if system.streams.event > 1 and system.threads.current is not None and not system.has_ended:
-        most_us = system.job_delay_max_us
-        if delay_us := system.machine.choices.stall(system.name, behaviour, name, most_us):
-            deadline_us = system.clock.steady_us + delay_us
-            while system.threads.wait("a stall", deadline_us):
-                pass
+        running_system().threads.delay_job("job-end", name, f"the result of the job {name}")
 
 
 def _work_item(*arguments: Any) -> Any:

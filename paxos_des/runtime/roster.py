@@ -31,7 +31,7 @@ class Roster:
         self.shuffled: set[type] = set()  # each `Program` whose `shuffles_tasks` had a choice
         self.has_files = False  # a `Program` has changed one
         self.stall_max_us: int | None = None  # of the scenario
-        self.may_stall = False  # a `Program` has loaded a line before which a thread can stall
+        self.may_stall = False  # a `Program` has a job, or a line before which a thread can stall
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.

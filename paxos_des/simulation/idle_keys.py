@@ -148,7 +148,7 @@ def _doubts_about_threads(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     )
     if "stall_max" in asked.keys:
         has_threads = any(one._has_threads() for one in programs)
-        yield Doubt("stall_max", needs, has_threads)
+        yield Doubt("stall_max", f"{needs}, or with an executor", has_threads or _may_stall)
         yield Doubt("stall_max", unused, not (has_threads and it.stall_max_us) or _may_stall)
     for kind in programs:
         value = getattr(kind, "threads", False)

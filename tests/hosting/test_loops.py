@@ -309,7 +309,8 @@ def test_a_job_may_take_time():
     scenario = scenario_of(program(main))
     assert simulate(scenario, schedule=()).verdict == "ok"
     run = next(run for seed in range(20) if (run := simulate(scenario, seed=seed)).verdict != "ok")
-    assert any("node-0's job abs" in describe(one) for one in run.schedule)
+    assert any("job abs" in describe(one) for one in run.schedule)
+    assert all(simulate(scenario.replace(stall_max="0s"), seed=n).verdict == "ok" for n in range(9))
 
 
 CLEANS_UP = """
