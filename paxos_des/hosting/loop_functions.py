@@ -49,7 +49,10 @@ class _CurrentLoop:
 
     @property
     def _loop(self) -> Any:
-        return running_system().loops.current.get(get_ident())
+        loops, ident = running_system().loops, get_ident()
+        if ident == 1 and ident not in loops.current:  # as without `threads`, on any Python
+            loops.current[ident] = loops.own()
+        return loops.current.get(ident)
 
     @_loop.setter
     def _loop(self, loop: Any) -> None:

@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial, reduce
+from socket import SOCK_DGRAM
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.hosting.event_loop import NodeLoop
@@ -130,7 +131,7 @@ class Loops:
         loan, loop = self._loans.get(threads.turn), _get_running_loop()
         if loan is not None and loan.undo is None:
             loan.undo = ExitStack()
-            if loan.is_import:  # a request would meet half of the module
+            if loan.is_import:
                 self._imports += 1
                 loan.undo.callback(self._end_import)
             if isinstance(loop, NodeLoop):
@@ -141,6 +142,17 @@ class Loops:
                     loan.undo.callback(self.lend_own)
                 _set_running_loop(None)
         return loan is not None and threads.current is None and _get_running_loop() is None
+
+    def accepts_requests(self) -> bool:
+        """Not while an import runs a loop: they would meet half of the module. But an import that
+        waits with an open port may be serving for good.
+        """
+        if not self._imports:
+            return True
+        return not any(loop._ready for loop in self.all) and any(
+            one.state == "listening" or (one.kind == SOCK_DGRAM and one.local[1])
+            for one in self._system.sockets.by_number.values()
+        )
 
     def _end_import(self) -> None:
         self._imports -= 1
@@ -244,8 +256,8 @@ class Loops:
             loop.run_kept_round()
 
     def _may_keep(self, loop: NodeLoop) -> bool:
-        is_held = self._imports or (self._threads.parts and self.is_blocked)
-        return loop.is_kept and loop.runner is None and not is_held
+        is_blocked = self._threads.parts and self.is_blocked
+        return loop.is_kept and loop.runner is None and not is_blocked
 
     def is_busy(self, *, polls: bool = True) -> bool:
         if self._threads.parts or self._requests:
@@ -259,7 +271,7 @@ class Loops:
         return False
 
     def _may_start_request(self) -> bool:
-        if not self._requests or self._imports or self.is_blocked:
+        if not self._requests or self.is_blocked or not self.accepts_requests():
             return False
         return not (self._is_in_request and self._requests[0][1])
 

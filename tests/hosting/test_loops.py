@@ -175,7 +175,9 @@ server = loop.run_until_complete(asyncio.start_server(echo, port=7000))
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-def test_a_module_runs_the_loop_when_it_is_imported(library, is_async):
+@pytest.mark.parametrize("threads", [False, True])
+@pytest.mark.parametrize("end", ["", "loop.run_forever()"])
+def test_a_module_runs_the_loop_when_it_is_imported(library, is_async, threads, end):
     async def main(_):
         task, loop = asyncio.current_task(), import_module("guest").loop
         assert (asyncio.current_task(), asyncio.get_running_loop()) == (task, loop)
@@ -185,9 +187,9 @@ def test_a_module_runs_the_loop_when_it_is_imported(library, is_async):
         assert import_module("guest").server.is_serving()
         await ask(node, request)
 
-    library(AT_IMPORT)
+    library(AT_IMPORT + end)
     start = main if is_async else lambda _: import_module("guest")
-    assert_all_answered(program(start, on_request=on_request, packages=["guest"]))
+    assert_all_answered(program(start, on_request=on_request, packages=["guest"], threads=threads))
 
 
 def test_plain_requests_that_wait_come_one_after_another():
