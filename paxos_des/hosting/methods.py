@@ -129,7 +129,7 @@ def _of_own_generator(shared: Random, is_fixed: bool, name: str, /, *values: Any
 
 def _imports() -> tuple[int, object]:
     """Return what changes if a module is imported, also if another was removed."""
-    return len(sys.modules), list(sys.modules.values())[-1]
+    return len(sys.modules), next(reversed(sys.modules.values()))
 
 
 class _Methods:

@@ -6,7 +6,8 @@ import sys
 import threading
 import warnings
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from threading import get_ident
 from typing import Any, NoReturn
 
 from paxos_des.hosting.finalizers import (
@@ -37,6 +38,7 @@ class _Process:
 
     def __init__(self) -> None:
         self._depth = 0
+        self.run_thread: int | None = None  # one that is in `whole_run`
         self._blocks = 0  # of memory, after the last full collection
         self._changed: Values = {}
 
@@ -52,6 +54,14 @@ class _Process:
                 with without_effect():
                     free_remains()
                 self._blocks = sys.getallocatedblocks()
+
+    def for_end(self) -> AbstractContextManager[None]:
+        """Return the context for the end of a node. Inside a run, little is left to do."""
+        if self.run_thread != get_ident():
+            return Signals()
+        with ONE_AT_A_TIME:
+            FUNCTIONS.replace(is_for_end=True)
+        return nullcontext()
 
     def leave(self) -> None:
         self._depth -= 1
@@ -74,10 +84,12 @@ class _WholeRun:
         gc.disable()
         with ONE_AT_A_TIME:
             PROCESS.enter({})
+            PROCESS.run_thread = get_ident()
 
     def __exit__(self, *_: object) -> None:
         try:
             with ONE_AT_A_TIME:
+                PROCESS.run_thread = None
                 PROCESS.leave()
         finally:
             if self._was_collecting:

@@ -134,20 +134,17 @@ class Functions:
             for names, name, switch in self._entries[before:]:
                 names[name] = switch
 
-    def replace(self) -> None:
+    def replace(self, *, is_for_end: bool = False) -> None:
+        """Put the switches in place. For the end of a node, the searches of its run still hold."""
         # Else `forbidden_calls` may have replaced some since, or a new module have stored some.
         if time.time is self._clock and len(sys.modules) == self._modules:
             return
-        self.restore()
-        self._modules = len(sys.modules)
-        for module in self._unseen & sys.modules.keys():
-            self._refuse_unknown(module)
-        self._find_aliases()
-        REAL_OBJECTS.protect()
-        METHODS.replace()
+        if not (is_for_end and self._clock is not None and len(sys.modules) == self._modules):
+            self._begin_anew()
         for followed in self._followed.values():
             for alias in followed.aliases:
-                alias.write(followed.switch)
+                if alias.read() is followed.switch.__wrapped__:
+                    alias.write(followed.switch)
         for index, (names, name, switch) in enumerate(self._entries):
             found = names[name]
             if found is switch or found is switch.__wrapped__:
@@ -158,6 +155,15 @@ class Functions:
                 self._entries[index] = names, name, names[name]
         self._clock = time.time
         self.real_classes = [(names, name, names[name]) for names, name, _ in self._classes]
+
+    def _begin_anew(self) -> None:
+        self.restore()
+        self._modules = len(sys.modules)
+        for module in self._unseen & sys.modules.keys():
+            self._refuse_unknown(module)
+        self._find_aliases()
+        REAL_OBJECTS.protect()
+        METHODS.replace()
         # `datetime` and `mktime` get the time zone from the C library.
         if (time.timezone or time.daylight) and hasattr(time, "tzset"):
             self._own_zone = [os.environ.get("TZ")]

@@ -105,26 +105,42 @@ def _is_foreign(module: object) -> bool:
     return package != "paxos_des" and package not in sys.stdlib_module_names
 
 
+def _swap(plain: list[weakref.ref[Any]], values: Values, *, inherits: bool = False) -> None:
+    """Exchange the attributes of objects of the plain class with those in `values`."""
+    for weak in plain:
+        if (local := weak()) is not None:
+            names, stored = local.__dict__, values.get(id(local))
+            if names or stored:
+                values[id(local)] = local, names.copy()
+                if stored or not inherits:
+                    names.clear()
+                    names.update(stored[1] if stored else ())
+
+
 class _SharedLocals:
-    """Those that were not made with `Local`."""
+    """Those that were not made with `Local`. The search waits until a node has a thread."""
 
     def __init__(self) -> None:
-        self.plain: list[weakref.ref[Any]] = []
+        self._is_needed = False
+        self._plain: list[weakref.ref[Any]] = []
         self._aliases: list[tuple[dict[str, Any], str]] = []  # as by `from threading import local`
+        self._undo = ExitStack()
         self._imports: object = None
+        self._searched: object = None  # `_imports` at the last search
+        self._turn: tuple[Values, bool] | None = None
+
+    def require(self) -> None:
+        if not self._is_needed:
+            self._is_needed = True
+            self.prepare(self._undo, self._imports)
 
     def prepare(self, undo: ExitStack, imports: object) -> None:
-        """Search again if `imports` has changed."""
-        if imports != self._imports:
-            self._imports = imports
-            self.plain = list(map(weakref.ref, objects_of(gc.get_objects(), {_Real}.__contains__)))
-            modules = [one for name, one in list(sys.modules.items()) if _is_foreign(name)]
-            self._aliases = [
-                (names, name)
-                for names in map(attributes_of, modules)
-                for name, value in list(names.items())
-                if value is _Real
-            ]
+        """Change the subclasses until `undo` is closed. Search again if `imports` has changed."""
+        self._undo, self._imports = undo, imports
+        if not self._is_needed:
+            return
+        if imports != self._searched:
+            self._search()
         for names, name in self._aliases:
             if names.get(name) is _Real:
                 names[name] = Local
@@ -135,16 +151,29 @@ class _SharedLocals:
                     setattr(kind, name, method)
                     undo.callback(delattr, kind, name)
 
-    def swap(self, values: Values, *, inherits: bool = False) -> None:
-        """Exchange the attributes of all objects of the plain class with those in `values`."""
-        for weak in self.plain:
-            if (local := weak()) is not None:
-                names, stored = local.__dict__, values.get(id(local))
-                if names or stored:
-                    values[id(local)] = local, names.copy()
-                    if stored or not inherits:
-                        names.clear()
-                        names.update(stored[1] if stored else ())
+    def _search(self) -> None:
+        known, self._searched = set(map(id, self._plain)), self._imports
+        self._plain = list(map(weakref.ref, objects_of(gc.get_objects(), {_Real}.__contains__)))
+        if self._turn is not None:  # its thread has imported a module
+            new = [weak for weak in self._plain if id(weak) not in known]
+            _swap(new, self._turn[0], inherits=self._turn[1])
+        modules = [one for name, one in list(sys.modules.items()) if _is_foreign(name)]
+        self._aliases = [
+            (names, name)
+            for names in map(attributes_of, modules)
+            for name, value in list(names.items())
+            if value is _Real
+        ]
+
+    def begin_turn(self, values: Values, *, inherits: bool) -> None:
+        self._turn = values, inherits
+        if self._plain:
+            _swap(self._plain, values, inherits=inherits)
+
+    def end_turn(self) -> None:
+        turn, self._turn = self._turn, None
+        if self._plain and turn is not None:
+            _swap(self._plain, turn[0])
 
 
 SHARED_LOCALS = _SharedLocals()
