@@ -38,7 +38,7 @@ class _Process:
 
     def __init__(self) -> None:
         self._depth = 0
-        self.run_thread: int | None = None  # one that is in `whole_run`
+        self.run_threads: list[int] = []  # for each `whole_run` that has not ended
         self._blocks = 0  # of memory, after the last full collection
         self._changed: Values = {}
 
@@ -57,7 +57,7 @@ class _Process:
 
     def for_end(self) -> AbstractContextManager[None]:
         """Return the context for the end of a node. Inside a run, little is left to do."""
-        if self.run_thread != get_ident():
+        if get_ident() not in self.run_threads:
             return Signals()
         with ONE_AT_A_TIME:
             FUNCTIONS.replace(is_for_end=True)
@@ -84,12 +84,12 @@ class _WholeRun:
         gc.disable()
         with ONE_AT_A_TIME:
             PROCESS.enter({})
-            PROCESS.run_thread = get_ident()
+            PROCESS.run_threads.append(get_ident())
 
     def __exit__(self, *_: object) -> None:
         try:
             with ONE_AT_A_TIME:
-                PROCESS.run_thread = None
+                PROCESS.run_threads.remove(get_ident())
                 PROCESS.leave()
         finally:
             if self._was_collecting:

@@ -63,7 +63,8 @@ class _Followed:
 
     def count_others(self) -> int:
         """Count them anew. A search of all objects takes long, so it waits until this changes."""
-        self.aliases = [one for one in self.aliases if one.read() is self.switch.__wrapped__]
+        if self.aliases:
+            self.aliases = [one for one in self.aliases if one.read() is self.switch.__wrapped__]
         return sys.getrefcount(self.switch.__wrapped__) - len(self.aliases)
 
 
