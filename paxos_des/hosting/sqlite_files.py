@@ -4,8 +4,9 @@ SQLite itself takes the locks, and decides when to sync. What it writes for one 
 change of the file. So a rollback journal is not needed after a crash, and stays in memory.
 """
 
+import gc
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from ctypes import Array, c_char, create_string_buffer
 from typing import TYPE_CHECKING
 
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 UNLOCKED, SHARED, RESERVED, PENDING, EXCLUSIVE = range(5)
 READ_ONLY, _CREATE, _DATABASE, _SUPER_JOURNAL, _LOG = 0x1, 0x4, 0x100, 0x4000, 0x80000
 _SLOT_UNLOCK, _SLOT_EXCLUSIVE = 1, 8
+_LOG_HEADER_BYTES = 32
 STATEMENTS_SHOWN = 3
 
 
@@ -29,6 +31,7 @@ class DatabaseFiles:
         self.system = system
         self.by_number: dict[int, DatabaseFile] = {}
         self.statements: list[str] = []  # the changes of the connection that has run last
+        self.dropped: list[Callable[[], object]] = []  # each closes a connection that is garbage
 
     def open(self, path: str | None, flags: int) -> "DatabaseFile":
         if flags & _SUPER_JOURNAL:
@@ -41,6 +44,16 @@ class DatabaseFiles:
         opened = files.descriptor(number)
         files.close(number)
         return DatabaseFile(self, opened, is_log=bool(flags & _LOG))
+
+    def close_dropped(self) -> bool:
+        """Return whether a connection was garbage. Each is in a cycle, so only the collector frees
+        its locks, and that seldom runs in a node.
+        """
+        before = len(self.by_number)
+        gc.collect()
+        while self.dropped:
+            self.dropped.pop()()
+        return len(self.by_number) < before
 
     def record_logs(self) -> None:
         """Record the write-ahead logs, before anything can depend on them."""
@@ -104,7 +117,8 @@ class DatabaseFile:
         size, parts = len(self.content), tuple(self._changed_parts(inode.content))
         self._draft, self._written = None, {}
         if parts or size != len(inode.content):
-            statements = self._files.statements
+            is_commit = size > _LOG_HEADER_BYTES and not self.regions  # else it is a checkpoint
+            statements = self._files.statements if is_commit else []
             shown, more = statements[:STATEMENTS_SHOWN], len(statements) - STATEMENTS_SHOWN
             words = "; ".join([*shown, f"and {more:,} more"] if more > 0 else shown)
             numbers = tuple(one.number for one in synced)

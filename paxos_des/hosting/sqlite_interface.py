@@ -26,6 +26,8 @@ _SECTOR_BYTES, _SAFE_OVERWRITE, _PATH_BYTES_MAX = 4096, 0x1000, 512
 _UNIX_EPOCH_MS = 210_866_760_000_000
 """Since the start of the Julian days."""
 _SET_SEED = 28
+_SIXTH_SLEEP_US = 20_000
+"""Of a wait for a lock. A garbage collection takes too long for shorter waits."""
 _INT, _LONG, _ADDRESS = POINTER(c_int), POINTER(c_int64), POINTER(c_void_p)
 
 
@@ -182,7 +184,9 @@ def wait_for_lock(seconds: float) -> None:
 
 def _sleep(_: int, duration_us: int) -> int:
     if RUNNING.system is not None and CALLS.error is None:
-        wait_for_lock(duration_us / 1e6)
+        is_stuck = RUNNING.system.threads.current is None or duration_us == _SIXTH_SLEEP_US
+        if not (is_stuck and _files().close_dropped()):
+            wait_for_lock(duration_us / 1e6)
     return duration_us
 
 

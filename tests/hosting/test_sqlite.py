@@ -1,5 +1,6 @@
 """SQLite on the files of a node."""
 
+import gc
 import shelve
 import sqlite3
 import sys
@@ -302,6 +303,29 @@ def test_a_thread_waits_for_a_transaction_until_its_timeout(timeout, outcome):
 
     in_threads(main, faults=[{"at": "200ms", "crash": "node-0", "duration": "1s"}])
     assert found == ["SQLite", 0, "SQLite", 0, outcome, min(timeout, 1)]
+
+
+@pytest.mark.parametrize("is_collected_outside", [False, True])
+@pytest.mark.lengthy
+def test_a_dropped_connection_gives_up_its_lock(is_collected_outside):
+    def collects(_):
+        gc.collect()
+
+    class Sloppy(Program):
+        packages = ()
+        invariants = (collects,) * is_collected_outside
+
+        def main(self):
+            connect("db").executescript("CREATE TABLE t(a); BEGIN; INSERT INTO t VALUES (1)")
+
+        def on_request(self, request):
+            rows = connect("db").executescript("BEGIN IMMEDIATE").execute("SELECT * FROM t")
+            found.append(rows.fetchall())
+            self.reply(request)
+
+    found = []
+    simulate(scenario_of(Sloppy, requests=1))
+    assert found == [[]]
 
 
 def test_an_invariant_can_read_a_database():
