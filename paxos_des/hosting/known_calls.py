@@ -47,7 +47,7 @@ _FOR_IMPORTS = re.compile(
 
 _KNOWN_EVENTS = re.compile(
     r"compile|exec|import|builtins\.(id|breakpoint)|(array|code|function)\.__new__"
-    r"|sqlite3\.connect/handle|os\.f?walk|time\.sleep|socket\.get(hostname|servby\w+)"
+    r"|pdb\.Pdb|sqlite3\.connect/handle|os\.f?walk|time\.sleep|socket\.get(hostname|servby\w+)"
     r"|sys\.(_\w+|\w*hook|set_asyncgen_\w+)|ctypes\.(?!dl|call_)[\w/]+"
     r"|(ftplib|gc|glob|http|imaplib|marshal|object|pathlib|pickle|poplib|shutil|smtplib|tempfile"
     r"|urllib)\..+"
@@ -151,7 +151,7 @@ def _is_allowed(event: str, arguments: tuple[Any, ...], caller: str) -> bool:
             return is_source and not flags & _WRITING
         case "mmap.__new__", (number, *_):
             return bool(number == -1)
-        case "builtins.input", _ if RUNNING.system and sys.stdin is not sys.__stdin__:
+        case "builtins.input", _ if RUNNING.system:
             pass  # see `StandardInput`
         case "ctypes.dlsym", (library, _):
             return not is_c_library(library)

@@ -17,6 +17,7 @@ from paxos_des.hosting.sockets import TCP, UDP, Endpoint
 
 _GET_INHERITING, _SET_INHERITING, _GET_FLAGS, _SET_FLAGS = 1, 2, 3, 4
 _NOT_BLOCKING = getattr(os, "O_NONBLOCK", 0)
+_OF_SYS = vars(sys)
 
 
 class _End(Endpoint):
@@ -133,17 +134,26 @@ PIPE_FUNCTIONS: dict[str, dict[str, Any]] = {
 
 class StandardInput:
     """Stands for `sys.stdin` in a node: it stays open, and nobody types. Debuggers and other real
-    threads get `outer`.
+    threads get the real one.
     """
 
     def __init__(self) -> None:
-        self.outer: Any = None
+        self._outer: tuple[Any, Any] = None, None
+        self._assigned: Any = None  # to `sys.stdin`, by the node
         self._silent = _Silent()
+
+    def show(self) -> None:
+        self._outer = sys.stdin, sys.__stdin__
+        _OF_SYS["stdin"], _OF_SYS["__stdin__"] = self._assigned or self, self
+
+    def hide(self) -> None:
+        self._assigned = None if sys.stdin is self else sys.stdin
+        _OF_SYS["stdin"], _OF_SYS["__stdin__"] = self._outer
 
     def __getattr__(self, name: str) -> Any:
         modules = (frame.f_globals.get("__name__") for frame, _ in walk_stack(sys._getframe()))
         is_real = RUNNING.system is None or "bdb" in modules
-        return getattr(self.outer if is_real else self._silent, name)
+        return getattr(self._outer[0] if is_real else self._silent, name)
 
     def __iter__(self) -> "StandardInput":
         return self
@@ -170,11 +180,11 @@ class _Silent(io.TextIOBase):
         pass
 
     def read(self, size: int | None = -1, /) -> str:
-        return "" if size == 0 else _wait_for_input()
+        return "" if size == 0 else wait_for_good("standard input")
 
     readline = read1 = read  # type: ignore[assignment]
 
 
-def _wait_for_input() -> NoReturn:
+def wait_for_good(what: str) -> NoReturn:
     while True:
-        running_system().threads.wait("standard input")
+        running_system().threads.wait(what)

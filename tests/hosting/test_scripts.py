@@ -145,16 +145,37 @@ def test_a_wrong_call_gets_a_sentence(run_source, start, expected):
     [
         "input('> ')",
         "list(sys.stdin)",
-        "sys.stdin.buffer.readline()",
+        "sys.__stdin__.buffer.readline()",
+        "import signal; signal.pause()",
         "import select; select.select([sys.stdin], [], [])",
         "import cmd; cmd.Cmd().cmdloop()",
     ],
 )
-def test_a_read_of_standard_input_waits_for_good(run_source, read):
+def test_a_wait_for_input_or_a_signal_lasts_for_good(run_source, read):
     timer = "import threading; threading.Timer(1, found.append, ['goes on']).start()"
     run, found = run_source(f"{timer}\n{read}")
     assert (run.verdict, found) == ("ok", [["goes on"]])
     assert "set threads = True" in run_source(read, threads=False)[0].gap
+
+
+def test_a_script_of_asyncio_needs_no_threads(run_source):
+    source = """
+        import asyncio
+        async def main():
+            found.append(await asyncio.sleep(0.5, sys.argv[1]))
+            sys.exit(0)
+        asyncio.run(main())
+    """
+    run, found = run_source(source, "", threads=False, nodes=2, faults=CRASH)
+    assert (run.verdict, found) == ("ok", [[f"node-{at}", "returned"] for at in (0, 1, 0)])
+
+
+def test_only_a_debugger_reads_the_real_input(run_source, monkeypatch):
+    monkeypatch.setattr(sys, "stdin", io.StringIO("!found.append(42)\ncontinue\nmine\n"))
+    tracer = sys.gettrace()
+    run, found = run_source("import pdb; pdb.Pdb(readrc=False).set_trace()\ninput()")
+    sys.settrace(tracer)
+    assert (run.verdict, found, sys.stdin.read()) == ("ok", [[42]], "mine\n")
 
 
 def test_an_adapter_can_type_for_its_node(run_source):
