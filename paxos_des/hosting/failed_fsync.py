@@ -3,7 +3,8 @@
 import errno
 from typing import NoReturn
 
-from paxos_des.hosting.gaps import Abandoned, gap, os_error, running_system
+from paxos_des.errors import describe_exception
+from paxos_des.hosting.gaps import Abandoned, causes_of, gap, os_error, running_system
 
 _MARK = "_is_failed_fsync"
 
@@ -28,14 +29,12 @@ def is_due_to_fsync(error: BaseException) -> bool:
     """Whether it is the error of an fsync, was raised while handling that, or is a later exit."""
     if not running_system().files.has_failed_fsync or not isinstance(error, Exception | SystemExit):
         return False
-    chain: list[BaseException] = [error]
-    for one in chain:
-        parts = one.exceptions if isinstance(one, BaseExceptionGroup) else ()
-        further = (one.__cause__, one.__context__, *parts)
-        chain += [other for other in further if other is not None and other not in chain]
-    return any(
-        isinstance(one, SystemExit)
-        or _MARK in vars(one)
-        or vars(one).get("sqlite_errorname") == "SQLITE_IOERR_FSYNC"
-        for one in chain
-    )
+    return any(isinstance(one, SystemExit) or _MARK in vars(one) for one in causes_of(error))
+
+
+def ends_only_its_task(error: BaseException) -> bool:
+    """Whether the process outlives such an error of a task or thread. It is taken to end if the
+    library has passed the error on to its adapter.
+    """
+    is_exit = isinstance(error, SystemExit)
+    return is_due_to_fsync(error) and not is_exit and describe_exception(error)[0] != "on_request"

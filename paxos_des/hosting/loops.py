@@ -303,7 +303,7 @@ class Loops:
 
     # Errors, and the end.
 
-    def take_errors(self) -> list[tuple[BaseException, bool]]:
+    def take_errors(self) -> list[tuple[BaseException, bool | None]]:
         """See `NodeLoop.take_errors`."""
         errors = []
         for loop in [*self.all]:

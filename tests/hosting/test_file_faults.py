@@ -126,7 +126,7 @@ def test_a_failed_fsync_tells_each_open_file_once_and_never_writes_the_data(sync
     assert found == [[EIO, None, EIO, None, b"new"], b"old"]
 
 
-def lives(reaction, *, after_s=0):
+def lives(reaction, *, after_s=0, is_awaited=True):
     """Return a run in which a node reacts to a failed fsync, and when its lives have begun."""
     began = []
 
@@ -138,6 +138,8 @@ def lives(reaction, *, after_s=0):
             if not self.now:
                 await asyncio.sleep(1.5)
                 self.task = asyncio.create_task(self.store())
+                if is_awaited:
+                    await self.task
 
         async def store(self):
             try:
@@ -171,6 +173,12 @@ def exit_at_once(_):
 def test_ending_at_a_failed_fsync_is_a_crash(reaction, after_s, restart_s):
     run, began = lives(reaction, after_s=after_s)
     assert (run.verdict, began) == ("ok", [(0, []), (restart_s, ["log"])])
+
+
+def test_a_node_outlives_a_task_that_ends_at_a_failed_fsync():
+    run, began = lives(wrap_it, is_awaited=False)
+    assert (run.verdict, len(began)) == ("ok", 1)
+    assert [what.split()[0] for what in run.tolerated] == ["RuntimeError"]
 
 
 def test_another_exception_after_a_failed_fsync_is_a_violation():

@@ -208,6 +208,62 @@ def test_a_task_must_not_fail_after_a_loop_over_as_completed_was_left(failing, r
     assert simulate(failing(start, kinds=()).replace(grace_period="1s")).verdict == verdict
 
 
+async def fail_after(seconds, kind=KeyError):
+    await asyncio.sleep(seconds)
+    raise kind
+
+
+async def in_turn():
+    for task in [asyncio.create_task(fail_after(seconds)) for seconds in (0.2, 0.1)]:
+        with suppress(KeyError):
+            await task
+
+
+async def as_they_complete():
+    for result in asyncio.as_completed([fail_after(0.1), fail_after(0.2)]):
+        with suppress(KeyError):
+            await result
+        await asyncio.sleep(0.3)
+
+
+async def only_the_first():
+    for task in [asyncio.create_task(fail_after(seconds)) for seconds in (0.2, 0.1)]:
+        with suppress(KeyError):
+            await task
+        break
+
+
+async def keep_for_good():
+    task = asyncio.create_task(fail_after(0.1))
+    try:
+        await asyncio.Event().wait()
+    finally:
+        task.cancel()
+
+
+async def in_a_group(kind):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(fail_after(0.1, kind))
+
+
+@pytest.mark.parametrize(
+    ("work", "verdict"),
+    [
+        *((work, "ok") for work in (in_turn, as_they_complete, lambda: in_a_group(TimeoutError))),
+        *((work, "violated") for work in (only_the_first, keep_for_good)),
+        (lambda: in_a_group(KeyError), "violated"),
+    ],
+)
+def test_the_exception_of_a_task_may_be_asked_for_later(work, verdict):
+    class Works(Program):
+        packages = ()
+
+        def main(self):
+            self.task = asyncio.ensure_future(work())
+
+    assert simulate(scenario_of(Works)).verdict == verdict
+
+
 def test_a_bug_of_the_adapter_is_not_tolerated(failing):
     assert "ZeroDivision" in simulate(failing(lambda *_: 1 / 0)).first_violation.message
 
