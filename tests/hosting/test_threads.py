@@ -201,9 +201,11 @@ def test_a_deadlock_names_the_line_of_each_thread(guest, body, words):
 
 def test_a_long_computation_takes_little_time(guest):
     source = """
-        import time
+        import queue, time
         def main(node):
-            number, before = 0, time.monotonic()
+            number, before, items = 0, time.monotonic(), queue.Queue()
+            for item in range(999):
+                items.put(item)
             while number < 300_000:
                 number += 1
             return time.monotonic() - before < 0.02
