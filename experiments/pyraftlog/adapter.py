@@ -1,5 +1,7 @@
 """A replicated log on pyraftlog, with the library's own threads, locks and blocking TCP."""
 
+import logging
+
 import msgpack
 
 from paxos_des import Program
@@ -12,6 +14,7 @@ class Log(Program):
     def main(self):
         import pyraftlog
 
+        logging.disable()  # the library logs each election as critical
         adapter, self._waiting = self, {}
 
         class Replica(pyraftlog.Node):

@@ -31,7 +31,7 @@ class Counter(Program):
                 return self.value
 
         files = {"journalFile": "journal", "fullDumpFile": "snapshot"}
-        settings = SyncObjConf(autoTick=False, useFork=False, **files, **self.params)
+        settings = SyncObjConf(autoTick=self.threads, useFork=False, **files, **self.params)
         self.replica = Replica(f"{self.name}:1", [f"{peer}:1" for peer in self.peers], settings)
 
     def tick(self):
@@ -56,3 +56,10 @@ class Counter(Program):
         if fields.get("serialized"):
             fields["serialized"] = "last part" if fields["serialized"][2] else "part"
         return fields.pop("type"), fields
+
+
+class CounterWithThread(Counter):
+    """The library ticks in its own thread, as it does by default."""
+
+    threads = True
+    tick = Program.tick

@@ -141,7 +141,8 @@ def _failure(path: Path, *, trust: bool) -> Shown:
     failure = load_failure(path, trust=trust)
     with limited_time():
         run = failure.replay("trace")
-    heading = failure_page(failure, str(path))
+    with quiet_nodes():  # they have printed it all in the first replay
+        heading = failure_page(failure, str(path))
     if run.first_violation is None:
         heading += f"\n{failure.check} is no longer violated. This is what happens now:\n"
     return heading, run.first_violation, run.trace, run.scenario
