@@ -1,8 +1,12 @@
-"""The failures of PySyncObj and raftos."""
+"""The failures of PySyncObj, raftos and pyraftlog."""
 
+import os
+import shutil
 import subprocess
 import sys
 from contextlib import closing
+from importlib.util import find_spec
+from pathlib import Path
 
 import pytest
 from pages import ROOT
@@ -11,6 +15,8 @@ from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
+
+needs_pyraftlog = pytest.mark.skipif(not find_spec("pyraftlog"), reason="it is in the extra slow")
 
 
 @pytest.fixture(autouse=True)
@@ -24,6 +30,9 @@ def in_repository(monkeypatch):
         ("pysyncobj/partial-snapshot", "next_node_idx"),
         ("pysyncobj/interrupted-compaction", "next_node_idx"),
         pytest.param("raftos/lost-entry", "request_vote", marks=pytest.mark.slow),
+        pytest.param(
+            "pyraftlog/lost-entry", "append_response", marks=(pytest.mark.slow, needs_pyraftlog)
+        ),
     ],
 )
 @pytest.mark.lengthy
@@ -35,7 +44,15 @@ def test_a_saved_failure_occurs_again_and_shows_the_messages_of_its_library(name
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["pysyncobj/snapshots", "pysyncobj/compaction", "raftos/faults"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "pysyncobj/snapshots",
+        "pysyncobj/compaction",
+        "raftos/faults",
+        pytest.param("pyraftlog/faults", marks=needs_pyraftlog),
+    ],
+)
 def test_a_schedule_replays_in_a_process_with_another_hash_seed(name):
     scenario = Scenario.load(f"experiments/{name}.toml")
     with closing(FreshProcess(scenario.protocol)) as process:
@@ -55,3 +72,49 @@ def test_pysyncobj_survives_crashes_without_snapshots():
 def test_both_writes_are_lost_without_the_simulator():
     command = [sys.executable, "experiments/pysyncobj/confirm.py"]
     assert subprocess.check_output(command, text=True, timeout=600).count("missing ['lost']") == 2
+
+
+@pytest.mark.slow
+def test_pysyncobj_answers_requests_with_its_own_thread():
+    scenario = Scenario.load("experiments/pysyncobj/crashes.toml")
+    run = simulate(scenario.replace(protocol=f"{scenario.protocol}WithThread"), seed=0)
+    assert run.verdict == "ok"
+    assert run.stats.answered > 0
+
+
+REPAIRS = {
+    "log.py": ("entry.__dict__", "entry"),
+    "state.py": ("index(), self.next_index[msg.sender])", "index(), data['last_appended'])"),
+}
+
+
+@pytest.fixture
+def repaired(tmp_path):
+    """The environment of a process that imports a repaired copy of pyraftlog."""
+    copy = shutil.copytree(Path(find_spec("pyraftlog").origin).parent, tmp_path / "pyraftlog")
+    for name, (old, new) in REPAIRS.items():
+        source = (copy / name).read_text()
+        assert source.count(old) == 1
+        (copy / name).write_text(source.replace(old, new))
+    return os.environ | {"PYTHONPATH": os.pathsep.join((str(tmp_path), *sys.path))}
+
+
+def output_of(*arguments, env=None):
+    return subprocess.check_output([sys.executable, *arguments], text=True, timeout=600, env=env)
+
+
+@pytest.mark.slow
+@needs_pyraftlog
+def test_a_repaired_pyraftlog_passes_the_saved_failure(repaired):
+    source = (
+        "from paxos_des.failure import Failure\n"
+        "print(Failure.load('experiments/pyraftlog/lost-entry.json').replay().verdict)"
+    )
+    assert output_of("-c", source, env=repaired) == "ok\n"
+
+
+@pytest.mark.deep
+@needs_pyraftlog
+def test_pyraftlog_loses_an_entry_without_the_simulator_until_it_is_repaired(repaired):
+    assert "missing ['lost']" in output_of("experiments/pyraftlog/confirm.py")
+    assert "missing []" in output_of("experiments/pyraftlog/confirm.py", env=repaired)
