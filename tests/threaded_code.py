@@ -183,7 +183,8 @@ def timeouts():
     with connected() as (near, far), socket.create_server((HERE, 0)) as listener:
         near.settimeout(SOON)
         listener.settimeout(SOON)
-        found = [error_of(near.recv, 1), error_of(listener.accept)]
+        listener.set_inheritable(True)  # as werkzeug does
+        found = [listener.get_inheritable(), error_of(near.recv, 1), error_of(listener.accept)]
         near.settimeout(None)
         far.send(b"a")
         threading.Timer(SOON, far.send, [b"b"]).start()

@@ -3,6 +3,7 @@
 # ruff: noqa: ANN401, A002, FBT001 - the signatures are those of `socket`
 
 import errno
+import re
 import socket
 import sys
 from abc import ABC
@@ -64,10 +65,18 @@ def create_server(address: Any, **options: Any) -> Any:
     return _real_create_server(address, **options)
 
 
+def _is_elsewhere(address: Any, table: SocketTable) -> bool:
+    """Whether it is a numeric address outside of the cluster."""
+    host = address[0] if isinstance(address, tuple) and address[1:] else None
+    is_numeric = isinstance(host, str) and re.fullmatch(r"(?!0\.|127\.)\d+(\.\d+){3}", host)
+    return bool(is_numeric) and host not in table.hosts.names
+
+
 class _Descriptor:
     """It is closed when its socket is dropped, also if a subclass has a `__del__` of its own."""
 
     number = -1  # once it is closed
+    is_inheritable = False
 
     def __init__(self, table: SocketTable, number: int, proto: int) -> None:
         self.table, self.endpoint = table, table.by_number[number]
@@ -245,6 +254,14 @@ class Socket(_RealSocket, ABC):
     def _real_close(self) -> None:
         self.__it.close()
 
+    def set_inheritable(self, flag: bool) -> None:
+        self.__it.use()
+        self.__it.is_inheritable = bool(flag)
+
+    def get_inheritable(self) -> bool:
+        self.__it.use()
+        return self.__it.is_inheritable
+
     def setblocking(self, flag: bool) -> None:
         Socket.settimeout(self, None if flag else 0)
 
@@ -323,7 +340,10 @@ class Socket(_RealSocket, ABC):
         return Socket(proto=self.__it.proto, fileno=number), peer
 
     def connect(self, address: Any) -> None:
-        it, peer = self.__it, self.__it.target(address)
+        it = self.__it
+        # A datagram socket sends nothing yet. Programs connect one to learn their own address.
+        is_probe = it.endpoint.kind == UDP and _is_elsewhere(address, it.table)
+        peer = (address[0], it.address(("", address[1]))[1]) if is_probe else it.target(address)
         try:
             it.use().connect(peer, may_wait=it.timeout != 0)
         except BlockingIOError:

@@ -16,6 +16,10 @@ if TYPE_CHECKING:
     from paxos_des.runtime.runtime import Runtime
 
 
+class LockedError(BaseException):
+    """Ends the call of an invariant that needs a lock which a thread of a `Program` holds."""
+
+
 class Roster:
     """The nodes of one run. `names` are those of the protocol, without clients."""
 
@@ -32,6 +36,7 @@ class Roster:
         self.has_files = False  # a `Program` has changed one
         self.stall_max_us: int | None = None  # of the scenario
         self.may_stall = False  # a `Program` has a job, or a line before which a thread can stall
+        self.stalled_in_locks: list[Platform] = []  # for each such thread: its data may be changing
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.
@@ -97,12 +102,14 @@ class Roster:
     def watch(self, after_event: Callable[[], object]) -> None:
         self.after_event, self.is_watched = after_event, True
 
-    def check_invariants(
+    def check_invariants(  # noqa: C901 - it runs after each event, so it calls no helper
         self, platform: Platform, left_out: Collection[str] = (), when: str = ""
     ) -> None:
         """Record which invariants do not hold, once all nodes have started that can. `left_out`
         has names of invariants, and `when` follows the text of each error.
         """
+        if self.stalled_in_locks and any(one.is_up for one in self.stalled_in_locks):
+            return
         nodes = []
         for name in self.names:
             runtime = self.runtimes[name]
@@ -118,6 +125,8 @@ class Roster:
                 found = function(nodes, *seen)
                 if found is not None:
                     refuse_result(function, found)
+            except LockedError:
+                continue
             except RunawayError:
                 raise
             except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold

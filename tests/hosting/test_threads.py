@@ -12,6 +12,7 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import nullcontext
 from importlib import import_module, invalidate_caches
 from pathlib import Path
 from textwrap import dedent
@@ -285,17 +286,35 @@ def test_a_lock_that_a_lone_thread_acquires_twice_is_a_gap(threads):
     assert not shared_state.LOCK.locked()
 
 
-def test_an_invariant_can_take_a_lock_that_a_thread_holds():
-    def is_free(nodes):
-        assert nodes[0].lock.acquire(timeout=5)
-        nodes[0].lock.release()
-
-    def main(node):
-        node.lock = threading.Lock()
-        with node.lock:
+@pytest.mark.parametrize(("pause", "takes_lock"), [("time.sleep(1)", True), ("int()", False)])
+@pytest.mark.parametrize("lock", ["threading.Lock()", "contextlib.nullcontext()"])
+def test_an_invariant_sees_half_of_a_change_only_outside_of_a_lock(guest, lock, pause, takes_lock):
+    source = f"""
+        import contextlib, threading, time
+        def main(node):
+            node.lock, node.money = {lock}, [1, 0]
             time.sleep(1)
+            with node.lock:
+                node.money[0] -= 1; {pause}; node.money[1] += 1
+    """
 
-    assert results_of(main, members={"invariants": [is_free]}) == [None]
+    def is_whole(nodes):
+        with nodes[0].lock if takes_lock else nullcontext():
+            assert sum(nodes[0].money) == 1
+
+    members = {"invariants": [is_whole]}
+    verdicts = {run_of(*guest(source), seed, members)[0].verdict for seed in range(12)}
+    assert ("violated" in verdicts) == ("null" in lock)
+
+
+def test_a_datagram_socket_tells_the_own_address_but_reaches_no_other_host():
+    def main(node):
+        with socket.socket(type=socket.SOCK_DGRAM) as one:
+            one.connect(("192.0.2.1", 9))
+            assert one.getsockname()[0] == node.address_of(node.name)
+            one.send(b"x")
+
+    assert "uses the host '192.0.2.1'" in run_of(main)[0].gap
 
 
 @pytest.mark.parametrize("name", ["PLAIN", "COUNTED", "local", "Counted"])
