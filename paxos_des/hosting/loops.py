@@ -49,6 +49,7 @@ class Loops:
         self._owned: dict[NodeLoop, None] = {}  # those that the main thread has set or run
         self._loans: dict[Strand | None, _Loan] = {}
         self._parked: dict[Strand, Callable[[], object]] = {}  # until when, in the main thread
+        self._lent: NodeLoop | None = None  # the running loop of the hub, if that is up to date
         self._keeper: Strand | None = None
         self._imports = 0  # those that have taken control
         self._is_in_request = False
@@ -76,11 +77,13 @@ class Loops:
         """Note that this thread sets or runs a loop."""
         strand = self._threads.current
         if isinstance(loop, NodeLoop) and (strand is None or strand.ident == 1):
+            self._lent = None
             self._owned.pop(loop, None)
             if not loop.is_closed():
                 self._owned[loop] = None
 
     def note_closed(self, loop: NodeLoop) -> None:
+        self._lent = None
         self._owned.pop(loop, None)
 
     def create_task(self, coroutine: Any) -> asyncio.Task[Any]:
@@ -93,7 +96,7 @@ class Loops:
         if self._threads.is_enabled:
             handler()
         else:
-            self.lend_own()
+            self._lend_own()
             self._lend(handler, _Loan(is_import=False))
         self._keep_owned()
 
@@ -130,7 +133,7 @@ class Loops:
             return gap("control of an event loop in tick", ADVICE) if is_to_run else False
         loan, loop = self._loans.get(threads.turn), _get_running_loop()
         if loan is not None and loan.undo is None:
-            loan.undo = ExitStack()
+            loan.undo, self._lent = ExitStack(), None
             if loan.is_import:
                 self._imports += 1
                 loan.undo.callback(self._end_import)
@@ -139,7 +142,7 @@ class Loops:
                     loan.undo.enter_context(loop.interrupted())
                     self.current[1 if threads.current is None else threads.current.ident] = loop
                 else:
-                    loan.undo.callback(self.lend_own)
+                    loan.undo.callback(self._lend_own)
                 _set_running_loop(None)
         return loan is not None and threads.current is None and _get_running_loop() is None
 
@@ -159,7 +162,8 @@ class Loops:
         if _get_running_loop() is not None:
             self._keep_owned()
 
-    def lend_own(self) -> None:
+    def _lend_own(self) -> None:
+        self._lent = None
         _set_running_loop(loop := self.own())
         self.current[1] = loop
 
@@ -197,10 +201,12 @@ class Loops:
             del self._parked[me]
 
     def _keep(self, loop: NodeLoop) -> None:
+        if loop.is_kept:
+            return
         loop.is_kept, loop.was_stopped = True, False
         if self._threads.is_enabled and self._keeper is None:
             self._keeper = self._threads.spawn(self._run_keeper, "asyncio")
-        self.wake_keeper()
+        self.note_change()
 
     def _kept(self) -> list[NodeLoop]:
         return [loop for loop in self._owned if loop.is_kept and loop.runner is None]
@@ -209,11 +215,13 @@ class Loops:
         while True:
             for loop in self._kept():
                 if loop.is_kept and loop.runner is None:  # an earlier one may have blocked
-                    loop.run_kept_round()
+                    _set_running_loop(loop)
+                    loop.run_kept(lambda _: False)
             self.wait_for_work(self._kept)
 
-    def wake_keeper(self) -> None:
-        """Let the thread of the kept loops look at their timers anew."""
+    def note_change(self) -> None:
+        """Note that other loops may be kept now, or that another one is the adapter's."""
+        self._lent = None
         if self._keeper is not None and self._keeper.waits_for == _WAIT:
             self._threads.wake(self._keeper)
 
@@ -240,20 +248,26 @@ class Loops:
                     threads.resume(strand)
         for loop in [*self._owned]:
             if not loop.is_idle() and self._may_keep(loop):
-                threads.call(partial(self._run_kept, loop))
+                if loop is not self._lent:
+                    self._lent = None
+                    _set_running_loop(loop)
+                threads.call(partial(loop.run_kept, self._goes_on))
                 is_idle = False
+        if self._lent is None:  # for `tick`
+            self._lent = self.own()
+            _set_running_loop(self._lent)
         return not is_idle and self.is_busy()
 
-    def _run_kept(self, loop: NodeLoop) -> None:
-        """Run a round, and further ones if nothing else could come between. That is faster."""
-        system, threads = self._system, self._threads
-        loop.run_kept_round()
-        while loop._ready and loop.is_kept and self.rounds_left > 0 and len(self._owned) == 1:
-            if system.refusal or threads.alive or self._parked or self._requests:
-                return
-            self.rounds_left -= 1
-            system.sockets.has_news = False
-            loop.run_kept_round()
+    def _goes_on(self, loop: NodeLoop) -> bool:
+        """Whether the next round can follow at once, as nothing else could come between."""
+        system = self._system
+        if not loop._ready or self.rounds_left <= 0 or system.refusal or len(self._owned) > 1:
+            return False
+        if self._threads.alive or self._parked or self._requests:
+            return False
+        self.rounds_left -= 1
+        system.sockets.has_news = False
+        return True
 
     def _may_keep(self, loop: NodeLoop) -> bool:
         is_blocked = self._threads.parts and self.is_blocked
@@ -289,9 +303,6 @@ class Loops:
             self.call_handler(handler)
         finally:
             self._is_in_request = False
-
-    def lend_to_tick(self) -> None:
-        _set_running_loop(self.own())
 
     def next_timer_us(self) -> int | None:
         """Return when the main thread has to run a loop. Other threads have their own timeouts."""
