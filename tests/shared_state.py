@@ -2,10 +2,12 @@
 
 import queue
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from select import select
-from threading import Lock, local
+from threading import Lock, current_thread, get_ident, local
+from types import SimpleNamespace
 
-__all__ = ["Lock", "local", "select"]
+__all__ = ["Lock", "current_thread", "get_ident", "local", "select"]
 
 
 class Counted(local):
@@ -16,4 +18,6 @@ class Counted(local):
 LOCK, RLOCK, CONDITION = Lock(), threading.RLock(), threading.Condition()
 SEMAPHORE, EVENT = threading.Semaphore(0), threading.Event()
 QUEUE, SIMPLE_QUEUE = queue.Queue(), queue.SimpleQueue()
+STORED = SimpleNamespace(acquire=LOCK.acquire, release=LOCK.release)
+POOL = ThreadPoolExecutor(1)
 PLAIN, COUNTED = local(), Counted()

@@ -21,6 +21,7 @@ from weakref import WeakKeyDictionary
 
 from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of
 from paxos_des.hosting.gaps import RUNNING, running_system
+from paxos_des.hosting.locks import stored_lock_methods
 from paxos_des.hosting.loop_functions import LOOP_METHODS
 from paxos_des.hosting.real_objects import C_FUNCTION
 from paxos_des.hosting.real_sets import prepare_shared_modules
@@ -85,12 +86,15 @@ _CLOCKS = {
 }
 
 
-def _stored_clocks() -> list[tuple[Alias, Any]]:
+def _stored_methods() -> list[tuple[Alias, Any]]:
     """Find methods that were stored before the run, as by `default_factory=datetime.now`."""
-    found = tuple(
-        one
-        for one in gc.get_referrers(dt.datetime, dt.date)
-        if type(one) is BuiltinMethodType and one.__name__ in _CLOCKS
+    found = (
+        tuple(
+            one
+            for one in gc.get_referrers(dt.datetime, dt.date)
+            if type(one) is BuiltinMethodType and one.__name__ in _CLOCKS
+        )
+        + stored_lock_methods()
     )
     return [(alias, alias.read()) for alias in aliases_of(found, ())] if found else []
 
@@ -143,16 +147,16 @@ class _Methods:
     def replace(self) -> None:
         is_changed = _imports() != self._modules
         if is_changed:
-            self._stored = _stored_clocks()
+            self._stored = _stored_methods()
         for name, (kind, method) in (_CLOCKS | {"seed": (Random, _seed)}).items():
             self._undo.callback(_set_in_class, kind, name, vars(kind)[name])
             _set_in_class(kind, name, method)
+        self._replace_for_threads()
         for alias, real in self._stored:
             if alias.read() is real:
                 alias.write(method := getattr(real.__self__, real.__name__))
                 self._undo.callback(self._put_back, alias, method, real)
         prepare_shared_modules(self._undo)
-        self._replace_for_threads()
         for module in GUARDED_MODULES:
             self.add_module(module)
         if is_changed or len(self._seen) != len(sys.modules):

@@ -7,11 +7,12 @@ import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from queue import Queue
 from typing import Any
 
 from paxos_des.hosting.gaps import RUNNING, gap, gap_function, outside_node, running_system
-from paxos_des.hosting.locks import LOCK_METHODS, Waiter
-from paxos_des.hosting.threads import ADVICE
+from paxos_des.hosting.locks import LOCK_METHODS, MAKE_IT_IN_MAIN, Waiter, is_own
+from paxos_des.hosting.threads import ADVICE, ROUND_COST
 
 PROCESSORS = 4
 """The size of a pool must not depend on the machine."""
@@ -56,7 +57,7 @@ def _is_alive(thread: Any, real: Any = threading.Thread.is_alive) -> bool:
     if strand is None:
         return bool(outside_node(real, thread))
     if system is not None and sys._getframe(1).f_globals is not vars(threading):
-        system.threads.spin(100)
+        system.threads.spin(ROUND_COST)
     return not strand.is_done
 
 
@@ -104,6 +105,25 @@ def _in_node(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callabl
     return method
 
 
+def _submit(pool: Any, /, *arguments: Any, **options: Any) -> Any:
+    if RUNNING.system is not None and not is_own(pool._idle_semaphore._cond):
+        gap("a pool of threads that all nodes share", MAKE_IT_IN_MAIN)
+    return _SUBMIT(pool, *arguments, **options)
+
+
+def _polling(real: Callable[[Any], bool], goes_on: bool) -> Callable[[Any], bool]:  # noqa: FBT001
+    """Return a method that counts as work, so that time passes in a loop which calls it."""
+
+    def method(one: Any) -> bool:
+        found = real(one)
+        if found == goes_on and RUNNING.system is not None:
+            RUNNING.system.threads.spin(ROUND_COST)
+        return found
+
+    return method
+
+
+_SUBMIT = ThreadPoolExecutor.submit
 _NEXT_POOL = vars(ThreadPoolExecutor)["_counter"]
 THREAD_METHODS: dict[type, dict[str, Any]] = {
     **LOCK_METHODS,
@@ -112,13 +132,17 @@ THREAD_METHODS: dict[type, dict[str, Any]] = {
         "join": _in_node(threading.Thread.join, _join),
         "is_alive": _is_alive,
     },
+    threading.Event: {"is_set": _polling(threading.Event.is_set, goes_on=False)},
+    Queue: {"empty": _polling(Queue.empty, goes_on=True)},
     ThreadPoolExecutor: {
+        "submit": _submit,
         "_counter": staticmethod(
             _in_node(_NEXT_POOL, lambda: next(running_system().threads.pool_numbers))
-        )
+        ),
     },
     Future: {
         "__init__": _new_future,
+        "done": _polling(Future.done, goes_on=False),
         "__hash__": lambda one: vars(one).get("_number_in_node") or object.__hash__(one),
     },
 }

@@ -6,11 +6,15 @@ thread. The class itself cannot, so its objects get the values of a thread for e
 
 # ruff: noqa: ANN401 - attributes of any library
 
+import _thread
 import gc
+import queue
+import selectors
 import sys
 import threading
 import weakref
 from contextlib import ExitStack
+from types import ModuleType
 from typing import Any
 
 from paxos_des.hosting.aliases import attributes_of
@@ -117,13 +121,33 @@ def _swap(plain: list[weakref.ref[Any]], values: Values, *, inherits: bool = Fal
                     names.update(stored[1] if stored else ())
 
 
+def _forwarding(module: ModuleType, name: str) -> Any:
+    return lambda *arguments, **options: vars(module)[name](*arguments, **options)  # noqa: PLW0108
+
+
+_OF_THREADING = (
+    "get_ident", "get_native_id", "current_thread", "main_thread", "enumerate", "active_count",
+)  # fmt: skip
+_BY_NAME: dict[int, tuple[Any, Any]] = {
+    id(real): (real, stand_in)
+    for real, stand_in in (
+        (_Real, Local),
+        (queue.SimpleQueue, vars(queue)["_PySimpleQueue"]),
+        (selectors.DefaultSelector, _forwarding(selectors, "DefaultSelector")),
+        (_thread.start_new_thread, _forwarding(_thread, "start_new_thread")),
+        *((vars(threading)[name], _forwarding(threading, name)) for name in _OF_THREADING),
+    )
+}
+"""What a shared module may have imported by name, each with what replaces it there."""
+
+
 class _SharedLocals:
     """Those that were not made with `Local`. The search waits until a node has a thread."""
 
     def __init__(self) -> None:
         self._is_needed = False
         self._plain: list[weakref.ref[Any]] = []
-        self._aliases: list[tuple[dict[str, Any], str]] = []  # as by `from threading import local`
+        self._aliases: list[tuple[dict[str, Any], str]] = []  # see `_BY_NAME`
         self._undo = ExitStack()
         self._imports: object = None
         self._searched: object = None  # `_imports` at the last search
@@ -142,9 +166,9 @@ class _SharedLocals:
         if imports != self._searched:
             self._search()
         for names, name in self._aliases:
-            if names.get(name) is _Real:
-                names[name] = Local
-                undo.callback(names.__setitem__, name, _Real)
+            if pair := _BY_NAME.get(id(names.get(name))):
+                names[name] = pair[1]
+                undo.callback(names.__setitem__, name, pair[0])
         for kind in _Real.__subclasses__():
             if _is_foreign(kind.__module__) and not _METHODS.keys() & vars(kind):
                 for name, method in _METHODS.items():
@@ -162,7 +186,7 @@ class _SharedLocals:
             (names, name)
             for names in map(attributes_of, modules)
             for name, value in list(names.items())
-            if value is _Real
+            if id(value) in _BY_NAME
         ]
 
     def begin_turn(self, values: Values, *, inherits: bool) -> None:

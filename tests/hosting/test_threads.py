@@ -243,7 +243,7 @@ def test_ctrl_c_in_a_thread_ends_the_run_even_if_it_is_caught():
 # What shared modules and adapters make when they are imported.
 
 
-@pytest.mark.parametrize("name", ["LOCK", "RLOCK", "CONDITION", "Lock"])
+@pytest.mark.parametrize("name", ["LOCK", "RLOCK", "CONDITION", "Lock", "STORED"])
 def test_threads_take_turns_at_a_real_lock_and_nodes_do_not(name):
     def main(_):
         lock = shared_state.Lock() if name == "Lock" else getattr(shared_state, name)
@@ -255,7 +255,7 @@ def test_threads_take_turns_at_a_real_lock_and_nodes_do_not(name):
             lock.release()
 
         thread = started(hold)
-        with lock:
+        with shared_state.LOCK if name == "STORED" else lock:
             time.sleep(1)
         thread.join()
         return round(time.monotonic() - before)
@@ -267,6 +267,7 @@ def test_threads_take_turns_at_a_real_lock_and_nodes_do_not(name):
     "call",
     [
         lambda: shared_state.EVENT.wait(),  # noqa: PLW0108 - the gap names this line
+        lambda: shared_state.POOL.submit(int),
         lambda: shared_state.QUEUE.get(timeout=1),
         lambda: shared_state.SIMPLE_QUEUE.get(timeout=1),
         lambda: shared_state.SEMAPHORE.acquire(timeout=1),
@@ -334,6 +335,28 @@ def test_each_thread_has_its_own_values_in_a_shared_local(name):
 
     assert results_of(main, nodes=2) == [[1, 2]] * 2
     assert (vars(shared_state.PLAIN), shared_state.COUNTED.value) == ({}, 0)
+
+
+def test_functions_that_were_imported_by_name_tell_threads_apart():
+    def main(_):
+        found = []
+        thread = started(lambda: found.extend([shared_state.get_ident(), current()]))
+        thread.join()
+        return found == [thread.ident, thread]
+
+    def current():
+        return shared_state.current_thread()
+
+    assert results_of(main) == [True]
+
+
+def test_a_loop_of_the_adapter_that_polls_an_event_ends():
+    def main(_):
+        threading.Timer(0.01, (event := threading.Event()).set).start()
+        while not event.is_set():
+            pass
+
+    assert results_of(main) == [None]
 
 
 def test_a_select_that_was_imported_by_name_waits_for_simulated_sockets():
