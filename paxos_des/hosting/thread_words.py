@@ -74,7 +74,9 @@ def _activity(system: "System", strand: Strand, inner: list[FrameType]) -> str:
         return _BY_REASON[reason]
     if reason != WAIT:
         call = reason.removeprefix("a blocking ").removesuffix(" with a timeout other than 0")
-        return f"waits for {reason}" if call == reason else f"waits in {call.removeprefix('a ')}"
+        if call != reason:
+            return f"waits in {call.removeprefix('a ')}"
+        return f"waits for {reason.removeprefix('a wait for ')}"
     for lock, waiters in system.locks.waiters.items():
         if strand in waiters and lock in system.locks.held:
             holder = system.locks.held[lock][0]

@@ -71,7 +71,8 @@ def test_a_page_and_the_text_of_a_failure_tell_a_stall():
     assert (run.verdict, stalled(careful=1).verdict) == ("violated", "ok")
     story = tell(run)
     lines = [line for step in story.steps for line in "".join(step.text).splitlines()]
-    assert lines.index(f"{thread} stalls until 1.6 ms") < lines.index(f"{thread} continues")
+    start = f"stall the thread on_request before {RACE} for 1 ms: node-0"
+    assert lines.index(start) < lines.index(f"{thread} continues")
     assert any(f"{thread} is stalled" in state for state in states_of(story))
     text = text_of(run)
     assert f"from 600 µs to 1.6 ms, node-0's {thread} is stalled" in text

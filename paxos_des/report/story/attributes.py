@@ -12,7 +12,6 @@ from paxos_des.report.snapshots import ObjectCopy, snapshot_of
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
 from paxos_des.report.value_text import describe_change, describe_data
 from paxos_des.runtime.commands import Slot
-from paxos_des.sim.describe import format_duration
 
 _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params", "random"))
 
@@ -80,19 +79,18 @@ class AttributeRecorder(Recorder):
         return tuple((line, None) for line in (*lines, *map(str, threads)))
 
     def _note_threads(self, node: NodeId, threads: list[ThreadState]) -> list[str]:
-        """Return which stalls have ended and begun since the node's last event."""
+        """Return which stalls have ended since the node's last event. The trace has their start."""
         old, self.threads[node] = self.threads.get(node, []), threads
-        texts = [
+        self.stalls += [
+            (self._since, node, one)
+            for one in threads
+            if one.stalled_until_us is not None and one not in old
+        ]
+        return [
             f"{one.subject} continues"
             for one in old
             if one.stalled_until_us is not None and one not in threads
         ]
-        for one in threads:
-            if one.stalled_until_us is not None and one not in old:
-                self.stalls.append((self._since, node, one))
-                until = format_duration(one.stalled_until_us)
-                texts.append(f"{one.subject} stalls until {until}")
-        return texts
 
     def constant_lines(self) -> frozenset[str]:
         """Return what all nodes know all the time, except where their threads are."""
