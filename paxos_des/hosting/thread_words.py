@@ -67,9 +67,7 @@ def thread_states(system: "System") -> list[ThreadState]:
 
 
 def _activity(system: "System", strand: Strand, inner: list[FrameType]) -> str:
-    reason = strand.waits_for
-    if not strand.is_waiting:
-        return "runs"
+    reason = strand.waits_for if strand.is_waiting else "a busy loop"
     if reason in _BY_REASON:
         return _BY_REASON[reason]
     if reason != WAIT:
