@@ -148,6 +148,7 @@ def from_thread(node, request):
 
 @pytest.mark.parametrize("main", [in_own_thread, *MAINS.values()], ids=["thread", *MAINS])
 @pytest.mark.parametrize("handler", [on_same_loop, from_thread, HANDLERS["run"]])
+@pytest.mark.lengthy
 def test_likewise_with_threads(main, handler):
     assert_all_answered(program(main, on_request=handler, threads=True))
 
@@ -177,6 +178,7 @@ server = loop.run_until_complete(asyncio.start_server(echo, port=7000))
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("threads", [False, True])
 @pytest.mark.parametrize("end", ["", "loop.run_forever()"])
+@pytest.mark.lengthy
 def test_a_module_runs_the_loop_when_it_is_imported(library, is_async, threads, end):
     async def main(_):
         task, loop = asyncio.current_task(), import_module("guest").loop
