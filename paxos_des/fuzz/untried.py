@@ -40,12 +40,13 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
         yield f"faults during the deadline: no node was down or cut off then. {advice}"
 
 
-def untried_of_programs(attempt: object) -> Iterator[str]:
+def untried_of_programs(attempt: object, scenario: Scenario) -> Iterator[str]:
     """Yield a sentence for each fault that is off, although a `Program` has used its subject."""
     if isinstance(attempt, Attempt):
         yield from _untried_sends(attempt.tcp_senders)
-        if attempt.has_files and (off := sorted(_OF_FILES - attempt.scenario.fault_kinds)):
-            kinds = ",".join(f'"{kind}"' for kind in ("crash", *sorted(_OF_FILES)))
+        if attempt.has_files and (off := sorted(_OF_FILES - scenario.fault_kinds)):
+            own = scenario.nemesis.kinds if scenario.nemesis else ()
+            kinds = ",".join(f'"{kind}"' for kind in (*own, *off))
             yield (
                 f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
                 f"Add --set 'nemesis.kinds=[{kinds}]'"

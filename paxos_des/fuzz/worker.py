@@ -253,7 +253,7 @@ class Worker:
                 if counts:
                     by_seed[seed] = dict(counts)
             _add_seed(seed, no_contact, filter(None, [attempt.no_contact]))
-            _add_seed(seed, untried, untried_of_programs(attempt))
+            _add_seed(seed, untried, untried_of_programs(attempt, self._config.scenario))
             _add_seed(seed, skipped, self._skipped(attempt))
             _add_seed(seed, reached, attempt.reached)
             if attempt.verdict != "ok":

@@ -2,6 +2,7 @@
 
 import dis
 import gc
+import re
 from collections.abc import Container
 from itertools import chain, pairwise
 from traceback import walk_tb
@@ -14,6 +15,8 @@ from paxos_des.hosting.rewriting import is_rewritten
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.node import Node
 
+_OF_REAL_CLOCK = re.compile(r"type=date(time)?_(future|past)")
+_CLOCKS = {"perf_counter", "process_time", "monotonic", "time"}
 _DEPTH = 3
 """A set counts as used by a call if so many references lead to it from the local variables."""
 
@@ -48,10 +51,25 @@ def _missing_module(error: BaseException, left_out: list[str]) -> str | None:
     return next((name for name in left_out if f"{name}.".startswith(f"{module}.")), None)
 
 
+def _real_thing(error: BaseException, frames: list[FrameType]) -> str | None:
+    """Return what compiled code or a measurement has missed, by the error that follows."""
+    kind, text = type(error), str(error.args[:1])
+    if kind is OSError and "FILE*" in text:  # of NumPy
+        return "a file of the node in compiled code"
+    if kind.__module__.startswith("pydantic_core") and _OF_REAL_CLOCK.search(str(error)):
+        return "a type of pydantic that reads the real clock"
+    is_timed = frames and not _CLOCKS.isdisjoint(frames[-1].f_code.co_names)
+    if kind is ZeroDivisionError and "float" in text and is_timed:
+        return "the time that its own code takes"
+    return None
+
+
 def _cause_of(error: BaseException, modules: ModuleCopies, adapters: Container[str]) -> str | None:
     if name := _missing_module(error, modules.left_out):
         return f"a copy of the compiled module {name} (without it: {error})"
     frames = [frame for frame, _ in walk_tb(error.__traceback__)]
+    if what := _real_thing(error, frames):
+        return what
     for frame in frames[-1:]:
         name, file = (frame.f_globals.get(key, "") for key in ("__name__", "__file__"))
         is_original = file == frame.f_code.co_filename and not is_rewritten(frame)

@@ -10,7 +10,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from paxos_des.hosting.file_tree import FileTree
-from paxos_des.hosting.gaps import gap, os_error
+from paxos_des.hosting.gaps import gap, gap_unless_caught, os_error
 from paxos_des.hosting.inodes import Inode, from_home
 from paxos_des.hosting.package_files import SYSTEM_FOLDERS, PackageFiles
 
@@ -69,9 +69,7 @@ class Paths:
         for name in above:
             found = self.look_up(Place(folder, name, given, has_slash=True), is_passed=True)
             if found is None:
-                if (full := posixpath.normpath(text)).startswith(SYSTEM_FOLDERS):
-                    gap(f"the real file {full}")
-                raise os_error(errno.ENOENT, given)
+                raise _missing(posixpath.normpath(text), given)
             folder = found
         if not folder.is_folder:
             raise os_error(errno.ENOTDIR, given)
@@ -107,6 +105,15 @@ class Paths:
     def current(self, inode: Inode) -> Inode:
         """Return the node's own folder in place of a real one, if it has got one since."""
         return inode if inode.number >= 0 else self._tree.find(inode.path) or inode
+
+
+def _missing(path: str, given: str | bytes) -> OSError:
+    """Return the error for a path without its folder. Libraries probe for /proc and /sys."""
+    error = os_error(errno.ENOENT, given)
+    if path.startswith("/dev/"):
+        gap(f"the real file {path}")
+    is_real = path.startswith(SYSTEM_FOLDERS)
+    return gap_unless_caught(error, f"the real file {path}") if is_real else error
 
 
 def _is_resolving() -> bool:

@@ -6,6 +6,7 @@ import errno
 import os
 import posixpath
 import stat
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from hashlib import blake2b
@@ -19,7 +20,7 @@ from paxos_des.hosting.file_tree import recover_files
 from paxos_des.hosting.file_words import change_in_words, files_in_words, name_and_size
 from paxos_des.hosting.gaps import gap, gap_unless_caught, os_error, outside_node
 from paxos_des.hosting.inodes import HOME, PAGE_BYTES, SECTOR_BYTES, FileChange, Inode, from_home
-from paxos_des.hosting.package_files import PackageFiles
+from paxos_des.hosting.package_files import SYSTEM_FOLDERS, PackageFiles
 
 if TYPE_CHECKING:
     from paxos_des.hosting.system import System
@@ -33,6 +34,7 @@ _SHARED, _EXCLUSIVE, _NOT_BLOCKING, _UNLOCKED = 1, 2, 4, 8
 _FILE_BYTES_MAX = 2**31
 _ORDERS = 2**20
 _SECOND_NS = 10**9
+_OF_LOG = "the content of a log file of logging"
 
 
 @dataclass(eq=False, slots=True)
@@ -96,6 +98,10 @@ class FileSystem:
         full = self._absolute(path)
         return self._tree.find(full) is not None and not self._packaged.is_shown(full)
 
+    def has_module(self, name: str) -> bool:
+        paths = (f"{folder or '.'}/{name}.py" for folder in sys.path)
+        return self._tree.has_code and any(map(self.is_own, paths))
+
     def _absolute(self, path: Any) -> str:
         return posixpath.normpath(posixpath.join(self._folder.path, os.fsdecode(path)))
 
@@ -135,7 +141,10 @@ class FileSystem:
     def _find(self, path: Any, dir_fd: int | None = None) -> Inode:
         if isinstance(path, int):
             return self._paths.current(self.descriptor(path).inode)
-        return self._paths.find(self._place(path, dir_fd))
+        place = self._place(path, dir_fd)
+        if self.logs and place.path in self.logs and self._paths.look_up(place) is None:
+            raise gap_unless_caught(place.error(errno.ENOENT), _OF_LOG)
+        return self._paths.find(place)
 
     def _find_folder(self, path: Any, permission: int) -> Inode:
         if not (folder := self._find(path)).is_folder:
@@ -181,6 +190,11 @@ class FileSystem:
         self._require_own(inode := self._find(path, dir_fd))
         self._note_time()
         self._note("mode", inode.number, stat.S_IMODE(mode))
+
+    def chown(self, path: Any, uid: int, gid: int, **options: Any) -> None:
+        self._require_own(self._find(path, options.get("dir_fd")))
+        if uid not in (-1, _OWNER[0]) or gid not in (-1, _OWNER[1]):
+            gap("another owner of a file")
 
     def umask(self, mask: int) -> int:
         old, self._umask = self._umask, mask & 0o777
@@ -328,7 +342,7 @@ class FileSystem:
         except FileNotFoundError:
             _refuse_real_file(os.fsdecode(path))
             if self._absolute(path) in self.logs:
-                gap("the content of a log file of logging")
+                gap(_OF_LOG)
             raise
         self._open[number := next(self._numbers)] = opened
         return number
@@ -527,5 +541,6 @@ def _require_small(size: int) -> None:
 
 def _refuse_real_file(path: str) -> None:
     """Refuse a file that the library would find outside the simulator, such as its settings."""
-    if posixpath.isabs(path) and outside_node(os.path.isfile, path):
+    is_probed = path.startswith(SYSTEM_FOLDERS)
+    if posixpath.isabs(path) and not is_probed and outside_node(os.path.isfile, path):
         gap(f"the real file {path}")

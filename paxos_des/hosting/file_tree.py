@@ -31,6 +31,7 @@ class FileTree:
         self.maps: list[Any] = []  # see `MappedFile`
         self.order: int | None = None  # in which folders are listed; None: it is not chosen yet
         self.power_losses = 0
+        self.has_code = False  # a file may be a module
         self._torn = torn
         self._inodes = [self.root]
         self._stale: dict[Inode, None] = {}  # their content may differ from that on the disk
@@ -111,6 +112,7 @@ class FileTree:
         if self._names is not None:
             self._names.add(f"{_WORDS[kind]} of {from_home(path)}", [entry])
         folder.put(name, inode)
+        self.has_code |= name.endswith(".py")
 
     def _rename(self, old: str, new: str) -> None:
         (source, old_name), (target, new_name) = self._entry(old), self._entry(new)
@@ -120,6 +122,7 @@ class FileTree:
         inode = source.entries[old_name]
         source.put(old_name, None)
         target.put(new_name, inode)
+        self.has_code |= new_name.endswith(".py")
         inode.changed_ns = self.now_ns
 
     def _sync_all(self) -> None:

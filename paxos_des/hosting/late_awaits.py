@@ -29,11 +29,28 @@ def coroutines_of(task: asyncio.Task[Any]) -> Iterator[Any]:
 
 @lru_cache(maxsize=1024)
 def _asks_tasks(code: CodeType) -> bool:
-    """Whether it awaits something besides the result of a call, or names a way to get a result."""
+    """Whether it may do more with its tasks than cancel them."""
     steps = pairwise(one.opname for one in dis.get_instructions(code))
     awaited = (one for one, then in steps if then == "GET_AWAITABLE")
     is_plain = any(not one.startswith(("CALL", "BEFORE", "WITH")) for one in awaited)
-    return is_plain or not _ASKING.isdisjoint(code.co_names)
+    return is_plain or "cancel" not in code.co_names or not _ASKING.isdisjoint(code.co_names)
+
+
+@lru_cache(maxsize=1024)
+def _unread_names(code: CodeType) -> set[str]:
+    loads = (one.argval for one in dis.get_instructions(code) if "LOAD_FAST" in one.opname)
+    read = {name for one in loads for name in (one if isinstance(one, tuple) else (one,))}
+    return set(code.co_varnames) - read - set(code.co_cellvars)
+
+
+def _values_of(coroutine: "CoroutineType[Any, Any, Any]") -> list[Any]:
+    """Return those of its variables and its stack, but not of variables that it never reads."""
+    values = gc.get_referents(coroutine)
+    if coroutine.cr_frame and (unread := _unread_names(coroutine.cr_code)):
+        names = coroutine.cr_frame.f_locals
+        skipped = {id(names), *(id(names.get(name)) for name in unread)}
+        values = [one for one in values if id(one) not in skipped]
+    return values
 
 
 def _is_holder(one: object) -> bool:
@@ -45,7 +62,7 @@ def may_be_awaited(failed: asyncio.Task[Any], tasks: Iterable[asyncio.Task[Any]]
     libraries keep the tasks that are to run for good.
     """
     waiting = (one for task in tasks if not task.done() for one in coroutines_of(task))
-    holders = [one for one in waiting if _asks_tasks(one.cr_code)]
+    holders = [_values_of(one) for one in waiting if _asks_tasks(one.cr_code)]
     for _ in range(_DEPTH):
         found = {id(one): one for one in gc.get_referents(*holders)}
         if id(failed) in found:

@@ -23,9 +23,11 @@ Table = dict[str, dict[str, Any]]
 Entry = tuple[dict[str, Any], str, Any]
 """The names of a module, one of them, and a value for it."""
 _OF_CLOCKS_AND_CHANCE = re.compile(
-    r"(time|random|uuid|sqlite3)\..+|os\.(getrandom|getpid)|select\.(select|poll)"
+    r"(time|random|uuid|sqlite3)\..+|os\.(getrandom|getpid)|select\.(select|poll)|io\.open"
 )
 """These are followed too. `random._urandom` is `os.urandom`."""
+_OPENING_CODE = ("tokenize", "_builtin_open"), ("_io", "open")
+"""With these, Python itself reads source files. They stay real."""
 _OF_TERMINAL = re.compile(r"readline\.(set_\w+|get_completer|parse_and_bind|add_history)")
 """These have no effect, as nobody types. Importing their module would change the terminal."""
 
@@ -175,6 +177,7 @@ class Functions:
         changed = [one for one in self._followed.values() if one.count_others() != one.others]
         if changed:
             own = {(id(names), name) for names, name, _ in self._entries}
+            own |= {(id(vars(import_module(module))), name) for module, name in _OPENING_CODE}
             found = aliases_of(tuple(one.switch.__wrapped__ for one in changed), own)
             for one in changed:
                 one.aliases = [alias for alias in found if alias.read() is one.switch.__wrapped__]

@@ -92,8 +92,10 @@ def test_a_search_names_what_is_off_and_how_to_switch_it_on(key):
     ("kinds", "off"),
     [(["crash"], ["fsync-fails and power-loss"]), (["power-loss", "fsync-fails"], [])],
 )
+@pytest.mark.lengthy
 def test_a_search_names_the_faults_of_files_that_are_off(kinds, off):
-    report = fuzz(with_faults(logs.Appends, kinds), seeds=range(1), jobs=1, shrink=False)
+    scenario = with_faults(logs.Appends, kinds).replace(requests=1)
+    report = fuzz(scenario, seeds=range(30), jobs=1, shrink=False)  # it varies the faults
     assert [one.partition(":")[0] for one in report.not_tried if "wrote files" in one] == off
 
 

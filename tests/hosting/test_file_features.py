@@ -18,6 +18,7 @@ from importlib import import_module, invalidate_caches
 from itertools import permutations
 from pathlib import Path
 
+import numpy as np
 import pytest
 from programs import outcome, results_of, scenario_of
 
@@ -85,6 +86,8 @@ def test_home_archives_and_the_null_device_work():
             archive.add(".app/a")
             nowhere.write("lost")
         with tarfile.open("all.tar") as archive:
+            archive.extractall("copy", filter="tar")
+            assert not os.path.exists("/proc/self/stat")  # noqa: PTH110
             return archive.getnames(), isinstance(next(os.scandir(home)), os.DirEntry)
 
     assert results_of(use) == [([".app/a"], True)]
@@ -139,6 +142,10 @@ def test_a_lock_ends_with_a_crash_and_waiting_for_one_is_unknown():
         (lambda: (sys.path.append("."), os.rename("a", "b7.py"), __import__("b7")), "the module"),
         (lambda: os.fsync(logging.FileHandler("log").stream), "the descriptor of a log file"),
         (lambda: (logging.FileHandler("log"), open("log")), "the content of a log file"),
+        (lambda: (logging.FileHandler("log"), os.stat("log")), "the content of a log file"),
+        (lambda: open("/proc/self/stat"), "the real file /proc/self/stat"),
+        (lambda: np.zeros(1).tofile(open("a", "wb")), "a file of the node in compiled code"),
+        (lambda: 1 / (time.monotonic() - time.monotonic()), "the time that its own code takes"),
     ],
 )
 def test_what_files_cannot_do_is_unknown_with_its_line(call, what):

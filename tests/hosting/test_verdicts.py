@@ -226,6 +226,21 @@ async def as_they_complete():
         await asyncio.sleep(0.3)
 
 
+async def through_a_helper():
+    async def ask(task):
+        with suppress(KeyError):
+            await task
+
+    task = asyncio.create_task(fail_after(0.1))
+    await asyncio.sleep(0.2)
+    await ask(task)
+
+
+async def never_read():
+    task = asyncio.create_task(fail_after(0.1))  # noqa: F841, RUF006
+    await asyncio.Event().wait()
+
+
 async def only_the_first():
     for task in [asyncio.create_task(fail_after(seconds)) for seconds in (0.2, 0.1)]:
         with suppress(KeyError):
@@ -250,7 +265,8 @@ async def in_a_group(kind):
     ("work", "verdict"),
     [
         *((work, "ok") for work in (in_turn, as_they_complete, lambda: in_a_group(TimeoutError))),
-        *((work, "violated") for work in (only_the_first, keep_for_good)),
+        *((work, "violated") for work in (only_the_first, keep_for_good, never_read)),
+        (through_a_helper, "ok"),
         (lambda: in_a_group(KeyError), "violated"),
     ],
 )
