@@ -51,7 +51,7 @@ def _parts_of(given: str | bytes) -> tuple[str, tuple[str, ...], str]:
     if not text or len(os.fsencode(text)) > _PATH_BYTES_MAX:
         raise os_error(errno.ENAMETOOLONG if text else errno.ENOENT, given)
     *above, last = [name for name in text.split("/") if name] or ["."]
-    return text, tuple(above), last
+    return text, tuple(name for name in above if name != "."), last
 
 
 class Paths:
@@ -62,8 +62,8 @@ class Paths:
 
     def place(self, path: Any, start: Inode) -> Place:
         given = os.fspath(path)
-        if isinstance(given, str) and given in start.entries:
-            return Place(start, given, given, has_slash=False)
+        if isinstance(given, str) and (name := given.removeprefix("./")) in start.entries:
+            return Place(start, name, given, has_slash=False)
         text, above, last = _parts_of(given)
         folder = self._tree.root if text[0] == "/" else self.current(start)
         for name in above:
@@ -80,7 +80,8 @@ class Paths:
         folder, name = place.folder, place.name
         if not folder.is_folder:
             raise place.error(errno.ENOTDIR)
-        require_permission(folder, SEARCH)
+        if not folder.mode & SEARCH:
+            require_permission(folder, SEARCH)
         if (found := folder.entries.get(name)) is not None:
             return found
         if name in DOTS:

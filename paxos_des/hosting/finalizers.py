@@ -131,6 +131,8 @@ def _call(function: Any, one: object) -> None:
 def _watch_new_objects() -> None:
     remains, marks = None, _marks[:]
     for one in objects_of(gc.get_objects(0), _is_of_interest):
+        if type(one) is weakref.ref and one.__callback__ is None:  # each class has such a one
+            continue
         if type(one) is _Mark:
             remains = one[0].remains if one else None
         elif remains is not None and (target := _finalized_with(one)) is not None:

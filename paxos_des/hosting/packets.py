@@ -57,7 +57,7 @@ def message_for(packet: Packet, description: Description) -> object:
 
 def _shown(value: object) -> object:
     if type(value) in SIMPLE:
-        return to_json(value)
+        return to_json(value) if type(value) is int else value
     return msgspec.to_builtins(to_json(value), enc_hook=lambda one: type(one).__name__)
 
 
