@@ -124,6 +124,10 @@ clean:  ## remove .venv and all caches
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[dev,slow]'
 	@# raftos pins a cryptography that no longer builds, and runs without it.
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt --no-deps raftos
+	@# From version 24.1 on, pip refuses the metadata of pyraftlog.
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade --target .cache/old-pip 'pip<24.1'
+	@PYTHONPATH=.cache/old-pip $(BIN)/python -m pip install --quiet --disable-pip-version-check \
+	  -c constraints.txt pyraftlog
 	@touch $@
 
 .venv/browser.stamp: .venv/dev.stamp

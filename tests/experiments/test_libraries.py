@@ -16,7 +16,7 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.failure import Failure
 from paxos_des.failure.fresh_process import FreshProcess, RunRequest
 
-needs_pyraftlog = pytest.mark.skipif(not find_spec("pyraftlog"), reason="it is in the extra slow")
+needs_pyraftlog = pytest.mark.skipif(not find_spec("pyraftlog"), reason="make slow installs it")
 
 
 @pytest.fixture(autouse=True)
