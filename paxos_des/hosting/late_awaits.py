@@ -10,11 +10,14 @@ from collections import deque
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from itertools import pairwise
-from types import CellType, CodeType, CoroutineType, GeneratorType
+from types import CellType, CodeType, CoroutineType, FunctionType, GeneratorType, ModuleType
 from typing import Any
+
+from paxos_des.hosting.aliases import attributes_of
 
 _ASKING = {"result", "exception", "gather", "wait_for", "shield"}
 _HOLDERS = list, tuple, set, dict, deque, CellType, GeneratorType, asyncio.Queue
+_NOT_DATA = FunctionType, ModuleType
 _DEPTH = 6
 """So many references lead from a coroutine to a task in the queue of `as_completed`."""
 
@@ -29,11 +32,11 @@ def coroutines_of(task: asyncio.Task[Any]) -> Iterator[Any]:
 
 @lru_cache(maxsize=1024)
 def _asks_tasks(code: CodeType) -> bool:
-    """Whether it may do more with its tasks than cancel them."""
+    """Whether it awaits something besides the result of a call, or names a way to get a result."""
     steps = pairwise(one.opname for one in dis.get_instructions(code))
     awaited = (one for one, then in steps if then == "GET_AWAITABLE")
     is_plain = any(not one.startswith(("CALL", "BEFORE", "WITH")) for one in awaited)
-    return is_plain or "cancel" not in code.co_names or not _ASKING.isdisjoint(code.co_names)
+    return is_plain or not _ASKING.isdisjoint(code.co_names)
 
 
 @lru_cache(maxsize=1024)
@@ -44,9 +47,16 @@ def _unread_names(code: CodeType) -> set[str]:
 
 
 def _values_of(coroutine: "CoroutineType[Any, Any, Any]") -> list[Any]:
-    """Return those of its variables and its stack, but not of variables that it never reads."""
-    values = gc.get_referents(coroutine)
-    if coroutine.cr_frame and (unread := _unread_names(coroutine.cr_code)):
+    """Return what it may await: its stack, the variables that it reads, and their attributes."""
+    values, code = gc.get_referents(coroutine), coroutine.cr_code
+    if _asks_tasks(code):
+        cells = gc.get_referents(*(one for one in values if type(one) is CellType))
+        objects = (one for one in (*values, *cells) if type(one) not in _NOT_DATA)
+        tables = [*map(attributes_of, objects)]
+        values += (table[name] for table in tables for name in code.co_names if name in table)
+    elif "cancel" in code.co_names:  # it passes them to no other coroutine
+        return []
+    if coroutine.cr_frame and (unread := _unread_names(code)):
         names = coroutine.cr_frame.f_locals
         skipped = {id(names), *(id(names.get(name)) for name in unread)}
         values = [one for one in values if id(one) not in skipped]
@@ -58,11 +68,11 @@ def _is_holder(one: object) -> bool:
 
 
 def may_be_awaited(failed: asyncio.Task[Any], tasks: Iterable[asyncio.Task[Any]]) -> bool:
-    """Whether such a coroutine has the task in a variable. Attributes do not count: that is where
-    libraries keep the tasks that are to run for good.
+    """Whether a coroutine that waits has the task at hand. One that may be called later does not
+    count: most libraries have a `stop` that awaits the tasks which are to run for good.
     """
     waiting = (one for task in tasks if not task.done() for one in coroutines_of(task))
-    holders = [_values_of(one) for one in waiting if _asks_tasks(one.cr_code)]
+    holders = list(map(_values_of, waiting))
     for _ in range(_DEPTH):
         found = {id(one): one for one in gc.get_referents(*holders)}
         if id(failed) in found:

@@ -15,6 +15,7 @@ from typing import Any
 
 from paxos_des.errors import Tolerated
 from paxos_des.hosting.gaps import RUNNING, first_foreign
+from paxos_des.hosting.log_handlers import call_own_handlers
 
 _OF_LOGGING = vars(logging)
 _OF_ADAPTER = logging.LoggerAdapter.isEnabledFor.__code__
@@ -91,6 +92,8 @@ class _LogWatch:
         real, call_real = self._real = logging.Logger.isEnabledFor, logging.Logger.callHandlers
 
         def call_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
+            if RUNNING.system is not None:
+                call_own_handlers(logger, record)
             references = sys.getrefcount(record)
             call_real(logger, record)
             if RUNNING.system is not None and sys.getrefcount(record) > references:  # as by pytest

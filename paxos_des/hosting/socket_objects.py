@@ -43,6 +43,7 @@ _PEEK, _DONTWAIT, _WAITALL, _NOSIGNAL, _MORE, _NONBLOCK, _CLOEXEC = (
 )  # fmt: skip
 _PROTOCOLS = {TCP: socket.IPPROTO_TCP, UDP: socket.IPPROTO_UDP}
 _BUFFERS = (socket.SOL_SOCKET, socket.SO_SNDBUF), (socket.SOL_SOCKET, socket.SO_RCVBUF)
+_RECEIVE_TIMEOUT = socket.SOL_SOCKET, socket.SO_RCVTIMEO
 _BUFFER_BYTES = 212_992
 _FLAGS = (
     REUSE_ADDRESS,
@@ -282,6 +283,8 @@ class Socket(_RealSocket, ABC):
         endpoint, key = self.__it.use(), (level, option)
         if size:
             gap("setsockopt without a value")
+        if key == _RECEIVE_TIMEOUT and running_system().threads.is_enabled:
+            gap("SO_RCVTIMEO", ": use settimeout")
         if level == socket.IPPROTO_TCP and endpoint.kind == UDP:
             raise os_error(errno.ENOPROTOOPT)
         value = int(value) if isinstance(value, int) else bytes(memoryview(value))

@@ -203,7 +203,7 @@ class SendsOnce(Program):
     ("kind", "fix", "fault", "words"),
     [
         (NeedsReset, {"patience": 0.3}, {"at": "200ms", "power-loss": "node-1"}, "without a reset"),
-        (SendsOnce, {"sends": 4}, {"at": "0ms", "cut": ["node-1", "node-0"]}, "a second time"),
+        (SendsOnce, {"sends": 4}, {"at": "0ms", "cut": ["node-1", "node-0"]}, "stay lost"),
     ],
 )
 def test_a_peer_may_hear_nothing(kind, fix, fault, words):

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from importlib import import_module, invalidate_caches
 from itertools import islice
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given, settings
@@ -236,6 +237,12 @@ async def through_a_helper():
     await ask(task)
 
 
+async def through_an_attribute():
+    (owner := SimpleNamespace()).tasks = [asyncio.create_task(fail_after(0.1))]
+    await asyncio.sleep(0.2)
+    await asyncio.gather(*owner.tasks, return_exceptions=True)
+
+
 async def never_read():
     task = asyncio.create_task(fail_after(0.1))  # noqa: F841, RUF006
     await asyncio.Event().wait()
@@ -266,7 +273,7 @@ async def in_a_group(kind):
     [
         *((work, "ok") for work in (in_turn, as_they_complete, lambda: in_a_group(TimeoutError))),
         *((work, "violated") for work in (only_the_first, keep_for_good, never_read)),
-        (through_a_helper, "ok"),
+        *((work, "ok") for work in (through_a_helper, through_an_attribute)),
         (lambda: in_a_group(KeyError), "violated"),
     ],
 )
