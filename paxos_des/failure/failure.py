@@ -233,10 +233,11 @@ class Failure:
         says = self.words().overrides if has_words else ("",) * len(self.schedule)
         core = {} if self.core is None else {"core": list(self.core)}
         original = None if self.original is None else _packed(self.original)
-        has_seed = self.scenario.default_seed is not None
+        is_new = self.scenario.default_seed is not None
+        is_new |= any(one.key.kind == "system" for one in self.schedule)
         return {
             "format": FAILURE_FORMAT,
-            "version": FAILURE_VERSION if has_seed else 1 if original is None else 2,
+            "version": FAILURE_VERSION if is_new else 1 if original is None else 2,
             "scenario": self.scenario.to_dict(),
             "protocol": self.scenario.protocol,
             "violation": {"check": self.check, "what": self.message, "at_us": self.time_us},
