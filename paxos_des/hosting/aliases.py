@@ -21,7 +21,9 @@ def aliases_of(functions: tuple[Any, ...], skipped: Container[tuple[int, str]]) 
     """Search all objects. `skipped` has names to leave out, each with the id of its dict."""
     wanted = set(map(id, functions))
     holders = gc.get_referrers(*functions)
-    parts = [one for one in holders if type(one) in (dict, tuple) and one is not functions]
+    # Those that may be the defaults of a function, or the names of a class. Each one takes time.
+    parts: list[Any] = [one for one in holders if type(one) is tuple and one is not functions]
+    parts += [one for one in holders if type(one) is dict and "__doc__" in one]
     owners = gc.get_referrers(*parts) if parts else []
     classes = {
         id(part): owner

@@ -14,6 +14,8 @@ import io
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import repeat
+from operator import indexOf, is_
 from types import (
     AsyncGeneratorType,
     BuiltinFunctionType,
@@ -94,8 +96,8 @@ def mark(*system: Any) -> None:
 
 def keep_remains(free: Callable[[Remains], bool] = lambda _: False) -> bool:
     """Keep the objects of all nodes, except the free ones. Return whether there are any."""
-    if _marks:
-        _watch_new_objects()
+    if marks := _marks[:]:
+        _watch_new_objects(marks)
     for remains in list(_released):
         if not free(remains):
             remains.keep()
@@ -128,9 +130,17 @@ def _call(function: Any, one: object) -> None:
     C_FUNCTION.__call__(function, ctypes.py_object(one))
 
 
-def _watch_new_objects() -> None:
-    remains, marks = None, _marks[:]
-    for one in objects_of(gc.get_objects(0), _is_of_interest):
+def _objects_since(first: _Mark) -> list[Any]:
+    """Return the new objects from a mark on. Those before it can be of hundreds of runs."""
+    objects = gc.get_objects(0)
+    with suppress(ValueError):  # the mark is no longer new
+        del objects[: -1 - indexOf(map(is_, reversed(objects), repeat(first)), True)]  # noqa: FBT003
+    return objects
+
+
+def _watch_new_objects(marks: list[_Mark]) -> None:
+    remains = None
+    for one in objects_of(_objects_since(marks[0]), _is_of_interest):
         if type(one) is weakref.ref and one.__callback__ is None:  # each class has such a one
             continue
         if type(one) is _Mark:

@@ -58,9 +58,10 @@ class Loops:
     def swap(self) -> None:
         """Exchange the global state of asyncio, on entering and on leaving the node."""
         loop, policy = self._state
-        self._state = _get_running_loop(), _EVENTS["_event_loop_policy"]
+        self._state = (running := _get_running_loop()), _EVENTS["_event_loop_policy"]
         _EVENTS["_event_loop_policy"] = policy
-        _set_running_loop(loop)
+        if loop is not running:
+            _set_running_loop(loop)
 
     # The adapter's code.
 

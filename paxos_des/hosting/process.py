@@ -29,6 +29,8 @@ from paxos_des.support.signals import Signals
 FREE_EVERY, GROWTH = 32, 1.25
 """After so many lives have left objects with finalizers, a full collection frees them. It takes
 long in a large process, so it also waits until the number of objects has grown by this factor."""
+NEW_OBJECTS_MAX = 2_000
+"""Each run ends with a look at the objects since the last collection, so they must not pile up."""
 ONE_AT_A_TIME = threading.RLock()
 """All threads share `sys.modules` and the standard library."""
 
@@ -78,8 +80,21 @@ class _Process:
 PROCESS = _Process()
 
 
+def _collect_earlier() -> None:
+    """Let Python collect as with a lower threshold. It then also sees to the older generations."""
+    thresholds = gc.get_threshold()
+    if gc.isenabled() and min(gc.get_count()[0], thresholds[0]) > NEW_OBJECTS_MAX:
+        try:
+            gc.set_threshold(NEW_OBJECTS_MAX)
+            set()  # noqa: B018 - a new object starts the collection
+        finally:
+            gc.set_threshold(*thresholds)
+
+
 class _WholeRun:
     def __enter__(self) -> None:
+        with ONE_AT_A_TIME:
+            _collect_earlier()
         self._was_collecting = gc.isenabled()
         gc.disable()
         with ONE_AT_A_TIME:

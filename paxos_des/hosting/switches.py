@@ -92,6 +92,7 @@ class Functions:
         self._followed: dict[int, _Followed] = {}  # by the id of the real function
         self._clock: object = None  # the switch for `time.time`, while all are in place
         self._is_replaced = False
+        self._variants: dict[tuple[int, int], _Switch] = {}  # kept, so that counts do not change
         self._classes = classes
         self.real_classes: list[Entry] = []
         self._own_zone: list[str | None] = []  # that of the process, while UTC replaces it
@@ -104,16 +105,15 @@ class Functions:
                 self._add(module, name, functions[name], in_imports.get(module, {}).get(name))
         for module in self._unseen & sys.modules.keys():
             self._refuse_unknown(module)
-        self._variants: dict[tuple[int, int], _Switch] = {}  # kept, so that counts do not change
         for _, name, switch in self._entries:
             if _OF_CLOCKS_AND_CHANCE.fullmatch(f"{switch.__module__}.{name}"):
                 self._followed[id(switch.__wrapped__)] = _Followed(switch)
 
     def _add(self, module: str, name: str, simulated: Any, in_imports: Any) -> None:
         names = vars(sys.modules[module])
-        self._entries.append(
-            (names, name, _Switch(module, name, names[name], simulated, in_imports))
-        )
+        switch = _Switch(module, name, names[name], simulated, in_imports)
+        self._variants[len(self._entries), id(switch.__wrapped__)] = switch
+        self._entries.append((names, name, switch))
 
     def _refuse_unknown(self, module: str) -> None:
         self._unseen.remove(module)
@@ -153,8 +153,10 @@ class Functions:
             if found is switch or found is switch.__wrapped__:
                 names[name] = switch
             else:  # somebody's replacement
-                parts = switch.__module__, name, found, switch.simulated, switch.in_imports
-                names[name] = self._variants.setdefault((index, id(found)), _Switch(*parts))
+                if (key := (index, id(found))) not in self._variants:
+                    parts = switch.__module__, name, found, switch.simulated, switch.in_imports
+                    self._variants[key] = _Switch(*parts)
+                names[name] = self._variants[key]
                 self._entries[index] = names, name, names[name]
         self._clock = time.time
         self.real_classes = [(names, name, names[name]) for names, name, _ in self._classes]

@@ -7,8 +7,8 @@ each, with commas between them.
 import os
 import re
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, redirect_stdout, suppress
+from collections.abc import Mapping
+from contextlib import redirect_stdout, suppress
 from functools import lru_cache, reduce
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
@@ -23,6 +23,7 @@ from paxos_des.node import Node
 from paxos_des.runtime.own_methods import eventually_of, is_list_of_names, sets_marks, uses_name
 from paxos_des.runtime.roster import further_arguments
 from paxos_des.scenario.parse import read_text, reject, text, written_as
+from paxos_des.support.lazy_imports import without_bytecode
 
 Kinds = dict[str, type[Node]]
 """The class of each group of nodes."""
@@ -264,7 +265,7 @@ def load_file(path: Path, given: str, where: str = "protocol") -> ModuleType:
     sys.path.append(str(path.resolve().parent))
     _BEING_IMPORTED.append(path)
     try:
-        with _without_bytecode(), redirect_stdout(sys.stderr):
+        with without_bytecode(), redirect_stdout(sys.stderr):
             spec.loader.exec_module(module)
     except _StopImportError:
         pass
@@ -277,18 +278,6 @@ def load_file(path: Path, given: str, where: str = "protocol") -> ModuleType:
     return module
 
 
-@contextmanager
-def _without_bytecode() -> Iterator[None]:
-    """Write no bytecode files: Python would take an old one for a file that was changed within a
-    second, as `git bisect` does.
-    """
-    before, sys.dont_write_bytecode = sys.dont_write_bytecode, True
-    try:
-        yield
-    finally:
-        sys.dont_write_bytecode = before
-
-
 def _import(name: str) -> ModuleType:
     if str(Path.cwd()) not in sys.path:
         sys.path.append(str(Path.cwd()))
@@ -298,7 +287,7 @@ def _import(name: str) -> ModuleType:
         spec = find_spec(name)
         if spec is not None and spec.origin is not None:
             _require_protocol(name, Path(spec.origin))
-        with _without_bytecode(), redirect_stdout(sys.stderr):
+        with without_bytecode(), redirect_stdout(sys.stderr):
             return import_module(name)
     except ScenarioError:
         raise
