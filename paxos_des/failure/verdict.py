@@ -120,7 +120,7 @@ def _replay(failure: Failure) -> Replayed:
         return Replayed(failure, "unknown", doubt, run)
     reason = f"{failure.check} is no longer violated, also in similar runs, and no other check is"
     if run.unused_overrides:
-        reason += f"; what {_unused(failure, run)} name does not happen any more"
+        reason += f"; the run no longer reaches {_unused(failure, run)}"
     return Replayed(failure, "ok", reason, run)
 
 

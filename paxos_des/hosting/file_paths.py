@@ -15,6 +15,7 @@ from paxos_des.hosting.inodes import Inode, from_home
 from paxos_des.hosting.package_files import SYSTEM_FOLDERS, PackageFiles
 
 READ, WRITE, SEARCH = 0o400, 0o200, 0o100
+OF_LOG = "the content of a log file of logging"
 DOTS = (".", "..")
 _NAME_BYTES_MAX, _PATH_BYTES_MAX = 255, 4095
 
@@ -59,6 +60,7 @@ class Paths:
 
     def __init__(self, tree: FileTree, packaged: PackageFiles) -> None:
         self._tree, self._packaged = tree, packaged
+        self.logs: set[str] = set()  # the files of `logging`, which are discarded
 
     def place(self, path: Any, start: Inode) -> Place:
         given = os.fspath(path)
@@ -98,6 +100,8 @@ class Paths:
     def find(self, place: Place) -> Inode:
         inode = self.look_up(place)
         if inode is None:
+            if place.path.startswith(tuple(self.logs)):  # also a name that it gets by rotation
+                raise gap_unless_caught(place.error(errno.ENOENT), OF_LOG)
             raise place.error(errno.ENOENT)
         if place.has_slash and not inode.is_folder:
             raise place.error(errno.ENOTDIR)

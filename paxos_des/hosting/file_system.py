@@ -15,7 +15,16 @@ from operator import index
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.hosting.failed_fsync import fsync_error
-from paxos_des.hosting.file_paths import DOTS, READ, SEARCH, WRITE, Paths, Place, require_permission
+from paxos_des.hosting.file_paths import (
+    DOTS,
+    OF_LOG,
+    READ,
+    SEARCH,
+    WRITE,
+    Paths,
+    Place,
+    require_permission,
+)
 from paxos_des.hosting.file_tree import recover_files
 from paxos_des.hosting.file_words import change_in_words, files_in_words, name_and_size
 from paxos_des.hosting.gaps import gap, gap_unless_caught, os_error, outside_node
@@ -34,7 +43,6 @@ _SHARED, _EXCLUSIVE, _NOT_BLOCKING, _UNLOCKED = 1, 2, 4, 8
 _FILE_BYTES_MAX = 2**31
 _ORDERS = 2**20
 _SECOND_NS = 10**9
-_OF_LOG = "the content of a log file of logging"
 
 
 @dataclass(eq=False, slots=True)
@@ -77,7 +85,7 @@ class FileSystem:
         self._umask = 0o022
         self.maps = self._tree.maps
         self.has_failed_fsync = False
-        self.logs: set[str] = set()  # the files of `logging`, which are discarded
+        self.logs = self._paths.logs
 
     def change(self, *change: Any) -> None:
         self._note_time()
@@ -128,7 +136,7 @@ class FileSystem:
         number = number if isinstance(number, int) else number.fileno()
         if number not in self._open:
             if number in self._system.sockets.by_number:
-                gap("a socket as a file")
+                gap("a socket or pipe as a file")
             if number in (0, 1, 2) or outside_node(os.path.exists, number):
                 gap(f"the file descriptor {number}")
             raise os_error(errno.EBADF)
@@ -141,10 +149,7 @@ class FileSystem:
     def _find(self, path: Any, dir_fd: int | None = None) -> Inode:
         if isinstance(path, int):
             return self._paths.current(self.descriptor(path).inode)
-        place = self._place(path, dir_fd)
-        if self.logs and place.path in self.logs and self._paths.look_up(place) is None:
-            raise gap_unless_caught(place.error(errno.ENOENT), _OF_LOG)
-        return self._paths.find(place)
+        return self._paths.find(self._place(path, dir_fd))
 
     def _find_folder(self, path: Any, permission: int) -> Inode:
         if not (folder := self._find(path)).is_folder:
@@ -297,7 +302,9 @@ class FileSystem:
         try:
             self._rename(self._place(src, src_dir_fd), self._place(dst, dst_dir_fd))
         except OSError as error:
-            raise os_error(error.errno or 0, os.fspath(src), None, os.fspath(dst)) from None
+            raise os_error(
+                error.errno or 0, os.fspath(src), None, os.fspath(dst)
+            ) from error.__cause__
 
     def _rename(self, old: Place, new: Place) -> None:
         if old.name in DOTS or new.name in DOTS:
@@ -342,7 +349,7 @@ class FileSystem:
         except FileNotFoundError:
             _refuse_real_file(os.fsdecode(path))
             if self._absolute(path) in self.logs:
-                gap(_OF_LOG)
+                gap(OF_LOG)
             raise
         self._open[number := next(self._numbers)] = opened
         return number

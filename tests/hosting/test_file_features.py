@@ -143,6 +143,7 @@ def test_a_lock_ends_with_a_crash_and_waiting_for_one_is_unknown():
         (lambda: os.fsync(logging.FileHandler("log").stream), "the descriptor of a log file"),
         (lambda: (logging.FileHandler("log"), open("log")), "the content of a log file"),
         (lambda: (logging.FileHandler("log"), os.stat("log")), "the content of a log file"),
+        (lambda: (logging.FileHandler("log"), os.rename("log.1", "b")), "the content of a log"),
         (lambda: open("/proc/self/stat"), "the real file /proc/self/stat"),
         (lambda: np.zeros(1).tofile(open("a", "wb")), "a file of the node in compiled code"),
         (lambda: 1 / (time.monotonic() - time.monotonic()), "the time that its own code takes"),

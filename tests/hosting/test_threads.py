@@ -200,6 +200,27 @@ def test_a_deadlock_names_the_line_of_each_thread(guest, body, words):
     assert f"DeadlockError: {words}" in run_of(*guest(source))[0].first_violation.message
 
 
+def test_a_writer_that_waits_for_the_last_reader_is_no_deadlock(guest):
+    source = """
+        import sys, threading, time
+        writing, readers = threading.Lock(), []
+        def read(seconds):
+            readers.append(1)
+            if len(readers) == 1: writing.acquire()
+            time.sleep(seconds)
+            readers.pop()
+            if not readers: writing.release()
+        def main(node):
+            read(0)
+            (last := threading.Timer(0.1, read, [0.3])).start()
+            read(0.2)
+            assert sys._current_frames()[last.ident]
+            with writing: return readers
+    """
+    run, results = run_of(*guest(source))
+    assert (run.verdict, results) == ("ok", [[]])
+
+
 def test_a_long_computation_takes_little_time(guest):
     source = """
         import queue, time
