@@ -4,7 +4,6 @@ import json
 import keyword
 import re
 from collections.abc import Mapping
-from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Literal, NamedTuple
 
@@ -14,6 +13,7 @@ from paxos_des.values import to_json
 from paxos_des.values.classes import SIMPLE
 
 SHOWN_BYTES = 60
+_JSON = json.JSONDecoder()
 Description = tuple[str, Mapping[str, Any]]
 PacketKind = Literal["Connect", "Connected", "Data", "Close", "CloseAtKill", "Reset", "Datagram"]
 
@@ -41,10 +41,11 @@ def packet_of(message: object) -> Packet | None:
 
 def default_description(data: bytes) -> Description:
     """Describe a JSON object, which may follow its length, by its fields; else show the start."""
-    with suppress(ValueError):
-        fields = json.loads(data[data.index(b'{"', 0, 10) :])
-        return fields.pop("type") if isinstance(fields.get("type"), str) else "Data", fields
-    return "Data", {"size": len(data), "start": repr(data[:SHOWN_BYTES])[2:-1]}
+    try:
+        fields = _JSON.decode(data[data.index(b'{"', 0, 10) :].decode("utf-8", "surrogatepass"))
+    except ValueError:
+        return "Data", {"size": len(data), "start": repr(data[:SHOWN_BYTES])[2:-1]}
+    return fields.pop("type") if isinstance(fields.get("type"), str) else "Data", fields
 
 
 def message_for(packet: Packet, description: Description) -> object:
