@@ -90,6 +90,7 @@ class Functions:
     def __init__(self, simulated: Table, in_imports: Table, classes: Sequence[Entry]) -> None:
         self._entries: list[Entry] = []
         self._followed: dict[int, _Followed] = {}  # by the id of the real function
+        self._stored: list[_Followed] = []  # those of them that have aliases
         self._clock: object = None  # the switch for `time.time`, while all are in place
         self._is_replaced = False
         self._variants: dict[tuple[int, int], _Switch] = {}  # kept, so that counts do not change
@@ -144,13 +145,14 @@ class Functions:
             return
         if not (is_for_end and self._clock is not None and len(sys.modules) == self._modules):
             self._begin_anew()
-        for followed in self._followed.values():
+        for followed in self._stored:
             for alias in followed.aliases:
                 if alias.read() is followed.switch.__wrapped__:
                     alias.write(followed.switch)
         for index, (names, name, switch) in enumerate(self._entries):
-            found = names[name]
-            if found is switch or found is switch.__wrapped__:
+            if (found := names[name]) is switch:
+                continue
+            if found is switch.__wrapped__:
                 names[name] = switch
             else:  # somebody's replacement
                 if (key := (index, id(found))) not in self._variants:
@@ -184,6 +186,7 @@ class Functions:
             for one in changed:
                 one.aliases = [alias for alias in found if alias.read() is one.switch.__wrapped__]
                 one.others = one.count_others()
+            self._stored = [one for one in self._followed.values() if one.aliases]
 
     def restore(self, *, is_for_import: bool = False) -> None:
         """Put the real functions back; for an import, only those that it may call."""
@@ -195,7 +198,7 @@ class Functions:
         for names, name, switch in self._entries:
             if names[name] is switch and not (is_for_import and switch.in_imports):
                 names[name] = switch.__wrapped__
-        for followed in self._followed.values():
+        for followed in self._stored:
             for alias in followed.aliases:
                 switch = followed.switch
                 if alias.read() is switch and not (is_for_import and switch.in_imports):
