@@ -148,6 +148,8 @@ THREAD_METHODS: dict[type, dict[str, Any]] = {
 }
 """What replaces the members of classes while a run lasts."""
 _IDENTS = dict.fromkeys(("get_ident", "get_native_id"), get_ident)
+
+
 def _current_frames() -> dict[int, Any]:
     calls = {one.ident: one.calls() for one in running_system().threads.alive}
     frames = {ident: found[0][0] for ident, found in calls.items() if found}
