@@ -147,10 +147,13 @@ def test_a_thread_of_the_adapter_that_catches_everything_ends_and_is_freed():
         shared_state.LOCK.acquire()
         started(stubborn)
 
-    tracer = sys.gettrace()
+    def unfinished():
+        gc.collect()
+        return {one for one in gc.get_objects() if type(one) is Strand and not one.is_done}
+
+    tracer, of_other_tests = sys.gettrace(), unfinished()
     assert len(results_of(main, faults=CRASH)) == 2
-    gc.collect()
-    assert not [one for one in gc.get_objects() if type(one) is Strand and not one.is_done]
+    assert unfinished() <= of_other_tests
     assert (shared_state.LOCK.locked(), sys.gettrace()) == (False, tracer)
 
 
