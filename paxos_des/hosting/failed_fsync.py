@@ -29,7 +29,12 @@ def is_due_to_fsync(error: BaseException) -> bool:
     """Whether it is the error of an fsync, was raised while handling that, or is a later exit."""
     if not running_system().files.has_failed_fsync or not isinstance(error, Exception | SystemExit):
         return False
-    return any(isinstance(one, SystemExit) or _MARK in vars(one) for one in causes_of(error))
+    return any(
+        isinstance(one, SystemExit)
+        or _MARK in vars(one)
+        or vars(one).get("sqlite_errorname") == "SQLITE_IOERR_FSYNC"
+        for one in causes_of(error)
+    )
 
 
 def ends_only_its_task(error: BaseException) -> bool:

@@ -179,6 +179,8 @@ class Functions:
 
     def _find_aliases(self) -> None:
         changed = [one for one in self._followed.values() if one.count_others() != one.others]
+        if len(changed) > 1:  # a list of all objects may have gone, which hides one new reference
+            changed = [*self._followed.values()]
         if changed:
             own = {(id(names), name) for names, name, _ in self._entries}
             own |= {(id(vars(import_module(module))), name) for module, name in _OPENING_CODE}

@@ -111,6 +111,17 @@ def test_what_a_shared_module_has_stored_is_refused(folder, source):
 
 
 @pytest.mark.lengthy
+def test_a_stored_function_is_found_although_another_reference_has_gone(folder):
+    everything = gc.get_objects()
+    results_of(lambda _: None)
+    del everything
+    write_shared(folder, "from os import mkfifo")
+    shared = import_module("shared")
+    with pytest.raises(NotSimulatedError):
+        results_of(lambda _: shared.mkfifo("pipe"))
+
+
+@pytest.mark.lengthy
 def test_other_files_cause_no_search_of_all_objects(folder, monkeypatch):
     searches, search = [], REAL_OBJECTS._search
     monkeypatch.setattr(REAL_OBJECTS, "_search", lambda files: searches.append(search(files)))

@@ -500,7 +500,8 @@ def test_the_bytes_of_each_connection_arrive_once_and_in_order():
         assert len({bytes(data[2:10]) for data in named}) == len(named) > 0
         assert simulate(scenario, schedule=run.schedule).digest == run.digest
         used |= {one.key.what.split('"')[3] for one in run.schedule if one.key.kind == "system"}
-    assert used == {"overtake", "join", "split", "split-start", "split-end", "normal-end"}
+    ends = {"normal-end", "silent-end"}
+    assert used == {"overtake", "join", "split", "split-start", "split-end", *ends}
 
 
 def test_without_faults_all_bytes_arrive_within_the_longest_delay():
