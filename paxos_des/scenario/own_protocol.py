@@ -7,6 +7,7 @@ each, with commas between them.
 import os
 import re
 import sys
+import threading
 from collections.abc import Mapping
 from contextlib import redirect_stdout, suppress
 from functools import lru_cache, reduce
@@ -244,6 +245,7 @@ class _StopImportError(BaseException):
     """Ends the import of a script that runs its own protocol: by then, its classes are defined."""
 
 
+_LOADING = threading.RLock()
 _BEING_IMPORTED: list[Path] = []
 
 
@@ -255,6 +257,11 @@ def stop_import() -> None:
 
 def load_file(path: Path, given: str, where: str = "protocol") -> ModuleType:
     """Import a file as a module, whose neighbours it may import."""
+    with _LOADING:  # another thread must not get half of it
+        return _load_file(path, given, where)
+
+
+def _load_file(path: Path, given: str, where: str) -> ModuleType:
     name = f"{path.stem} ({path.resolve()})"
     if name in sys.modules:
         return sys.modules[name]
