@@ -17,13 +17,18 @@ class Alias(NamedTuple):
     write: Callable[[Any], object]
 
 
-def aliases_of(functions: tuple[Any, ...], skipped: Container[tuple[int, str]]) -> list[Alias]:
-    """Search all objects. `skipped` has names to leave out, each with the id of its dict."""
+def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> list[Alias]:
+    """Search all objects. `skipped` has names to leave out, each with the id of its dict.
+
+    It empties `functions`. The watchdog keeps the frames of a long search, and a reference from
+    them would change the counts of `switches`, so that each run would search again.
+    """
     wanted = set(map(id, functions))
     holders = gc.get_referrers(*functions)
+    functions.clear()
     # Those that may be the defaults of a function, or the names of a class. Each one takes time.
-    parts: list[Any] = [one for one in holders if type(one) is tuple and one is not functions]
-    parts += [one for one in holders if type(one) is dict and "__doc__" in one]
+    parts: list[Any] = [one for one in holders if type(one) is tuple]
+    parts += [one for one in holders if type(one) is dict and "__module__" in one]
     owners = gc.get_referrers(*parts) if parts else []
     classes = {
         id(part): owner
@@ -41,8 +46,8 @@ def aliases_of(functions: tuple[Any, ...], skipped: Container[tuple[int, str]]) 
     for holder in holders:
         found += _inside(holder)
         names = holder if issubclass(type(holder), dict) else attributes_of(holder)
-        for name, value in list(dict.items(names)):
-            if id(value) in wanted and name != "__wrapped__" and (id(names), name) not in skipped:
+        for name in [name for name, one in list(dict.items(names)) if id(one) in wanted]:
+            if name != "__wrapped__" and (id(names), name) not in skipped:
                 write = partial(dict.__setitem__, names, name)
                 if id(names) in classes:  # Python caches the attributes of classes
                     write = partial(type.__setattr__, classes[id(names)], name)

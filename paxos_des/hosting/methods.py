@@ -96,7 +96,7 @@ def _stored_methods() -> list[tuple[Alias, Any]]:
         )
         + stored_lock_methods()
     )
-    return [(alias, alias.read()) for alias in aliases_of(found, ())] if found else []
+    return [(alias, alias.read()) for alias in aliases_of([*found], ())] if found else []
 
 
 def _generators_in(names: Any, *, is_class: bool = False) -> Iterator[Random]:

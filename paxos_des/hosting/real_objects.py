@@ -128,8 +128,12 @@ class _Answers(dict[type, object]):
 
 
 def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[Any]:
-    """Select objects by their classes. There can be a million."""
-    return list(compress(objects, map(_Answers(is_wanted).__getitem__, map(type, objects))))
+    """Select objects by their classes. There can be a million. It empties the list, for the same
+    reason as `aliases_of`.
+    """
+    found = list(compress(objects, map(_Answers(is_wanted).__getitem__, map(type, objects))))
+    objects.clear()
+    return found
 
 
 def _is_handle(kind: type) -> bool:

@@ -184,7 +184,7 @@ class Functions:
         if changed:
             own = {(id(names), name) for names, name, _ in self._entries}
             own |= {(id(vars(import_module(module))), name) for module, name in _OPENING_CODE}
-            found = aliases_of(tuple(one.switch.__wrapped__ for one in changed), own)
+            found = aliases_of([one.switch.__wrapped__ for one in changed], own)
             for one in changed:
                 one.aliases = [alias for alias in found if alias.read() is one.switch.__wrapped__]
                 one.others = one.count_others()
