@@ -47,6 +47,11 @@ def _acquire(real: Any, block: bool = True, timeout: float | None = None) -> Any
     return real(False) or gap("a wait for a lock of multiprocessing")  # noqa: FBT003
 
 
+def _unnamed_lock(real: Any, *arguments: Any, **_: Any) -> None:
+    """With another start method than fork, a lock is a real file, and a process watches it."""
+    real(*arguments, ctx=sys.modules["multiprocessing"].get_context("fork"))
+
+
 def _make_lock(real: Any, lock: Any) -> None:
     real(lock)
     lock.acquire = partial(_acquire, lock.acquire)
@@ -64,6 +69,7 @@ _GUARDS: dict[str, dict[str, Guard]] = {
     },
     "multiprocessing.process": {"BaseProcess.start": _refuse("a process of multiprocessing")},
     "multiprocessing.synchronize": {
+        "SemLock.__init__": _unnamed_lock,
         "SemLock._make_methods": _make_lock,
         "SemLock.__enter__": lambda _, lock: _acquire(lock._semlock.acquire),
     },

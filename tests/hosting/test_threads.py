@@ -7,6 +7,7 @@ import json
 import logging
 import os
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -249,7 +250,10 @@ def test_the_guard_stops_an_endless_thread_of_the_adapter():
     assert run.first_violation.message.endswith("in endless)")
 
 
-def test_ctrl_c_in_a_thread_ends_the_run_even_if_it_is_caught():
+def test_ctrl_c_in_a_thread_ends_the_run_even_if_it_is_caught(request):
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, before))
+
     def interrupted():
         try:
             _thread.interrupt_main()
