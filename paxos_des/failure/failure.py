@@ -8,9 +8,9 @@
 `original` is the failure before shrinking: the same JSON, compressed with zlib, in Base64.
 
 A replay has no seed. Everything has its default (median delays, no loss, no faults), except for the
-overrides in `schedule`. In version 3, the scenario has a `default_seed`, which draws the default
-times. Only the violated check is run, so that the replay ends where the original run ended, even
-if checks are added later.
+overrides in `schedule`. Version 3 allows overrides of the kind `system`, and a `default_seed`,
+which draws the default times. Only the violated check is run, so that the replay ends where the
+original run ended, even if checks are added later.
 
 Failure files may come from strangers. The only other file that is opened is the protocol's code,
 under the rule of `trust`, and the size of what they ask for is limited.
