@@ -52,7 +52,7 @@ deep: .venv/slow.stamp  ## run the tests that take minutes each
 
 fixes: .venv/dev.stamp  ## find each known bug, shrink it, and replay it with the bug fixed
 	@echo "fixes: pytest, on two cores"
-	@$(BIN)/python -m pytest -q -m '' -n 2 tests/fuzz/test_fixes.py
+	@$(BIN)/python -m pytest -q -m '' -n 2 tests/search/test_fixes.py
 
 browser: .venv/browser.stamp $(AXE)  ## test the run pages in Chromium, which has to be installed
 	@echo "browser: pytest -m browser, on two cores"

@@ -8,25 +8,21 @@ from typing import Any
 import griffe
 
 SECTIONS = {
-    "Run a scenario": """simulate Scenario Run result.Stats result.ClientRecord result.NemesisRecord
-        checks.check.Violation sim.choices.Choice sim.choices.ChoiceKey sim.describe.describe
-        report.timeline.with_deliveries cluster.cluster.Cluster simulation.Simulation
-        errors.InputError errors.NotSimulatedError""",
-    "Write a protocol": """Node Program Request UNKNOWN node.Storage names.NodeId
-        values.same_value paxos.acceptor.Acceptor paxos.leader.Leader paxos.messages.Prepare
-        scenario.protocols.registered""",
-    "Find, shrink and replay failures": """fuzz.fuzz.fuzz fuzz.report.FuzzReport failure.Failure
-        failure.replay reproduction.replay_failure reproduction.Replayed shrink.shrink.shrink
-        shrink.shrink.Shrunk explore.explore explore.Exploration""",
+    "Run a scenario": """simulate Scenario Run Stats ClientRecord NemesisRecord FORGOTTEN
+        checks.Violation Choice ChoiceKey describe with_deliveries Cluster Simulation InputError
+        NotSimulatedError""",
+    "Write a protocol": """Node Program Request UNKNOWN Storage NodeId same_value paxos.Acceptor
+        paxos.Leader paxos.Prepare registered""",
+    "Find, shrink and replay failures": """search.fuzz search.FuzzReport search.Failure
+        search.replay search.replay_failure search.Replayed search.shrink search.Shrunk
+        search.explore search.Exploration""",
     "Test with Hypothesis": """testing.runs testing.scenarios testing.assert_histories_agree
         testing.assert_safe testing.SafetyViolation testing.UntestedWarning testing.ClusterMachine
-        testing.LiveCluster testing.failures.assert_fixed testing.profiles""",
-    "Measure": """sweep.sweep sweep.read_plan sweep.intervals.summarize sweep.intervals.compare
-        sweep.metrics.PARTS sweep.provenance.provenance sweep.plot.new_figure sweep.plot.plot
-        sweep.plot.plot_service sweep.plot.save""",
-    "Built-in bugs": """mutants.MUTANTS mutants.Mutant mutants.mutant_named mutants.register_mutant
-        mutants.mutant.saved_schedule mutants.paxos_2009.BUGS mutants.paxos_2009.program_2009
-        mutants.paxos_2009.with_bugs""",
+        testing.LiveCluster testing.assert_fixed testing.profiles""",
+    "Measure": """sweep.sweep sweep.read_plan sweep.summarize sweep.compare paxos.PARTS
+        sweep.provenance_of sweep.new_figure sweep.plot_metric sweep.plot_service sweep.save""",
+    "Built-in bugs": """paxos.MUTANTS paxos.Mutant paxos.mutant_named paxos.register_mutant
+        paxos.saved_schedule paxos.BUGS paxos.program_2009 paxos.with_bugs""",
 }
 """The names of each section, by their import paths below `paxos_des`."""
 
@@ -42,8 +38,6 @@ MEMBERS = {
 """The members to list, for classes whose other members are internal."""
 CONSTRUCTED = ("Simulation", "LiveCluster")
 """Classes whose constructor is shown."""
-DEFINED_AT = {"sweep.metrics.PARTS": "paxos.adapter.latency_parts.PARTS"}
-"""Names that a module provides only at run time."""
 LINE_MAX = 96
 
 _INTRODUCTION = """# Python API
@@ -72,7 +66,7 @@ def _package() -> Any:
 
 
 def _entry(path: str) -> Iterator[str]:
-    found = _package()[DEFINED_AT.get(path, path)]
+    found = _package()[path]
     module, _, name = f"paxos_des.{path}".rpartition(".")
     code = f"from {module} import {name}"
     if found.is_function or name in CONSTRUCTED:

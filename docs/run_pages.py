@@ -9,14 +9,13 @@ from collections.abc import Iterator
 from html import escape
 from typing import TYPE_CHECKING, Any
 
-from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants import MUTANTS, Mutant
-from paxos_des.mutants.mutant import GROUPS, schedule_path
+from paxos_des import Run, Scenario, simulate
+from paxos_des.paxos import MUTANTS, Mutant, schedule_path
+from paxos_des.paxos.mutants.mutant import GROUPS
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.page.page import page_of, tell
 from paxos_des.report.view import view_of
-from paxos_des.simulation.run import Run
+from paxos_des.search import Failure
 
 if TYPE_CHECKING:
     from mkdocs.config.defaults import MkDocsConfig

@@ -10,9 +10,9 @@ from tempfile import TemporaryDirectory
 from playwright.sync_api import sync_playwright
 
 from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import schedule_path
+from paxos_des.paxos import schedule_path
 from paxos_des.report.page.page import write_page
+from paxos_des.search import Failure
 
 PICTURE = Path(__file__).with_name("images") / "run-page.png"
 TITLE = "The Paxos program of 2009: one slot, two values"

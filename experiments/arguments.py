@@ -4,8 +4,7 @@ import argparse
 import sys
 from collections.abc import Callable
 
-from paxos_des import Scenario
-from paxos_des.errors import InputError
+from paxos_des import InputError, Scenario
 
 INTERRUPTED = 130
 

@@ -4,7 +4,8 @@
 
     run = simulate(Scenario.named("2009"), seed=7)
 
-A run depends only on its scenario and its seed.
+A run depends only on its scenario and its seed. The other front doors are `search`, `testing`,
+`sweep`, `paxos` and `checks`.
 
 PYTEST_DONT_REWRITE: or pytest would warn in any project that imports Hypothesis before it starts.
 """
@@ -12,28 +13,77 @@ PYTEST_DONT_REWRITE: or pytest would warn in any project that imports Hypothesis
 from typing import TYPE_CHECKING
 
 from paxos_des.support.first_release import find_old_modules
-from paxos_des.support.lazy_imports import lazy_getattr
+from paxos_des.support.lazy_imports import front_door
 
 if TYPE_CHECKING:
     from paxos_des.checks.linearizability.own_model import UNKNOWN
+    from paxos_des.cluster.cluster import Cluster
+    from paxos_des.cluster.result import ClientRecord, NemesisRecord, Stats
+    from paxos_des.cluster.run import Run, simulate
+    from paxos_des.cluster.simulation import Simulation
+    from paxos_des.errors import InputError, NotSimulatedError
     from paxos_des.hosting.program import Program
-    from paxos_des.node import Node, Request
+    from paxos_des.names import NodeId
+    from paxos_des.node import Node, Request, Storage
+    from paxos_des.node.values import same_value
+    from paxos_des.report.timeline import with_deliveries
+    from paxos_des.scenario.protocol.history import FORGOTTEN
+    from paxos_des.scenario.protocols import register, registered
     from paxos_des.scenario.scenario import Scenario
-    from paxos_des.simulation.run import Run, simulate
+    from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource
+    from paxos_des.sim.describe import describe
+    from paxos_des.sim.trace import Trace
 
 __version__ = "0.3.0.dev0"
-__all__ = ["UNKNOWN", "Node", "Program", "Request", "Run", "Scenario", "__version__", "simulate"]
+__all__ = [
+    "FORGOTTEN",
+    "UNKNOWN",
+    "Choice",
+    "ChoiceKey",
+    "ChoiceSource",
+    "ClientRecord",
+    "Cluster",
+    "InputError",
+    "NemesisRecord",
+    "Node",
+    "NodeId",
+    "NotSimulatedError",
+    "Program",
+    "Request",
+    "Run",
+    "Scenario",
+    "Simulation",
+    "Stats",
+    "Storage",
+    "Trace",
+    "__version__",
+    "describe",
+    "register",
+    "registered",
+    "same_value",
+    "simulate",
+    "with_deliveries",
+]
 
 _HOMES = {
-    "UNKNOWN": "paxos_des.checks.linearizability.own_model",
-    "Node": "paxos_des.node",
-    "Program": "paxos_des.hosting.program",
-    "Request": "paxos_des.node",
-    "Run": "paxos_des.simulation.run",
-    "Scenario": "paxos_des.scenario.scenario",
-    "simulate": "paxos_des.simulation.run",
+    "checks.linearizability.own_model": "UNKNOWN",
+    "cluster.cluster": "Cluster",
+    "cluster.result": "ClientRecord NemesisRecord Stats",
+    "cluster.run": "Run simulate",
+    "cluster.simulation": "Simulation",
+    "errors": "InputError NotSimulatedError",
+    "hosting.program": "Program",
+    "names": "NodeId",
+    "node": "Node Request Storage",
+    "node.values": "same_value",
+    "report.timeline": "with_deliveries",
+    "scenario.protocol.history": "FORGOTTEN",
+    "scenario.protocols": "register registered",
+    "scenario.scenario": "Scenario",
+    "sim.choices": "Choice ChoiceKey ChoiceSource",
+    "sim.describe": "describe",
+    "sim.trace": "Trace",
 }
-
 # Imported on first use, as simulations need NumPy, and `paxos-des --version` does not.
-__getattr__ = lazy_getattr(__name__, _HOMES)
+__getattr__, __dir__ = front_door(__name__, _HOMES)
 find_old_modules()

@@ -16,7 +16,7 @@ settings.load_profile("tests")
 multiprocessing.set_start_method(os.environ.get("START_METHOD"), force=True)
 
 HERE = Path(__file__).parent
-FIRST = HERE / "schedules"
+FIRST = HERE / "search" / "failures" / "schedules"
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -6,8 +6,8 @@ from functools import cache
 from paxos_des import Scenario, simulate
 from paxos_des.checks.check import Violation
 from paxos_des.errors import InputError
-from paxos_des.failure import Failure, replay
 from paxos_des.scenario.faults import Fault
+from paxos_des.search.failures import Failure, replay
 from paxos_des.sim.choices import Choice
 
 DUEL = Scenario.named("duel").replace(protocol="accept-below-promise")

@@ -11,14 +11,14 @@ from experiments import one_screen_paxos, primary_backup
 from experiments.time_to_failure.run import BUGS, FILES, scenario_of
 from experiments.two_phase_commit import protocol as two_phase
 from paxos_des import Node, Scenario
-from paxos_des.failure.verdict import replay_failure
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.mutants import MUTANTS
-from paxos_des.mutants.paxos_2009 import with_bugs
-from paxos_des.mutants.paxos_2009.checks import LearnedInTime
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.paxos.mutants.paxos_2009 import with_bugs
+from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime
 from paxos_des.scenario.protocols import register
+from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fuzzing.fuzz import fuzz
 
 FAILOVER = {
     "acceptors": 3, "requests": 4, "max_in_flight": 1, "heartbeat_interval": "50ms",

@@ -9,12 +9,12 @@ import pytest
 
 from paxos_des import Scenario
 from paxos_des.checks.check import Violation
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.report import FuzzReport
-from paxos_des.fuzz.strategies import STRATEGIES
-from paxos_des.fuzz.strategies.random_delays import Attempt, RandomDelays
-from paxos_des.shrink.shrink import Shrunk
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.report import FuzzReport
+from paxos_des.search.fuzzing.strategies import STRATEGIES
+from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.shrinking.shrink import Shrunk
 from paxos_des.sim.choices import Choice
 
 NAME = "fake"

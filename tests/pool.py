@@ -21,7 +21,7 @@ from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Accept, Message, Prepare, Reply, Request
 from paxos_des.paxos.records import Timer, Voted
 from paxos_des.paxos.types import Ballot, Command, Slot, Value
-from paxos_des.protocol.history import EMPTY_HISTORY_HASH, extend_history_hash
+from paxos_des.scenario.protocol.history import EMPTY_HISTORY_HASH, extend_history_hash
 
 SLOW_TIMERS = ("silence", "lost", "retry")
 

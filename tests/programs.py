@@ -3,7 +3,7 @@
 from inspect import iscoroutine
 
 from paxos_des import Program, Scenario, simulate
-from paxos_des.simulation.run import require_simulated
+from paxos_des.cluster.run import require_simulated
 
 
 def scenario_of(kind, **keys):

@@ -6,13 +6,13 @@ from typing import Any
 from paxos_des.checks.check import CheckContext
 from paxos_des.checks.suite import CHECKS
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accepted, Message, Promise
 from paxos_des.paxos.quorum import Majority
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Command, Slot, Value, Vote
-from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.sim.events import (
     CompleteEvent,
     InvokeEvent,

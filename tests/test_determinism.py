@@ -17,9 +17,9 @@ from shell import in_process
 
 import paxos_des
 from paxos_des import Run, Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants import MUTANTS
 from paxos_des.paxos.messages import Message
+from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.search.failures import Failure
 
 GOLDEN = {
     "2009": "fc0617f2c2b390eaa5cdb80d423d49ba7096da60d6224c6283cae3dea90b75d3",
@@ -143,8 +143,8 @@ SCRIPT = """
 import sys
 import paxos_des
 from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants import MUTANTS
+from paxos_des.search.failures import Failure
+from paxos_des.paxos.mutants import MUTANTS
 print(paxos_des.__file__)
 for name in ("duel", "lossy"):
     print(simulate(Scenario.named(name), seed=7).digest)

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tomllib
 from pathlib import Path
+from pkgutil import resolve_name
 
 import pandas as pd
 import pytest
@@ -41,8 +42,9 @@ def test_the_python_reference_has_every_name_that_released_docs_import() -> None
     released = (ROOT / "tests/releases/0139ed0/public.txt").read_text(encoding="utf-8")
     names = re.findall(r"^(paxos_des\S*):(\w+)$", released.split("\n\n")[1], re.MULTILINE)
     page = (ROOT / "docs/reference/python.md").read_text(encoding="utf-8")
+    listed = [resolve_name(".".join(one)) for one in re.findall(r"from (\S+) import (\w+)\n", page)]
 
-    missing = {name for module, name in names if f"from {module} import {name}\n" not in page}
+    missing = {name for module, name in names if resolve_name(f"{module}.{name}") not in listed}
     assert missing == {"main", "pytest_addoption", "__version__", "mutants"}
     for owner, member in re.findall(r"^paxos_des\S*:(\w+)\.([a-z]\w*)$", released, re.MULTILINE):
         section = page.split(f"### {owner}\n")[1].split("\n##")[0]

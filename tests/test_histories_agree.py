@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given, settings
 
 from paxos_des import Run, Scenario, simulate
-from paxos_des.protocol.history import FORGOTTEN, LeaderHistory
+from paxos_des.scenario.protocol.history import FORGOTTEN, LeaderHistory
 from paxos_des.testing import assert_histories_agree, assert_safe, runs
 
 STABLE = Scenario(

@@ -19,14 +19,14 @@ from shell import in_process
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.explore.exploration import explore
-from paxos_des.failure import Failure
-from paxos_des.failure.verdict import replay_failure
-from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.hosting.process_settings import SETTINGS
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.scenario.user_code import hash_of
-from paxos_des.shrink.shrink import shrink
+from paxos_des.search.exploring.exploration import explore
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sweep import sweep
 from paxos_des.testing import LiveCluster, assert_safe, runs
 

@@ -14,7 +14,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
-from paxos_des.protocol.definition import ProtocolDefinition, ProtocolSettings
+from paxos_des.scenario.protocol.definition import ProtocolDefinition, ProtocolSettings
 from paxos_des.scenario.protocols import registered
 from paxos_des.sweep import sweep
 from tests.shell import in_process

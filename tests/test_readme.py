@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from pages import README, ROOT, blocks, type_all
 
-from paxos_des.mutants.mutant import SCHEDULES
+from paxos_des.paxos.mutants.mutant import SCHEDULES
 
 pytest_plugins = ["pytester"]
 WORDS_MAX = 900

@@ -7,7 +7,7 @@ from reference.compare import hash_of, main
 
 from paxos_des import Scenario, simulate
 from paxos_des.paxos.types import Value
-from paxos_des.protocol.history import LeaderHistory
+from paxos_des.scenario.protocol.history import LeaderHistory
 
 PART = ("--presets", "duel", "--mutants", "answers-before-chosen", "--seeds", "2", "--jobs", "1")
 

@@ -27,7 +27,6 @@ SAME_SUBJECT = {
     ),
     "acceptor": "a role, also of the 2009 program",
     "availability": "a metric and its closed form",
-    "client": "the client of all protocols, also at its path in Paxos",
     "elections": "a metric and its closed form",
     "events": "events of a trace, also those that only Paxos has",
     "faults": "faults, and the Hypothesis strategy that draws them",
@@ -37,7 +36,6 @@ SAME_SUBJECT = {
     "storage": "what a node stores, and how that reaches a simulated disk",
 }
 """Module names that occur in several folders, and the one subject that they share."""
-OLD_PATHS = ("run.py", "result.py", "scheduled_run.py")
 
 
 def folder_of(path: Path) -> str:
@@ -67,7 +65,7 @@ def test_a_public_class_or_function_name_stands_for_one_thing() -> None:
 def test_a_module_name_stands_for_one_subject() -> None:
     places = defaultdict(list)
     for path in MODULES:
-        if path.stem not in ("__init__", "__main__") and folder_of(path) not in ("cli", *OLD_PATHS):
+        if path.stem not in ("__init__", "__main__") and folder_of(path) != "cli":
             places[path.stem].append(str(path.relative_to(PACKAGE)))
 
     assert {name for name, found in places.items() if len(found) > 1} <= set(SAME_SUBJECT)
@@ -78,7 +76,7 @@ def test_the_framework_reads_no_setting_of_paxos() -> None:
     found = [
         f"{path.name}: {ast.unparse(node)}"
         for path in MODULES
-        if folder_of(path) not in ("paxos", "mutants")
+        if folder_of(path) != "paxos"
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
         if isinstance(node, ast.Attribute) and node.attr in settings
         if ast.unparse(node.value).endswith(("scenario", "scenario.settings"))

@@ -9,10 +9,11 @@ from statistics import fmean
 from typing import Any
 
 import pandas as pd
+from matplotlib.ticker import PercentFormatter
 
 from experiments.quorums import answered, phase_2_mean, quorum_up
 from experiments.regions import latencies_us
-from paxos_des.sweep.plot import PercentFormatter, new_figure, plot, save
+from paxos_des.sweep import new_figure, plot_metric, save
 
 RESULTS = Path(__file__).parent / "results"
 DELAY_US = 1_000
@@ -44,8 +45,8 @@ def latency_in_regions_us(acceptors: int, point: Mapping[str, Any]) -> float:
 
 table = pd.read_parquet(RESULTS / "at-start.parquet")
 figure, (top, bottom) = new_figure(rows=2)
-plot(table, top, x="failed_acceptors", y="availability", by="acceptors", steps=True)
-plot(table, bottom, x="failed_acceptors", y="latency_us", by="acceptors", theory=latency_us)
+plot_metric(table, top, x="failed_acceptors", y="availability", by="acceptors", steps=True)
+plot_metric(table, bottom, x="failed_acceptors", y="latency_us", by="acceptors", theory=latency_us)
 top.set(xlabel="", ylabel="requests answered in 1 s")
 top.get_legend().remove()
 bottom.set(ylabel="mean latency (ms)", ylim=(0, None))
@@ -56,8 +57,8 @@ table["mean_time_up_s"] = table["mean_time_up_ms"] / 1_000
 table = table[table["acceptors"].isin([1, 3, 9])]  # 5 and 7 are in between
 figure, (top, bottom) = new_figure(rows=2)
 x = {"x": "mean_time_up_s", "by": "acceptors"}
-plot(table, top, **x, y="quorum_up", theory=majority_up)
-plot(table, bottom, **x, y="availability", theory=answered_in_time)
+plot_metric(table, top, **x, y="quorum_up", theory=majority_up)
+plot_metric(table, bottom, **x, y="availability", theory=answered_in_time)
 top.yaxis.set_major_formatter(PercentFormatter(1))
 top.set(xlabel="", ylabel="time with a majority up", ylim=(0, 1.05))
 top.get_legend().remove()
@@ -68,7 +69,7 @@ table = pd.read_parquet(RESULTS / "in-regions.parquet")
 figure, (top, bottom) = new_figure(rows=2)
 for axes, acceptors in ((top, 5), (bottom, 7)):
     runs, theory = table[table["acceptors"] == acceptors], partial(latency_in_regions_us, acceptors)
-    plot(runs, axes, x="failed_acceptors", y="latency_us", by="failed_order", theory=theory)
+    plot_metric(runs, axes, x="failed_acceptors", y="latency_us", by="failed_order", theory=theory)
     axes.set(ylabel=f"mean latency with {acceptors} acceptors (ms)", ylim=(0, 240))
 top.set(xlabel="")
 top.get_legend().remove()

@@ -18,8 +18,7 @@ from experiments.bench.measure import Spread, cpu_s_of
 from experiments.bench.plain_simpy import bare
 from experiments.bench.table import machine
 from paxos_des import Scenario, simulate
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.report import FuzzProgress
+from paxos_des.search import FuzzProgress, fuzz
 from paxos_des.support.child_processes import process_pool
 
 COST_MAX, SCALING_MIN = 1.3, 0.9

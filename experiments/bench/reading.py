@@ -12,7 +12,7 @@ from pathlib import Path
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.bench.measure import cpu_s_of
-from paxos_des.checks.history_reader import read_history
+from paxos_des.checks import read_history
 from paxos_des.scenario.latency_matrix import latency_matrix
 from paxos_des.scenario.measured.matrix_file import CITIES_MAX
 from paxos_des.scenario.measured.sample_file import read_samples

@@ -17,17 +17,15 @@ from typing import Any
 
 import simpy
 
-from paxos_des import Scenario
+from paxos_des import ChoiceSource, Node, NodeId, Scenario
 from paxos_des.cluster.workload import client_config, client_of
-from paxos_des.names import NodeId, index_of
-from paxos_des.node import Node, Write
-from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.names import index_of
+from paxos_des.node import Write
+from paxos_des.paxos import Acceptor, Leader
 from paxos_des.paxos.adapter.assembly import cluster_config
-from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Message
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import Command, Slot, Value
-from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.events import CompleteEvent, LearnEvent
 
 DELAY_US_MIN, DELAY_US_MAX = 200, 1_000

@@ -5,8 +5,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from paxos_des.sweep.intervals import summarize
-from paxos_des.sweep.plot import COLOURS, new_figure, plot, save
+from paxos_des.sweep import COLOURS, new_figure, plot_metric, save, summarize
 
 RESULTS = Path(__file__).parent / "results"
 CAUSES = {
@@ -19,7 +18,7 @@ CAUSES = {
 
 table = pd.read_parquet(RESULTS / "plan.parquet")
 figure, axes = new_figure()
-plot(table, axes, x="drop", y="availability", by="mean_delay")
+plot_metric(table, axes, x="drop", y="availability", by="mean_delay")
 drops = np.linspace(0, 0.2)
 axes.plot(drops, (1 - drops) ** 2, color="black", linewidth=1, label="neither way lost", zorder=0)
 axes.set(xlabel="share of messages lost", ylabel="answered within 400 ms", ylim=(0, 1.05))

@@ -14,9 +14,8 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from experiments.arguments import parser_of_seeds, run_until_interrupted, scenario_of
-from paxos_des import Scenario, simulate
+from paxos_des import Run, Scenario, simulate
 from paxos_des.scenario.nemesis_config import FAULT_LABELS
-from paxos_des.simulation.run import Run
 from paxos_des.support.child_processes import process_pool
 
 CHUNK = 20

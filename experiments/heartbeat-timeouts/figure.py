@@ -7,7 +7,7 @@ from typing import Any
 import pandas as pd
 
 from experiments.leaders import false_elections, leaderless_us
-from paxos_des.sweep.plot import new_figure, plot, save
+from paxos_des.sweep import new_figure, plot_metric, save
 
 RESULTS = Path(__file__).parent / "results"
 TIMES = {"every_us": 100_000, "delay_us": 1_000}
@@ -31,9 +31,9 @@ def per_minute(point: Mapping[str, Any]) -> float:
 
 
 figure, (top, bottom) = new_figure(rows=2)
-plot(read("crash"), top, x="timeout", y="leaderless_us", theory=after_crash_us)
+plot_metric(read("crash"), top, x="timeout", y="leaderless_us", theory=after_crash_us)
 elections = read("false-elections")
-plot(elections, bottom, x="timeout", y="false_elections", by="drop", theory=per_minute)
+plot_metric(elections, bottom, x="timeout", y="false_elections", by="drop", theory=per_minute)
 top.set(xlabel="", ylabel="without a leader\nafter a crash (ms)", ylim=(0, None))
 bottom.set(xlabel="timeout (heartbeat intervals)", ylabel="false elections\nper minute")
 bottom.set(yscale="log", ylim=(0.005, 200))

@@ -3,12 +3,12 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
+import matplotlib as mpl
 import numpy as np
 import pandas as pd
 
 from experiments.queues import LeaderQueue
-from paxos_des.sweep.intervals import summarize
-from paxos_des.sweep.plot import COLOURS, MARKERS, STYLE, mpl, new_figure, save
+from paxos_des.sweep import COLOURS, MARKERS, STYLE, new_figure, save, summarize
 from paxos_des.sweep.provenance import ATTRIBUTE
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import Any
 import pandas as pd
 
 from experiments.leaders import messages_per_command
-from paxos_des.sweep.plot import new_figure, plot, save
+from paxos_des.sweep import new_figure, plot_metric, save
 
 RESULTS = Path(__file__).parent / "results"
 ACCEPTORS = 5
@@ -28,14 +28,14 @@ def expected(point: Mapping[str, Any]) -> float:
 
 table = read("one-leader").query("acceptors == @ACCEPTORS")
 figure, axes = new_figure()
-plot(table, axes, x="requests", y="messages_per_command", by="phase_1", theory=expected)
+plot_metric(table, axes, x="requests", y="messages_per_command", by="phase_1", theory=expected)
 axes.set(xscale="log", ylim=(0, 21), xlabel="number of commands")
 save(figure, RESULTS / "one-leader")
 
 table = read("two-leaders")
 figure, (top, bottom) = new_figure(rows=2)
-plot(table, top, x="requests_per_second", y="latency_us", by="phase_1")
-plot(table, bottom, x="requests_per_second", y="messages_per_command", by="phase_1")
+plot_metric(table, top, x="requests_per_second", y="latency_us", by="phase_1")
+plot_metric(table, bottom, x="requests_per_second", y="messages_per_command", by="phase_1")
 top.set(xlabel="", ylabel="mean latency (ms)", xscale="log", ylim=(0, None))
 bottom.set(ylim=(0, None))
 bottom.get_legend().remove()

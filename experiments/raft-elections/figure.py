@@ -2,10 +2,11 @@
 
 from pathlib import Path
 
+import matplotlib as mpl
 import numpy as np
 import pandas as pd
 
-from paxos_des.sweep.plot import COLOURS, STYLE, mpl, new_figure, save
+from paxos_des.sweep import COLOURS, STYLE, new_figure, save
 
 RESULTS = Path(__file__).parent / "results"
 PUBLISHED = {"150-155 ms": (287, 0.5), "150-200 ms": (513, 1), "12-24 ms": (152, 1)}

@@ -6,9 +6,9 @@ from math import inf
 from statistics import median
 
 from experiments.strategies.search import Result
-from paxos_des.checks.suite import CHECKS
-from paxos_des.fuzz.strategies import STRATEGIES
-from paxos_des.mutants import MUTANTS
+from paxos_des.checks import CHECKS
+from paxos_des.paxos import MUTANTS
+from paxos_des.search.fuzzing.strategies import STRATEGIES
 
 Groups = dict[tuple[str, str], list[Result]]
 """The searches for each mutant and strategy."""

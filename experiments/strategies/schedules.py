@@ -1,4 +1,4 @@
-"""Make the failing schedules in `paxos_des/mutants/schedules/`.
+"""Make the failing schedules in `paxos_des/paxos/mutants/schedules/`.
 
 It shrinks several failures of each mutant and keeps the smallest. An existing file is replaced only
 by a smaller failure, unless it no longer replays.
@@ -17,13 +17,10 @@ from math import inf
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.strategies.search import SEEDS_APART, SHRINK_RUNS, first_failure, size_of
-from paxos_des import simulate
-from paxos_des.errors import InputError
-from paxos_des.failure import Failure
-from paxos_des.fuzz.strategies import DEFAULT
-from paxos_des.mutants import MUTANTS, mutant_named
-from paxos_des.mutants.mutant import schedule_path
-from paxos_des.shrink.shrink import shrink
+from paxos_des import InputError, simulate
+from paxos_des.paxos import MUTANTS, mutant_named, schedule_path
+from paxos_des.search import Failure, shrink
+from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.support.child_processes import process_pool
 
 SEARCHES = range(20, 25)

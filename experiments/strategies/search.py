@@ -4,19 +4,15 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from paxos_des.checks.check import Violation
-from paxos_des.checks.suite import CHECKS, Suite
+from paxos_des import Choice, Cluster, Scenario, simulate
+from paxos_des.checks import CHECKS, Violation
+from paxos_des.checks.suite import Suite
 from paxos_des.cluster.check_selection import make_check_suite
-from paxos_des.cluster.cluster import Cluster
-from paxos_des.failure import Failure
-from paxos_des.fuzz.strategies import make_strategy
-from paxos_des.fuzz.strategies.random_delays import Attempt
-from paxos_des.mutants import mutant_named
-from paxos_des.scenario.scenario import Scenario
-from paxos_des.shrink.shrink import shrink
-from paxos_des.sim.choices import Choice
-from paxos_des.simulation.run import simulate
-from paxos_des.simulation.scheduled_run import ScheduledRun
+from paxos_des.cluster.scheduled_run import ScheduledRun
+from paxos_des.paxos import mutant_named
+from paxos_des.search import Failure, shrink
+from paxos_des.search.fuzzing.strategies import make_strategy
+from paxos_des.search.fuzzing.strategies.random_delays import Attempt
 
 SEEDS_APART = 1_000_000
 """Search k uses the seeds from k times this number on."""

@@ -14,9 +14,8 @@ from typing import Any
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import in_a_child
 from paxos_des import Scenario
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.report import FuzzProgress
-from paxos_des.mutants import MUTANTS
+from paxos_des.paxos import MUTANTS
+from paxos_des.search import FuzzProgress, fuzz
 
 EXPERIMENTS = Path(__file__).parent.parent
 SEEDS_APART = 1_000_000

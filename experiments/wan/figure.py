@@ -4,15 +4,15 @@ from pathlib import Path
 
 import pandas as pd
 
-from paxos_des.sweep.plot import new_figure, plot, save
+from paxos_des.sweep import new_figure, plot_metric, save
 
 RESULTS = Path(__file__).parent / "results"
 
 table = pd.read_parquet(RESULTS / "plan.parquet")
 figure, (mean, farthest) = new_figure(rows=2)
 x = {"x": "leader_city", "by": "acceptors_around"}
-plot(table, mean, **x, y="latency_us")
-plot(table, farthest, **x, y="latency_us", statistic="p99")
+plot_metric(table, mean, **x, y="latency_us")
+plot_metric(table, farthest, **x, y="latency_us", statistic="p99")
 mean.set(xlabel="", ylabel="mean of all cities (ms)", ylim=(0, None))
 farthest.set(xlabel="city of the leader", ylabel="slowest city (ms)", ylim=(0, None))
 mean.get_legend().remove()

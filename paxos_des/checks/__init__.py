@@ -4,3 +4,21 @@ A check observes the entries of a trace, one at a time, and reports the first vi
 rule. It never looks into the simulated nodes. So the same code checks a run while it is simulated
 and a trace that was saved to a file.
 """
+
+from typing import TYPE_CHECKING
+
+from paxos_des.support.lazy_imports import front_door
+
+if TYPE_CHECKING:
+    from paxos_des.checks.check import Check, Violation
+    from paxos_des.checks.history_reader import read_history
+    from paxos_des.checks.suite import CHECKS
+
+__all__ = ["CHECKS", "Check", "Violation", "read_history"]
+
+_HOMES = {
+    "checks.check": "Check Violation",
+    "checks.history_reader": "read_history",
+    "checks.suite": "CHECKS",
+}
+__getattr__, __dir__ = front_door(__name__, _HOMES)

@@ -12,11 +12,11 @@ from paxos_des.checks.evidence import Evidence
 from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import NOOP, Command, Slot
-from paxos_des.runtime.events import InstallEvent, SnapshotEvent
-from paxos_des.runtime.logs import describe_slot
+from paxos_des.node.runtime.commands import NOOP, Command, Slot
+from paxos_des.node.runtime.events import InstallEvent, SnapshotEvent
+from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.node.values import same_value
 from paxos_des.sim.events import CompleteEvent, LearnEvent
-from paxos_des.values import same_value
 
 
 class LearnedValues:

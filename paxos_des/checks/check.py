@@ -7,7 +7,7 @@ import msgspec
 
 from paxos_des.errors import GAP
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Slot
+from paxos_des.node.runtime.commands import Slot
 from paxos_des.sim.events import ErrorEvent
 from paxos_des.support.first_release import old_attributes
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from paxos_des.checks.watermark import WatermarkSet
-from paxos_des.runtime.commands import Command, Slot
+from paxos_des.node.runtime.commands import Command, Slot
 
 
 class ChosenValues:

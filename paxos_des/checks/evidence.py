@@ -3,8 +3,8 @@
 from collections.abc import Hashable
 
 from paxos_des.checks.check import Observers
-from paxos_des.runtime.commands import commands_in
-from paxos_des.runtime.events import ApplyEvent
+from paxos_des.node.runtime.commands import commands_in
+from paxos_des.node.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, LearnEvent
 
 

@@ -42,9 +42,9 @@ from paxos_des.checks.linearizability.models import Action
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.errors import InputError, mismatch, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.node.values import recorded
 from paxos_des.support.files import read_bytes, short_path
 from paxos_des.support.text import DATA_BYTES_MAX, decode_text, stream_lines
-from paxos_des.values import recorded
 
 STEPS_PER_OPERATION = 20
 """A long history gets more steps than `STEPS_MAX`: each operation needs at least one."""

@@ -13,9 +13,9 @@ from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.checks.obstacles import Obstacles, Stall
 from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Command, Slot
-from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
-from paxos_des.runtime.messages import Request
+from paxos_des.node.runtime.commands import Command, Slot
+from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
+from paxos_des.node.runtime.messages import Request
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CONTINUES,

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from paxos_des.checks.check import CheckContext
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Command
-from paxos_des.runtime.messages import Redirect, Reply, Request
+from paxos_des.node.runtime.commands import Command
+from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CONTINUES,

@@ -10,10 +10,10 @@ from paxos_des.checks.evidence import Evidence
 from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Batch, Command, Slot
-from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
+from paxos_des.node.runtime.commands import Batch, Command, Slot
+from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
+from paxos_des.node.values import same_value, value_key
 from paxos_des.sim.events import CompleteEvent, NemesisEvent, RestartEvent, TraceEvent
-from paxos_des.values import same_value, value_key
 
 CommandId = tuple[NodeId, int]
 """Client and sequence number."""

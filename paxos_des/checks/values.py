@@ -2,8 +2,8 @@
 
 import msgspec
 
-from paxos_des.runtime.commands import Batch, Command
-from paxos_des.values.equality import format_recorded
+from paxos_des.node.runtime.commands import Batch, Command
+from paxos_des.node.values.equality import format_recorded
 
 _encode = msgspec.json.Encoder().encode
 

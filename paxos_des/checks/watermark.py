@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterable
 
 from paxos_des.checks.check import Observers
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Slot
-from paxos_des.runtime.events import SnapshotEvent, TruncateEvent
+from paxos_des.node.runtime.commands import Slot
+from paxos_des.node.runtime.events import SnapshotEvent, TruncateEvent
 
 
 class LowWatermark:

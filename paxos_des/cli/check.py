@@ -17,12 +17,12 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import choices_of, scenario_of_trace, suite_without_code
 from paxos_des.cluster.check_selection import make_saved_suite
+from paxos_des.cluster.trace_reader import check_lines, read_known_entries, read_trace
 from paxos_des.errors import InputError
 from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.simulation.trace_reader import check_lines, read_known_entries, read_trace
 
 
 def check(

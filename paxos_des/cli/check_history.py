@@ -7,9 +7,9 @@ from paxos_des.checks.linearizability.checker import LinearizabilityResult
 from paxos_des.cli.console import EXIT_CODES, print_diagram, print_json, print_table, print_text
 from paxos_des.errors import InputError, mismatch, printable, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.node.values import recorded, value_key
 from paxos_des.report.charts.operations_chart import OperationsChart
 from paxos_des.scenario.own_protocol import load_file
-from paxos_des.values import recorded, value_key
 
 _NOUNS = {"register": "a register", "kv": "a key-value store", "list": "a list", "mutex": "a mutex"}
 _LISTED_MAX = 10

@@ -14,9 +14,9 @@ from paxos_des.cli.console import (
     print_text,
 )
 from paxos_des.cli.files import save_with_test, scenario_of
-from paxos_des.explore import explore as search
-from paxos_des.failure.shell_commands import replay_as_found
-from paxos_des.shrink.shrink import shrink, signature
+from paxos_des.search.exploring import explore as search
+from paxos_des.search.failures.shell_commands import replay_as_found
+from paxos_des.search.shrinking.shrink import shrink, signature
 
 TELL_EVERY_S = 5
 SHRINK_RUNS = 2_000

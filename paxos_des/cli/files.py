@@ -18,16 +18,16 @@ from typing import Any
 from paxos_des.checks.suite import Suite
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import FailureError, InputError, ScenarioError, short_repr
-from paxos_des.failure import Failure
-from paxos_des.failure.saved_scenario import scenario_with_code, scenario_without_code
-from paxos_des.failure.shell_commands import path_word, plugin_options
-from paxos_des.failure.tokens import failure_of, is_token
-from paxos_des.failure.trust import IMPORTS
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.own_protocol import protocol_name
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module_to_import
 from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.saved_scenario import scenario_with_code, scenario_without_code
+from paxos_des.search.failures.shell_commands import path_word, plugin_options
+from paxos_des.search.failures.tokens import failure_of, is_token
+from paxos_des.search.failures.trust import IMPORTS
 from paxos_des.sim.trace import TraceHeader
 from paxos_des.support.files import short_path, write_text
 from paxos_des.support.first_release import compat
@@ -78,7 +78,7 @@ def new_folder() -> str:
 
 def _mutants() -> Any:  # noqa: ANN401 - a module
     """Import the mutants. Most commands need none, and start a tenth faster without them."""
-    return import_module("paxos_des.mutants")
+    return import_module("paxos_des.paxos.mutants")
 
 
 def _current_name(mutant: str) -> str:
@@ -226,7 +226,7 @@ def regression_test(failure: Failure, file_name: str) -> str:
 
 from pathlib import Path
 
-{needs}from paxos_des.testing.failures import assert_fixed
+{needs}from paxos_des.testing import assert_fixed
 
 
 def test_{re.sub(r"[^a-z0-9]+", "_", failure.check.lower())}_holds() -> None:

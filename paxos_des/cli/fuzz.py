@@ -28,17 +28,17 @@ from paxos_des.cli.files import (
     scenario_of,
     words_of_scenario,
 )
+from paxos_des.cluster.contact import NO_CONTACT
+from paxos_des.cluster.untested import mark_hint, why_skipped, why_unknown
 from paxos_des.errors import InputError
-from paxos_des.failure.shell_commands import file_command, shell_command
-from paxos_des.failure.tokens import token_of
-from paxos_des.fuzz.fuzz import fuzz as fuzz_scenario
-from paxos_des.fuzz.fuzz import results_folder
-from paxos_des.fuzz.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
+from paxos_des.search.failures.shell_commands import file_command, shell_command
+from paxos_des.search.failures.tokens import token_of
+from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
+from paxos_des.search.fuzzing.fuzz import results_folder
+from paxos_des.search.fuzzing.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.sim.describe import MOVED_TIMERS, format_duration
-from paxos_des.simulation.contact import NO_CONTACT
-from paxos_des.simulation.untested import mark_hint, why_skipped, why_unknown
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
 OVERRIDES_SHOWN = 12

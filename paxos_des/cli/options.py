@@ -15,7 +15,7 @@ from click.shell_completion import CompletionItem
 from paxos_des.errors import short_repr
 
 PACKAGE = Path(__file__).parents[1]
-SCENARIOS, MUTANTS = "scenario/presets/*.toml", "mutants/schedules/*.json"
+SCENARIOS, MUTANTS = "scenario/presets/*.toml", "paxos/mutants/schedules/*.json"
 """Files of the package whose names a shell completes: nothing has to be imported for it."""
 
 

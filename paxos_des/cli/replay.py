@@ -15,13 +15,13 @@ from paxos_des.cli.console import (
     verdict_rows,
 )
 from paxos_des.cli.files import limited_time, load_failure
+from paxos_des.cluster.narrator import Narrator
 from paxos_des.errors import printable
-from paxos_des.failure import Failure, is_same_bug, shell_commands
-from paxos_des.failure.shell_commands import file_command, replay_as_found
-from paxos_des.failure.verdict import Replayed, replay_failure
 from paxos_des.report.comparison import comparison
 from paxos_des.report.failure_text import ITEMS_MAX, variation
-from paxos_des.simulation.narrator import Narrator
+from paxos_des.search.failures import Failure, is_same_bug, shell_commands
+from paxos_des.search.failures.shell_commands import file_command, replay_as_found
+from paxos_des.search.failures.verdict import Replayed, replay_failure
 
 
 def replay(

@@ -25,25 +25,25 @@ from paxos_des.cli.console import (
 from paxos_des.cli.files import new_folder, scenario_of, words_of_scenario
 from paxos_des.cli.run_progress import RunProgress
 from paxos_des.cluster.check_selection import checks_of, current_checks, deadline_checks
-from paxos_des.errors import InputError, mismatch, short_repr
-from paxos_des.failure.failure import Failure
-from paxos_des.failure.fresh_process import RunRequest
-from paxos_des.failure.reproducibility import Difference, find_difference
-from paxos_des.failure.shell_commands import file_command, shell_command
-from paxos_des.failure.tokens import token_of
-from paxos_des.scenario.own_protocol import short_name
-from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.sim.choices import Choice
-from paxos_des.sim.describe import MOVED_TIMERS, format_duration
-from paxos_des.simulation.result import format_counts, quantiles
-from paxos_des.simulation.run import Run, simulate
-from paxos_des.simulation.untested import (
+from paxos_des.cluster.result import format_counts, quantiles
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.cluster.untested import (
     IdleSettings,
     SettingsWatch,
     warn_of_unused_classes,
     why_skipped,
     why_unknown,
 )
+from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.scenario.own_protocol import short_name
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.search.failures.failure import Failure
+from paxos_des.search.failures.fresh_process import RunRequest
+from paxos_des.search.failures.reproducibility import Difference, find_difference
+from paxos_des.search.failures.shell_commands import file_command, shell_command
+from paxos_des.search.failures.tokens import token_of
+from paxos_des.sim.choices import Choice
+from paxos_des.sim.describe import MOVED_TIMERS, format_duration
 
 _LOGS_MAX = 10
 _TOKEN_MAX = 100_000
@@ -195,7 +195,7 @@ def _seeds(seed: int, strategy: str | None, first_seed: int | None) -> range:
 
 def _of_strategy(wanted: _Wanted, strategy: str, seeds: range) -> _Wanted:
     """Return the run that a search tries for the last of its seeds."""
-    from paxos_des.fuzz.worker import FuzzConfig, Worker  # noqa: PLC0415 - few runs need it
+    from paxos_des.search.fuzzing.worker import FuzzConfig, Worker  # noqa: PLC0415 - few runs need it
 
     config = FuzzConfig(
         scenario=wanted.scenario, strategy=strategy, checks=wanted.checks, first_seed=seeds.start

@@ -20,9 +20,10 @@ from paxos_des.cli.files import (
     suite_without_code,
 )
 from paxos_des.cluster.check_selection import make_saved_suite
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.run import Run, require_simulated, simulate
+from paxos_des.cluster.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.errors import InputError, NotSimulatedError, printable
-from paxos_des.failure import limit_trace
-from paxos_des.failure.shell_commands import replay_as_found
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page, variation
 from paxos_des.report.mermaid import mermaid_of
@@ -30,10 +31,9 @@ from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import limit_trace
+from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.sim.trace import TRACE_FORMAT
-from paxos_des.simulation.guard.guard import quiet_nodes
-from paxos_des.simulation.run import Run, require_simulated, simulate
-from paxos_des.simulation.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.support.files import short_path
 from paxos_des.support.text import stream_lines
 

@@ -13,15 +13,15 @@ from paxos_des.cli.console import (
     print_text,
 )
 from paxos_des.cli.files import changed_rows, load_failure, save_with_test
-from paxos_des.failure import Failure
-from paxos_des.failure.saved_scenario import protocol_for
-from paxos_des.failure.shell_commands import replay_as_found
-from paxos_des.failure.similar_runs import with_current_code
-from paxos_des.failure.tokens import is_token, token_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.scenario.scenario import pluralize
-from paxos_des.shrink.shrink import shrink as shrink_failure
-from paxos_des.shrink.shrink import signature
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.saved_scenario import protocol_for
+from paxos_des.search.failures.shell_commands import replay_as_found
+from paxos_des.search.failures.similar_runs import with_current_code
+from paxos_des.search.failures.tokens import is_token, token_of
+from paxos_des.search.shrinking.shrink import shrink as shrink_failure
+from paxos_des.search.shrinking.shrink import signature
 from paxos_des.support.first_release import compat
 
 SEARCH_EVENTS = 2_000_000

@@ -18,17 +18,17 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import scenario_of
 from paxos_des.errors import FailureError, InputError
-from paxos_des.failure import check_size
-from paxos_des.failure.shell_commands import file_command, scenario_words, shell_command
 from paxos_des.scenario.parse import read_toml
 from paxos_des.scenario.scenario import pluralize
+from paxos_des.search.failures import check_size
+from paxos_des.search.failures.shell_commands import file_command, scenario_words, shell_command
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.support.first_release import compat
 from paxos_des.sweep.intervals import estimates
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import DEFAULT, is_old_plan, parse_vary, points_of, read_plan
-from paxos_des.sweep.provenance import has_closed_loop, provenance
+from paxos_des.sweep.provenance import has_closed_loop, provenance_of
 from paxos_des.sweep.runner import sweep as run_sweep
 from paxos_des.sweep.store import EARLIER, FAILURES, FIGURE, TABLE
 from paxos_des.workers.dask_cluster import requested_executor
@@ -102,7 +102,7 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
         print_table(_rows(points, varied))
         if counts["violated"]:
             print_text("Violated runs are not measured.")
-        if has_closed_loop(provenance(table)) and (points["availability"] < 1).any():
+        if has_closed_loop(provenance_of(table)) and (points["availability"] < 1).any():
             print_text(CLOSED_LOOP)
         told = ", ".join(f"{count:,} {name}" for name, count in counts.items())
         print_text("", f"{pluralize(len(table), 'run')}: {told}")

@@ -12,12 +12,12 @@ from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.errors import is_at_end
-from paxos_des.protocol.definition import ProtocolDefinition
+from paxos_des.node.values.encoding import encodable, to_json
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import VERSION_WITH_CLASSES, Trace
 from paxos_des.support.first_release import OLD_CHECKS, compat
-from paxos_des.values.encoding import encodable, to_json
 
 
 @once_per_scenario

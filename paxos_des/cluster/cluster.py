@@ -17,13 +17,13 @@ from paxos_des.cluster.stop_condition import StopCondition
 from paxos_des.cluster.workload import client_config, client_of
 from paxos_des.names import NodeId
 from paxos_des.node import Node
-from paxos_des.protocol.topology import Topology
-from paxos_des.runtime.client import ClientConfig
-from paxos_des.runtime.roster import Roster
-from paxos_des.runtime.runtime import NodeFactory
+from paxos_des.node.runtime.client import ClientConfig
+from paxos_des.node.runtime.roster import Roster
+from paxos_des.node.runtime.runtime import NodeFactory
 from paxos_des.scenario.costs import FREE, cost_of
 from paxos_des.scenario.faults import TRUE_RATE_PPM
 from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource, SeededRandom

@@ -16,7 +16,7 @@ from paxos_des.cluster.fault_injector import injection
 from paxos_des.cluster.nemesis import FaultBudget
 from paxos_des.cluster.steps import SendStep, watch_steps
 from paxos_des.names import NodeId, group_of
-from paxos_des.runtime.timers import Timer
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.scenario.faults import RULES, Fault, FaultKind
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.sim.choices import Choice, Random

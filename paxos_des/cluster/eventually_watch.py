@@ -22,8 +22,8 @@ from paxos_des.errors import (
 )
 from paxos_des.names import NodeId, invariant_name
 from paxos_des.node import Node
-from paxos_des.runtime.client import Client
-from paxos_des.runtime.roster import further_arguments
+from paxos_des.node.runtime.client import Client
+from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.sim.events import (
     OUTSIDE_CORE,
     CompleteEvent,

@@ -2,8 +2,8 @@
 
 from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.names import NodeId
-from paxos_des.protocol.topology import Names
 from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceKey, ChoiceSource, stream_id
 from paxos_des.sim.events import PrimaryEvent

@@ -7,8 +7,8 @@ changes no other. Each failure is a choice: its answer is the fault, as compact 
 
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, FaultInjector
 from paxos_des.names import NodeId
-from paxos_des.protocol.topology import Topology
 from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.scenario.rules import FailureRepairRule
 from paxos_des.scenario.topology import life_of
 from paxos_des.sim.choices import ChoiceKey, ChoiceSource, canonical_json, stream_id

@@ -11,8 +11,8 @@ from itertools import chain
 from typing import Any
 
 from paxos_des.names import NodeId
-from paxos_des.protocol.topology import Topology
 from paxos_des.scenario.faults import RULES, Fault, FaultKind, Ways
+from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, NemesisEvent, PrimaryEvent
 from paxos_des.sim.machine import Machine

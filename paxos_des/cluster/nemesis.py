@@ -26,11 +26,11 @@ from paxos_des.checks.check import VoterSet
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, FaultInjector
 from paxos_des.cluster.lasting_faults import draw_lasting_faults
 from paxos_des.names import NodeId, group_of
-from paxos_des.protocol.definition import FaultMix, ProtocolDefinition
-from paxos_des.protocol.partitions import SHAPES
-from paxos_des.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig, is_left_out, label_of
+from paxos_des.scenario.protocol.definition import FaultMix, ProtocolDefinition
+from paxos_des.scenario.protocol.partitions import SHAPES
+from paxos_des.scenario.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import has_link
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json, stream_id

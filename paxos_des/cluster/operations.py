@@ -10,11 +10,11 @@ import msgspec
 
 from paxos_des.errors import ScheduleError, mismatch, short_repr
 from paxos_des.names import NodeId, index_of
-from paxos_des.runtime.commands import Operation, freeze
+from paxos_des.node.runtime.commands import Operation, freeze
+from paxos_des.node.values import same_value
 from paxos_des.scenario.rules import OperationMix
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource, canonical_json, stream_id
-from paxos_des.values import same_value
 
 
 def operation_of(

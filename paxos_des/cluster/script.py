@@ -18,10 +18,10 @@ from paxos_des.cluster.fault_injector import NEMESIS, FaultInjector
 from paxos_des.cluster.steps import SendStep, watch_steps
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.protocol.topology import PRIMARY
-from paxos_des.runtime.client import Client, ScriptedRequest
-from paxos_des.runtime.timers import Timer
+from paxos_des.node.runtime.client import Client, ScriptedRequest
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.scenario.faults import RULES, Fault
+from paxos_des.scenario.protocol.topology import PRIMARY
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.script_rules import operation_meant, scripted_clients
 from paxos_des.scenario.triggers import Trigger

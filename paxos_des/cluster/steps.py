@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from paxos_des.names import NodeId
-from paxos_des.runtime.timers import Timer
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.describe import with_article
 from paxos_des.sim.events import DuplicateEvent, SendEvent
 from paxos_des.sim.machine import Machine

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from paxos_des.names import NodeId
-from paxos_des.protocol.progress import LearningProgress
+from paxos_des.scenario.protocol.progress import LearningProgress
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, LearnEvent, NemesisEvent

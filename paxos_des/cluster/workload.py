@@ -5,7 +5,7 @@ from collections.abc import Callable
 from paxos_des.cluster.operations import operation_of
 from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node
-from paxos_des.runtime.client import Client, ClientConfig, Workload
+from paxos_des.node.runtime.client import Client, ClientConfig, Workload
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.delays import PoissonGap

@@ -7,8 +7,8 @@ from msgspec import Struct, to_builtins
 from msgspec.structs import astuple
 
 from paxos_des.node import Node
+from paxos_des.node.runtime import events
 from paxos_des.paxos.events import Phase1CompleteEvent
-from paxos_des.runtime import events
 from paxos_des.sim.events import RecoverEvent
 
 

@@ -9,7 +9,7 @@ from paxos_des.compat.old_plans import FigureSpec
 from paxos_des.compat.old_sweeps import Results
 from paxos_des.errors import InputError
 from paxos_des.sweep.intervals import check_columns
-from paxos_des.sweep.plot import new_figure, plot, save
+from paxos_des.sweep.plot import new_figure, plot_metric, save
 
 
 def figures_for(results: Results) -> Sequence[FigureSpec]:
@@ -37,11 +37,12 @@ def figure_of(results: Results, spec: FigureSpec) -> Any:  # noqa: ANN401 - of M
         message = f"{spec.y} has no values"
         raise InputError(message)
     if spec.exact != "none":
-        notify(f"the closed form {spec.exact} of version 0.1.0 is not drawn: use plot(theory=…)")
+        advice = "use plot_metric(theory=…)"
+        notify(f"the closed form {spec.exact} of version 0.1.0 is not drawn: {advice}")
     figure, _ = new_figure()
     (axes,) = figure.axes
     shown = list(dict.fromkeys(filter(None, (spec.x, spec.y, spec.by))))
-    plot(table[shown], axes, x=spec.x, y=spec.y, by=spec.by)
+    plot_metric(table[shown], axes, x=spec.x, y=spec.y, by=spec.by)
     axes.set_title(spec.title)
     axes.set(**{f"{one}scale": "log" for one in "xy" if getattr(spec, f"{one}_scale") == "log"})
     for axis, label in ((axes.xaxis, spec.x_label), (axes.yaxis, spec.y_label)):

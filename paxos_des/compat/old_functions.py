@@ -6,20 +6,20 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from paxos_des.checks.check import Violation
+from paxos_des.cluster.run import Run
+from paxos_des.cluster.scheduled_run import without_timed_faults
 from paxos_des.compat.old_roles import Make, registered_spec
 from paxos_des.errors import ScenarioError
-from paxos_des.failure import Failure, replay
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.report import Bug, FuzzReport
 from paxos_des.report.ascii_diagram import LINES_MAX, diagram_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.shrink.causal_core import RUNS_MAX, CausalCoreSearch, causal_core
-from paxos_des.shrink.event_script import EventName
+from paxos_des.search.failures import Failure, replay
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.report import Bug, FuzzReport
+from paxos_des.search.shrinking.causal_core import RUNS_MAX, CausalCoreSearch, causal_core
+from paxos_des.search.shrinking.event_script import EventName
 from paxos_des.sim.choices import Choice
-from paxos_des.simulation.run import Run
-from paxos_des.simulation.scheduled_run import without_timed_faults
 from paxos_des.support.first_release import old_attributes
 
 old_attributes(finds="bugs")(FuzzReport)

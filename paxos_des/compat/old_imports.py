@@ -8,6 +8,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 from paxos_des.compat.notices import notify
+from paxos_des.support.moved_modules import released_path
 
 HOMES: dict[str, dict[str, str]] = {
     "checks.verdict": {"checks.check": "Check Observers Verdict Violation"},
@@ -25,7 +26,7 @@ HOMES: dict[str, dict[str, str]] = {
     "engine.entries": {
         "sim.events": "Entry=TraceEvent FaultEntry=NemesisEvent MessageEntry=SendEvent "
         "NoteEntry=EmitEvent RecordEntry=DurableEvent",
-        "runtime.events": "CompleteEntry=CompleteEvent InvokeEntry=InvokeEvent "
+        "node.runtime.events": "CompleteEntry=CompleteEvent InvokeEntry=InvokeEvent "
         "LearnEntry=LearnEvent",
     },
     "engine.words": {"sim.describe": "says=describe"},
@@ -33,11 +34,11 @@ HOMES: dict[str, dict[str, str]] = {
     "explore.core": {"compat.old_functions": "causal_core=verified_core"},
     "explore.hunt": {"compat.old_functions": "hunt"},
     "explore.pooled": {
-        "simulation.scheduled_run": "PooledRun=ScheduledRun pooled_scenario=schedulable steps_of"
+        "cluster.scheduled_run": "PooledRun=ScheduledRun pooled_scenario=schedulable steps_of"
     },
     "explore.repairs": {"compat.old_functions": "Repair repairs"},
     "explore.shrink": {
-        "shrink.shrink": "Shrunk shape_of=signature shrink",
+        "search.shrinking.shrink": "Shrunk shape_of=signature shrink",
         "compat.old_functions": "is_one_minimal spareable",
     },
     "failure": {
@@ -49,7 +50,7 @@ HOMES: dict[str, dict[str, str]] = {
     },
     "museum.exhibit": {
         "compat.old_museum": "Exhibit=exhibit",
-        "mutants.mutant": "FAILOVER ROUGH=LOSSY_DUEL THREE=THREE_LEADERS",
+        "paxos.mutants.mutant": "FAILOVER ROUGH=LOSSY_DUEL THREE=THREE_LEADERS",
     },
     "museum.naive_2009": {
         "compat.old_museum": "MISTAKES naive with_mistakes ADVERSARIAL COMPARES_COUNT_WITH_PORT "
@@ -57,7 +58,7 @@ HOMES: dict[str, dict[str, str]] = {
         "FORGETS_AND_GOES_DEAF LAST_AGREE_ONLY LOSES_OWN_VALUE ONE_LEADER PROPOSES_REPEATS "
         "REPORTS_SEEN_ID RETRIES_ELSEWHERE VOTES_BELOW_PROMISE"
     },
-    "museum.naive_2009.client": {"mutants.paxos_2009.protocol": "Client2009"},
+    "museum.naive_2009.client": {"paxos.mutants.paxos_2009.protocol": "Client2009"},
     "museum.shipped": {"compat.old_museum": "shipped"},
     "protocol.acceptor": {"compat.old_acceptor": "Acceptor=AcceptorRole"},
     "protocol.ballot": {
@@ -68,19 +69,19 @@ HOMES: dict[str, dict[str, str]] = {
         "Effect Forgot Forgotten Installed Invoked Learned Noted OwnRecord Persist Recovered "
         "Record=OwnRecord Send SetTimer Snapshotted Told",
         "paxos.records": "Note Promised Voted",
-        "runtime.timers": "Timer",
+        "node.runtime.timers": "Timer",
     },
     "protocol.heartbeat": {"compat.old_roles": "Leadership"},
     "protocol.leader": {},
     "protocol.messages": {
         "paxos.messages": "Accept Accepted AcceptorMessage CatchUp CatchUpRequest Forget Gone "
         "Granted Heartbeat LeaderMessage Nack Prepare Promise Renew Snapshot Standing",
-        "runtime.messages": "ClientMessage Message Redirect Reply Request",
+        "node.runtime.messages": "ClientMessage Message Redirect Reply Request",
     },
     "protocol.role": {
         "compat.old_roles": "Role",
         "paxos.config": "Settings=ClusterConfig",
-        "runtime.client": "Workload",
+        "node.runtime.client": "Workload",
     },
     "report.diagram": {"compat.old_functions": "space_time"},
     "report.figures": {
@@ -90,7 +91,7 @@ HOMES: dict[str, dict[str, str]] = {
     "report.repairs": {"compat.old_functions": "bound_in_words repair_in_words"},
     "report.words": {"report.failure_text": "page_of=failure_page"},
     "run": {
-        "simulation.run": "RECORDINGS",
+        "cluster.run": "RECORDINGS",
         "cluster.check_selection": "checks_of facts_of=make_check_context "
         "judges_of=make_check_suite known_checks",
         "cluster.overrides": "check_means=check_choice read_schedule",
@@ -118,16 +119,16 @@ SUCCESSORS = {
     "checks": "paxos_des.checks",
     "cluster": "paxos_des.scenario.protocols, or Scenario(protocol=Class) for your own protocol",
     "engine": "paxos_des.sim",
-    "explore": "paxos_des.fuzz.fuzz and paxos_des.shrink.shrink",
-    "explore.pooled": "paxos_des.simulation.scheduled_run.run_scheduled",
+    "explore": "fuzz and shrink in paxos_des.search",
+    "explore.pooled": "paxos_des.cluster.scheduled_run.run_scheduled",
     "failure": "the methods of Failure",
-    "museum": "paxos_des.mutants",
+    "museum": "paxos_des.paxos.mutants",
     "protocol": "a subclass of paxos_des.Node, or of Acceptor or Leader in paxos_des.paxos",
     "report": "paxos_des.report.failure_text and paxos_des.report.ascii_diagram",
-    "report.figures": "paxos_des.sweep.plot",
+    "report.figures": "plot_metric and plot_service in paxos_des.sweep",
     "run": "paxos_des.simulate",
-    "study": "paxos_des.sweep.sweep, and paxos_des.sweep.intervals.summarize",
-    "study.exact": "your own formula, as theory= of paxos_des.sweep.plot.plot",
+    "study": "paxos_des.sweep.sweep, and paxos_des.sweep.summarize",
+    "study.exact": "your own formula, as theory= of paxos_des.sweep.plot_metric",
     "testing": "paxos_des.testing.runs and paxos_des.testing.scenarios",
 }
 """What to use in place of a module or package."""
@@ -168,7 +169,7 @@ def _is_importing() -> bool:
 
 class _Loader(Loader):
     def exec_module(self, module: ModuleType) -> None:
-        name = module.__name__
+        name = released_path(module.__name__)
         if name.removeprefix("paxos_des.") not in HOMES:
             message = f"{name} of version 0.1.0 is not available: use {_successor(name)}"
             raise ImportError(message)
@@ -177,7 +178,7 @@ class _Loader(Loader):
 
 def spec_of(name: str) -> ModuleSpec | None:
     """Return how to import a module that has no file; None if it is not of version 0.1.0."""
-    short = name.removeprefix("paxos_des.")
+    short = released_path(name).removeprefix("paxos_des.")
     if short in HOMES or short.startswith(("engine.", "museum.", "study.", "report.figures.")):
         return ModuleSpec(name, _Loader(), is_package=True)
     return None

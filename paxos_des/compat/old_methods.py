@@ -5,9 +5,9 @@ from functools import partial
 from operator import attrgetter
 from typing import Any
 
+from paxos_des.cluster.run import simulate
 from paxos_des.compat.notices import renamed
-from paxos_des.failure import limit_trace
-from paxos_des.simulation.run import simulate
+from paxos_des.search.failures import limit_trace
 
 
 def _of_machine(action: str, cluster: Any) -> Callable[..., object]:  # noqa: ANN401 - a Cluster

@@ -7,12 +7,12 @@ from statistics import fmean
 
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.result import nearest_rank
+from paxos_des.cluster.run import Run
 from paxos_des.compat.notices import notify
 from paxos_des.compat.old_plans import Measure, Plan
-from paxos_des.runtime.events import CompleteEvent, InvokeEvent
+from paxos_des.node.runtime.events import CompleteEvent, InvokeEvent
 from paxos_des.scenario.parse import reject
-from paxos_des.simulation.result import nearest_rank
-from paxos_des.simulation.run import Run
 
 _PER_MILLE = {"p50": 500, "p90": 900, "p99": 990, "p999": 999}
 _OF_REQUESTS = {

@@ -8,10 +8,10 @@ from typing import Any
 from paxos_des.compat import renames
 from paxos_des.compat.old_keys import Translation
 from paxos_des.compat.old_roles import ProtocolSpec, as_definition
-from paxos_des.mutants import MUTANTS, Mutant, mutant_named
-from paxos_des.mutants.mutant import saved_schedule
-from paxos_des.mutants.paxos_2009 import BUGS, program_2009
 from paxos_des.paxos.multi_paxos import Paxos
+from paxos_des.paxos.mutants import MUTANTS, Mutant, mutant_named
+from paxos_des.paxos.mutants.mutant import saved_schedule
+from paxos_des.paxos.mutants.paxos_2009 import BUGS, program_2009
 from paxos_des.scenario.protocols import register
 from paxos_des.support.first_release import old_attributes
 

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from paxos_des.cluster.run import Run, simulate
 from paxos_des.compat.notices import NameDeprecationWarning, renamed
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.simulation.run import Run, simulate
 from paxos_des.testing.assertions import assert_safe
 from paxos_des.testing.failures import assert_fixed
 
@@ -46,7 +46,7 @@ def use_profile(config: pytest.Config, name: str) -> None:
 
 class _Replay(pytest.Item):
     def runtest(self) -> None:
-        renamed("--paxos-replay", "paxos-des replay, or paxos_des.testing.failures.assert_fixed")
+        renamed("--paxos-replay", "paxos-des replay, or paxos_des.testing.assert_fixed")
         assert_fixed(self.path)
 
     def repr_failure(

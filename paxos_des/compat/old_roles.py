@@ -21,8 +21,8 @@ from paxos_des.node import Node
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.multi_paxos import Paxos
-from paxos_des.protocol.definition import ClientHabits, ProtocolDefinition
 from paxos_des.scenario import protocols
+from paxos_des.scenario.protocol.definition import ClientHabits, ProtocolDefinition
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.delays import median_us
 from paxos_des.sim.events import TraceEvent, event_types

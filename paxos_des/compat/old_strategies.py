@@ -6,13 +6,13 @@ from typing import Any, NamedTuple
 from hypothesis import strategies as st
 
 from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.run import Run, simulate
 from paxos_des.compat import renames
 from paxos_des.compat.notices import renamed
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
 from paxos_des.scenario.nemesis_config import DRAWN
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
-from paxos_des.simulation.run import Run, simulate
 from paxos_des.testing.drawn_scenarios import scenarios
 from paxos_des.testing.engine import untimed
 

@@ -9,7 +9,7 @@ from paxos_des.hosting.host_names import LOOPBACK, Address
 
 if TYPE_CHECKING:
     from paxos_des.hosting.sockets import SocketTable
-    from paxos_des.runtime.roster import Roster
+    from paxos_des.node.runtime.roster import Roster
 
 
 class SharedLocalhost:

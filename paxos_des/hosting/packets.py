@@ -9,8 +9,8 @@ from typing import Any, Literal, NamedTuple
 
 import msgspec
 
-from paxos_des.values import to_json
-from paxos_des.values.classes import SIMPLE
+from paxos_des.node.values import to_json
+from paxos_des.node.values.classes import SIMPLE
 
 SHOWN_BYTES = 60
 _JSON = json.JSONDecoder()

@@ -5,7 +5,7 @@ from contextvars import ContextVar
 from functools import lru_cache
 from typing import Any
 
-from paxos_des.values import copy_of
+from paxos_des.node.values import copy_of
 
 GIVEN_PARAMS: ContextVar[Mapping[str, Any]] = ContextVar("GIVEN_PARAMS")
 """Those of the scenario, while a node is made. So even `__init__` sees them, whoever calls it."""

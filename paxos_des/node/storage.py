@@ -9,8 +9,8 @@ from functools import wraps
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, cast
 
 from paxos_des.errors import mismatch, short_repr
-from paxos_des.values import copy_of
-from paxos_des.values.classes import SCALARS
+from paxos_des.node.values import copy_of
+from paxos_des.node.values.classes import SCALARS
 
 if TYPE_CHECKING:
     from paxos_des.node import Node

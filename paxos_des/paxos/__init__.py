@@ -3,3 +3,54 @@
 PMS is Lamport's *Paxos Made Simple* (2001), PMMC van Renesse and Altinbuken's
 *Paxos Made Moderately Complex* (2015).
 """
+
+from typing import TYPE_CHECKING
+
+from paxos_des.support.lazy_imports import front_door
+
+if TYPE_CHECKING:
+    from paxos_des.paxos.acceptor import Acceptor
+    from paxos_des.paxos.adapter.summary import PARTS
+    from paxos_des.paxos.leader import Leader
+    from paxos_des.paxos.messages import Accept, Accepted, Heartbeat, Nack, Prepare, Promise
+    from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+    from paxos_des.paxos.mutants import MUTANTS, Mutant, mutant_named, register_mutant
+    from paxos_des.paxos.mutants.mutant import saved_schedule, schedule_path
+    from paxos_des.paxos.mutants.paxos_2009 import BUGS, program_2009, with_bugs
+    from paxos_des.paxos.types import Ballot
+
+__all__ = [
+    "BUGS",
+    "MULTI_PAXOS",
+    "MUTANTS",
+    "PARTS",
+    "Accept",
+    "Accepted",
+    "Acceptor",
+    "Ballot",
+    "Heartbeat",
+    "Leader",
+    "Mutant",
+    "Nack",
+    "Prepare",
+    "Promise",
+    "mutant_named",
+    "program_2009",
+    "register_mutant",
+    "saved_schedule",
+    "schedule_path",
+    "with_bugs",
+]
+
+_HOMES = {
+    "paxos.acceptor": "Acceptor",
+    "paxos.adapter.summary": "PARTS",
+    "paxos.leader": "Leader",
+    "paxos.messages": "Accept Accepted Heartbeat Nack Prepare Promise",
+    "paxos.multi_paxos": "MULTI_PAXOS",
+    "paxos.mutants": "MUTANTS Mutant mutant_named register_mutant",
+    "paxos.mutants.mutant": "saved_schedule schedule_path",
+    "paxos.mutants.paxos_2009": "BUGS program_2009 with_bugs",
+    "paxos.types": "Ballot",
+}
+__getattr__, __dir__ = front_door(__name__, _HOMES)

@@ -2,6 +2,7 @@
 
 from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node
+from paxos_des.node.runtime.events import TruncateEvent
 from paxos_des.paxos.messages import (
     Accept,
     Accepted,
@@ -19,7 +20,6 @@ from paxos_des.paxos.messages import (
 )
 from paxos_des.paxos.records import Promised, Timer, Voted
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot, Vote
-from paxos_des.runtime.events import TruncateEvent
 from paxos_des.sim.events import RecoverEvent
 
 LEASE = Timer("lease")

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Message, Nack, Prepare, Promise
 from paxos_des.paxos.proposer import Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
-from paxos_des.runtime.commands import Batch
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader

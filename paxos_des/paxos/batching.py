@@ -4,9 +4,9 @@ from collections import deque
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from paxos_des.node.runtime.commands import Batch, Command, commands_in
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.paxos.reconfiguration import change_in
-from paxos_des.runtime.commands import Batch, Command, commands_in
-from paxos_des.runtime.timers import Timer
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader

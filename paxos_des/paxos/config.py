@@ -4,8 +4,8 @@ from dataclasses import dataclass
 from typing import Literal
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.client import Workload as Workload  # noqa: PLC0414
 from paxos_des.paxos.quorum import Quorums
-from paxos_des.runtime.client import Workload as Workload  # noqa: PLC0414
 from paxos_des.sim.delays import Delay
 
 

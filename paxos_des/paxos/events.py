@@ -3,7 +3,7 @@
 from typing import Any
 
 from paxos_des.names import NodeId
-from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
+from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.sim.events import TraceEvent
 
 __all__ = ["ApplyEvent", "InstallEvent", "Phase1CompleteEvent", "SnapshotEvent", "TruncateEvent"]

@@ -22,6 +22,7 @@ from typing import Any
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, index_of
 from paxos_des.node import Node, wake_loop
+from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.basic_proposer import BasicProposer
 from paxos_des.paxos.batching import Batcher
 from paxos_des.paxos.catch_up import PeerCatchUp
@@ -58,7 +59,6 @@ from paxos_des.paxos.records import Timer, set_random_timer
 from paxos_des.paxos.replica import Executor, Replica
 from paxos_des.paxos.stable_proposer import StableProposer
 from paxos_des.paxos.types import NULL_BALLOT, Command, Slot, Value
-from paxos_des.runtime.commands import Batch
 from paxos_des.sim.events import LearnEvent, PrimaryEvent
 
 RESEND = Timer("resend")

@@ -4,10 +4,10 @@ from collections import defaultdict
 from typing import NamedTuple
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import commands_in
 from paxos_des.paxos.quorum import Quorums
 from paxos_des.paxos.types import Ballot, Command, Slot, Value
-from paxos_des.protocol.history import EMPTY_HISTORY_HASH, extend_history_hash
-from paxos_des.runtime.commands import commands_in
+from paxos_des.scenario.protocol.history import EMPTY_HISTORY_HASH, extend_history_hash
 
 
 class Learned(NamedTuple):

@@ -12,10 +12,10 @@ serves liveness: some leader can always tell what was chosen.
 from typing import TYPE_CHECKING
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.events import TruncateEvent
 from paxos_des.paxos.messages import Forget, Snapshot, Standing
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import Slot
-from paxos_des.runtime.events import TruncateEvent
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader

@@ -9,12 +9,12 @@ from typing import Any
 import msgspec
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.messages import ClientMessage as ClientMessage  # noqa: PLC0414
+from paxos_des.node.runtime.messages import Message as Message  # noqa: PLC0414
+from paxos_des.node.runtime.messages import Redirect as Redirect  # noqa: PLC0414
+from paxos_des.node.runtime.messages import Reply as Reply  # noqa: PLC0414
+from paxos_des.node.runtime.messages import Request as Request  # noqa: PLC0414
 from paxos_des.paxos.types import Ballot, Slot, Value, Vote
-from paxos_des.runtime.messages import ClientMessage as ClientMessage  # noqa: PLC0414
-from paxos_des.runtime.messages import Message as Message  # noqa: PLC0414
-from paxos_des.runtime.messages import Redirect as Redirect  # noqa: PLC0414
-from paxos_des.runtime.messages import Reply as Reply  # noqa: PLC0414
-from paxos_des.runtime.messages import Request as Request  # noqa: PLC0414
 
 
 class Prepare(Message, frozen=True, gc=False):

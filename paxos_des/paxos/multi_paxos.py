@@ -16,10 +16,13 @@ import msgspec
 from paxos_des.checks.check import Check, CheckContext, VoterSet
 from paxos_des.checks.suite import CHECKS, Selection
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.result import Stats
 from paxos_des.cluster.workload import workload_of
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, client_name, index_of
 from paxos_des.node import Node
+from paxos_des.node.runtime.client import Workload
+from paxos_des.node.runtime.commands import NOOP, commands_in
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.adapter.assembly import cluster_config, make_acceptor, make_operator
 from paxos_des.paxos.adapter.coverage import StateCoverage, observe_ballots
@@ -35,21 +38,23 @@ from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import KINDS, OF_QUORUM_CHECKS
 from paxos_des.paxos.settings import PaxosSettings, settings_of
-from paxos_des.protocol.definition import ClientHabits, FaultMix, KeyNeed, ProtocolDefinition
-from paxos_des.protocol.history import LeaderHistory
-from paxos_des.protocol.progress import LearningProgress
-from paxos_des.protocol.reductions import Reductions
-from paxos_des.protocol.scenario_space import Keys, Space, values_of
-from paxos_des.protocol.topology import Names
-from paxos_des.runtime.client import Workload
-from paxos_des.runtime.commands import NOOP, commands_in
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import reject
+from paxos_des.scenario.protocol.definition import (
+    ClientHabits,
+    FaultMix,
+    KeyNeed,
+    ProtocolDefinition,
+)
+from paxos_des.scenario.protocol.history import LeaderHistory
+from paxos_des.scenario.protocol.progress import LearningProgress
+from paxos_des.scenario.protocol.reductions import Reductions
+from paxos_des.scenario.protocol.scenario_space import Keys, Space, values_of
+from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.trace import Conversion, Trace
-from paxos_des.simulation.result import Stats
 
 if TYPE_CHECKING:
     from paxos_des.sweep.leadership import Nodes

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Protocol
 import msgspec
 
 from paxos_des.names import NodeId, index_of
+from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.messages import Message, Nack, Prepare, Promise
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Command, Slot, Value, Vote
-from paxos_des.runtime.commands import Batch
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader

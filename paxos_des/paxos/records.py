@@ -5,8 +5,8 @@ from typing import ClassVar, cast
 import msgspec
 
 from paxos_des.node import DrawingHost, Node
+from paxos_des.node.runtime.timers import Timer as Timer  # noqa: PLC0414
 from paxos_des.paxos.types import Ballot, Slot, Value
-from paxos_des.runtime.timers import Timer as Timer  # noqa: PLC0414
 from paxos_des.sim.delays import Constant, Delay
 
 

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Batch, commands_in
+from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
 from paxos_des.paxos.log_truncation import LogTruncation
 from paxos_des.paxos.messages import Session, Snapshot
 from paxos_des.paxos.state_machines import MACHINES, MachineKind, StateMachine
 from paxos_des.paxos.types import Command, Operation, Slot, Value, freeze
-from paxos_des.runtime.commands import Batch, commands_in
-from paxos_des.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader

@@ -16,8 +16,6 @@ from msgspec import Meta
 from paxos_des.names import NodeId, acceptor_name, leader_name
 from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
 from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums
-from paxos_des.protocol.definition import ProtocolSettings
-from paxos_des.protocol.topology import Names
 from paxos_des.scenario import parse
 from paxos_des.scenario.delay_syntax import AnyDelay
 from paxos_des.scenario.keys import Count
@@ -28,6 +26,8 @@ from paxos_des.scenario.parse import (
     Text,
     convert,
 )
+from paxos_des.scenario.protocol.definition import ProtocolSettings
+from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.rules import Size, Table
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.delays import Constant

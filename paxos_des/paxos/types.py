@@ -4,13 +4,13 @@ from typing import NamedTuple
 
 import msgspec
 
-from paxos_des.runtime.commands import INTEGER_MAX as INTEGER_MAX  # noqa: PLC0414
-from paxos_des.runtime.commands import NOOP as NOOP  # noqa: PLC0414
-from paxos_des.runtime.commands import Command as Command  # noqa: PLC0414
-from paxos_des.runtime.commands import Operation as Operation  # noqa: PLC0414
-from paxos_des.runtime.commands import Slot as Slot  # noqa: PLC0414
-from paxos_des.runtime.commands import Value as Value  # noqa: PLC0414
-from paxos_des.runtime.commands import freeze as freeze  # noqa: PLC0414
+from paxos_des.node.runtime.commands import INTEGER_MAX as INTEGER_MAX  # noqa: PLC0414
+from paxos_des.node.runtime.commands import NOOP as NOOP  # noqa: PLC0414
+from paxos_des.node.runtime.commands import Command as Command  # noqa: PLC0414
+from paxos_des.node.runtime.commands import Operation as Operation  # noqa: PLC0414
+from paxos_des.node.runtime.commands import Slot as Slot  # noqa: PLC0414
+from paxos_des.node.runtime.commands import Value as Value  # noqa: PLC0414
+from paxos_des.node.runtime.commands import freeze as freeze  # noqa: PLC0414
 
 
 class Ballot(NamedTuple):

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from itertools import takewhile
 
-from paxos_des.failure import Failure, limit_trace
+from paxos_des.cluster.run import simulate
 from paxos_des.report.ascii_diagram import draw
 from paxos_des.report.timeline import TimelineEvent, timeline
 from paxos_des.report.view import view_of
+from paxos_des.search.failures import Failure, limit_trace
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import format_duration
-from paxos_des.simulation.run import simulate
 
 SEEDS = 50
 """Random runs that are tried if the check is violated without any override."""

@@ -6,8 +6,6 @@ from textwrap import wrap
 from typing import Any
 
 from paxos_des.errors import printable, raise_if_from_outside, short_repr
-from paxos_des.failure import Failure
-from paxos_des.failure.shell_commands import as_found, file_command, path_word, replay_as_found
 from paxos_des.names import index_of
 from paxos_des.report.ascii_diagram import proves
 from paxos_des.report.charts.operations_chart import chart_of_violation
@@ -15,6 +13,13 @@ from paxos_des.report.page.page import round_order, tell, value_names
 from paxos_des.report.story.story import Story
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.shell_commands import (
+    as_found,
+    file_command,
+    path_word,
+    replay_as_found,
+)
 from paxos_des.sim.describe import MOVED_TIMERS, describe_fault, describe_moment, format_duration
 
 WIDTH = 88

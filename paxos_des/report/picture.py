@@ -2,12 +2,12 @@
 
 from base64 import b64encode
 
+from paxos_des.cluster.run import Run
 from paxos_des.report.charts.drawing import MARGIN, Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.run_overview import Overview
 from paxos_des.scenario.own_protocol import short_name
-from paxos_des.simulation.run import Run
 
 
 class Picture(str):

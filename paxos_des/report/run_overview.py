@@ -7,9 +7,9 @@ from heapq import nlargest
 from itertools import groupby
 from operator import itemgetter
 
+from paxos_des.cluster.result import quantiles
 from paxos_des.names import NodeId, group_of
 from paxos_des.report.wording import Entry
-from paxos_des.result import quantiles
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.link_words import Link, describe_links, join_names, sides_of

@@ -12,8 +12,8 @@ from typing import Any
 
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.node import Node
-from paxos_des.values import fields_of
-from paxos_des.values.classes import SCALARS
+from paxos_des.node.values import fields_of
+from paxos_des.node.values.classes import SCALARS
 
 DEPTH_MAX = 8
 _OF_HANDLES = ("asyncio", "io", "logging", "selectors", "socket")

@@ -7,8 +7,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 
+from paxos_des.cluster.narrator import describe_action
+from paxos_des.cluster.result import RunTrace
 from paxos_des.errors import short_repr
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.logs import describe_slot
 from paxos_des.report.value_text import (
     DATA_MAX,
     Text,
@@ -18,12 +21,9 @@ from paxos_des.report.value_text import (
     truncate,
 )
 from paxos_des.report.wording import Entry, Wording
-from paxos_des.runtime.logs import describe_slot
 from paxos_des.sim.describe import describe_fault, describe_message, format_duration, format_size
 from paxos_des.sim.events import OUTSIDE_CORE, STALL, STEP
 from paxos_des.sim.link_words import describe_links
-from paxos_des.simulation.narrator import describe_action
-from paxos_des.simulation.result import RunTrace
 
 SENDS = ("send", "duplicate")
 _FAULTS = {

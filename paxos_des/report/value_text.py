@@ -10,9 +10,9 @@ import msgspec
 
 from paxos_des.errors import printable
 from paxos_des.node import Request
+from paxos_des.node.runtime.commands import NOOP
+from paxos_des.node.values import fields_of
 from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, snapshot_of
-from paxos_des.runtime.commands import NOOP
-from paxos_des.values import fields_of
 
 DATA_MAX, _TEXT_MAX = 240, 60
 """Characters of a field or an attribute, and of a name."""

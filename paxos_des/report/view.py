@@ -6,11 +6,11 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 from paxos_des.errors import InputError
+from paxos_des.node.runtime.events import TraceEvent
 from paxos_des.report.story.attributes import AttributeRecorder
 from paxos_des.report.story.reader import Reader
 from paxos_des.report.story.recorder import Recorder
 from paxos_des.report.wording import Wording
-from paxos_des.runtime.events import TraceEvent
 from paxos_des.scenario.scenario import Scenario
 
 

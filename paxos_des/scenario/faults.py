@@ -18,9 +18,9 @@ from msgspec.structs import replace
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
-from paxos_des.protocol.partitions import SHAPES
 from paxos_des.scenario import parse
 from paxos_des.scenario.parse import ClockRate, Duration, DurationOrZero, SignedDuration, Text
+from paxos_des.scenario.protocol.partitions import SHAPES
 from paxos_des.scenario.rules import Table, key_of, unparse
 from paxos_des.scenario.triggers import AnyValue, Trigger
 from paxos_des.sim.choices import canonical_json

@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from paxos_des.names import did_you_mean, group_of
-from paxos_des.protocol.definition import ProtocolDefinition
-from paxos_des.protocol.topology import Names
 from paxos_des.scenario.parse import reject
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.rules import NodeCounts
 
 DEFAULT_NODES = 3

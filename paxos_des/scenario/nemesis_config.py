@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING, Annotated, Literal, get_args
 from msgspec import Meta
 from msgspec.structs import force_setattr
 
-from paxos_des.protocol.partitions import SHAPES
 from paxos_des.scenario import parse
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault, FaultKind, LastingState
 from paxos_des.scenario.parse import Duration, DurationOrZero, unparse_duration
+from paxos_des.scenario.protocol.partitions import SHAPES
 from paxos_des.scenario.rules import Table
 
 DrawnKind = Literal[

@@ -21,8 +21,13 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
-from paxos_des.runtime.own_methods import eventually_of, is_list_of_names, sets_marks, uses_name
-from paxos_des.runtime.roster import further_arguments
+from paxos_des.node.runtime.own_methods import (
+    eventually_of,
+    is_list_of_names,
+    sets_marks,
+    uses_name,
+)
+from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.parse import read_text, reject, text, written_as
 from paxos_des.support.lazy_imports import without_bytecode
 

@@ -13,16 +13,16 @@ from typing import Any
 from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
-from paxos_des.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.own_protocol import (
     class_names,
     kinds_of,
     not_imported,
 )
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.support.lazy_imports import lazy_getattr
 
 DEFAULT_PROTOCOL = "multi-paxos"
-_SHIPPED = ("paxos_des.paxos.multi_paxos", "paxos_des.mutants")
+_SHIPPED = ("paxos_des.paxos.multi_paxos", "paxos_des.paxos.mutants")
 """Modules that register protocols. They are imported, in this order, until a name is known."""
 __getattr__ = lazy_getattr(__name__, dict.fromkeys(("MULTI_PAXOS", "make_acceptor"), _SHIPPED[0]))
 

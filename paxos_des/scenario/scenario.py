@@ -19,8 +19,6 @@ import msgspec
 
 from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.names import NodeId, did_you_mean
-from paxos_des.protocol.definition import ProtocolDefinition, ProtocolSettings
-from paxos_des.protocol.topology import Names, Topology
 from paxos_des.scenario import parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED
 from paxos_des.scenario.delay_syntax import format_delay
@@ -40,6 +38,8 @@ from paxos_des.scenario.keys import (
 from paxos_des.scenario.latency_matrix import nodes_by_region, region_of_nodes
 from paxos_des.scenario.nemesis_config import DRAWN
 from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.protocol.definition import ProtocolDefinition, ProtocolSettings
+from paxos_des.scenario.protocol.topology import Names, Topology
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, protocol_named
 from paxos_des.scenario.script_rules import scripted_clients
 from paxos_des.scenario.topology import require_known

@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING
 from paxos_des.checks.linearizability.models import parse_operation
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.protocol.topology import PRIMARY, Names
-from paxos_des.runtime.commands import Operation
+from paxos_des.node.runtime.commands import Operation
 from paxos_des.scenario.faults import IT, STEP_KEYS, Fault
 from paxos_des.scenario.parse import reject
+from paxos_des.scenario.protocol.topology import PRIMARY, Names
 from paxos_des.scenario.topology import check_fault_target, check_type_names, require_known
 from paxos_des.scenario.triggers import Trigger
 from paxos_des.sim.choices import canonical_json

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from fnmatch import fnmatchcase
 
 from paxos_des.names import NodeId, did_you_mean
-from paxos_des.protocol.definition import ProtocolDefinition
-from paxos_des.protocol.message_types import is_message_type
-from paxos_des.protocol.topology import Topology
 from paxos_des.scenario import parse
 from paxos_des.scenario.faults import RULES, Fault
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocol.message_types import is_message_type
+from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.scenario.rules import FailureRepairRule
 
 _NAMES_SHOWN = 8

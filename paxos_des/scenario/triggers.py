@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 import msgspec
 from msgspec import Meta
 
-from paxos_des.runtime.commands import Operation, freeze
+from paxos_des.node.runtime.commands import Operation, freeze
 from paxos_des.scenario import parse
 from paxos_des.scenario.parse import Text
 from paxos_des.scenario.rules import Table

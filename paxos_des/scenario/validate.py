@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, group_of
-from paxos_des.runtime.commands import freeze
+from paxos_des.node.runtime.commands import freeze
+from paxos_des.node.values import same_value
 from paxos_des.scenario.costs import patterns_of
 from paxos_des.scenario.faults import RULES, Fault
 from paxos_des.scenario.keys import CommonKeys
@@ -23,7 +24,6 @@ from paxos_des.scenario.script_rules import check_scripted_fault, possible_taker
 from paxos_des.scenario.topology import check_fault_target, check_type_names, require_known
 from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.delays import Constant
-from paxos_des.values import same_value
 
 if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario

@@ -19,11 +19,11 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node import Write
+from paxos_des.node.values.encoding import encodable, to_json
 from paxos_des.sim.choices import ChoiceSource, probability_threshold, stream_id
 from paxos_des.sim.delays import Constant, Delay, median_us, quantile_function
 from paxos_des.sim.environment import MAX_TIME_US, DeterministicEnvironment
 from paxos_des.sim.event_kinds import Subject, event_of_kind
-from paxos_des.values.encoding import encodable, to_json
 
 HEAD_BYTES = 16
 """What a record takes on the disk beyond its content: length, number and checksum."""

@@ -7,12 +7,12 @@ class.
 from typing import Any, Literal
 
 from paxos_des.names import NodeId
-from paxos_des.runtime.events import CompleteEvent as CompleteEvent  # noqa: PLC0414
-from paxos_des.runtime.events import ErrorEvent as ErrorEvent  # noqa: PLC0414
-from paxos_des.runtime.events import InvokeEvent as InvokeEvent  # noqa: PLC0414
-from paxos_des.runtime.events import LearnEvent as LearnEvent  # noqa: PLC0414
-from paxos_des.runtime.events import PrimaryEvent as PrimaryEvent  # noqa: PLC0414
-from paxos_des.runtime.events import TraceEvent as TraceEvent  # noqa: PLC0414
+from paxos_des.node.runtime.events import CompleteEvent as CompleteEvent  # noqa: PLC0414
+from paxos_des.node.runtime.events import ErrorEvent as ErrorEvent  # noqa: PLC0414
+from paxos_des.node.runtime.events import InvokeEvent as InvokeEvent  # noqa: PLC0414
+from paxos_des.node.runtime.events import LearnEvent as LearnEvent  # noqa: PLC0414
+from paxos_des.node.runtime.events import PrimaryEvent as PrimaryEvent  # noqa: PLC0414
+from paxos_des.node.runtime.events import TraceEvent as TraceEvent  # noqa: PLC0414
 
 DropReason = Literal["loss", "partition", "down", "stopped", "reset", "end"]
 

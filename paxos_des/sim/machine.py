@@ -14,9 +14,9 @@ from typing import Any, Literal
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node import Write
-from paxos_des.runtime.outbox import Outbox
-from paxos_des.runtime.roster import Roster
-from paxos_des.runtime.runtime import NodeFactory, Runtime
+from paxos_des.node.runtime.outbox import Outbox
+from paxos_des.node.runtime.roster import Roster
+from paxos_des.node.runtime.runtime import NodeFactory, Runtime
 from paxos_des.sim import events
 from paxos_des.sim.backlog import Backlog
 from paxos_des.sim.clock import NodeClock, Timers

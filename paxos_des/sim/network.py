@@ -17,6 +17,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from paxos_des.names import NodeId
+from paxos_des.node.values.encoding import message_identity as message_identity  # noqa: PLC0414
+from paxos_des.node.values.sizes import wire_size_of
 from paxos_des.sim.choices import (
     NO_NAME,
     ChoiceSource,
@@ -31,8 +33,6 @@ from paxos_des.sim.delays import Constant, Delay, QuantileFunction, median_us, q
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import DropEvent, DropReason, DuplicateEvent, SendEvent
 from paxos_des.sim.trace import BLOCK, Trace
-from paxos_des.values.encoding import message_identity as message_identity  # noqa: PLC0414
-from paxos_des.values.sizes import wire_size_of
 
 UNKNOWN = -1
 """The outcome of a message whose choices are made one by one."""

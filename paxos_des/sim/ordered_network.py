@@ -16,7 +16,8 @@ from itertools import dropwhile
 from typing import NamedTuple, Protocol
 
 from paxos_des.names import NodeId
-from paxos_des.runtime.messages import Message
+from paxos_des.node.runtime.messages import Message
+from paxos_des.node.values.encoding import message_identity
 from paxos_des.sim.choices import ChoiceSource, stream_id
 from paxos_des.sim.describe import describe_between
 from paxos_des.sim.environment import DeterministicEnvironment
@@ -24,7 +25,6 @@ from paxos_des.sim.event_kinds import Subject, event_of_kind
 from paxos_des.sim.events import DropReason, SendEvent
 from paxos_des.sim.network import Link, Network, NetworkPlan, Receiver
 from paxos_des.sim.trace import Trace
-from paxos_des.values.encoding import message_identity
 
 LOSSES_MAX = 10_000
 NEVER_US = 2**50

@@ -25,7 +25,7 @@ from paxos_des.errors import (
     short_repr,
 )
 from paxos_des.node import Node, Sleep
-from paxos_des.runtime.timers import Timer
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.events import DuplicateEvent, ErrorEvent, SendEvent, TimerEvent
 from paxos_des.sim.node_process import NodeProcess, Steps
 

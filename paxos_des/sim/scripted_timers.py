@@ -2,7 +2,7 @@
 
 from fnmatch import fnmatchcase
 
-from paxos_des.runtime.timers import Timer
+from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.clock import Timers
 from paxos_des.sim.machine import Machine
 

@@ -9,7 +9,7 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node import Write
-from paxos_des.runtime.outbox import Outbox
+from paxos_des.node.runtime.outbox import Outbox
 from paxos_des.sim.disk import CorruptDisk, Disk, DiskFaultModel, WriteBatch
 
 if TYPE_CHECKING:

@@ -17,6 +17,8 @@ import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node import Write
+from paxos_des.node.values.classes import FunctionsByClass
+from paxos_des.node.values.encoding import encodable, to_json, to_table
 from paxos_des.sim.events import (
     DeliverEvent,
     DurableEvent,
@@ -25,8 +27,6 @@ from paxos_des.sim.events import (
     TraceEvent,
     event_types,
 )
-from paxos_des.values.classes import FunctionsByClass
-from paxos_des.values.encoding import encodable, to_json, to_table
 
 TRACE_FORMAT = "paxos-des-trace"
 TRACE_VERSION = 2

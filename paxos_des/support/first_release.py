@@ -5,6 +5,8 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any, TypeVar
 
+from paxos_des.support.moved_modules import MovedModules
+
 _Class = TypeVar("_Class", bound=type)
 
 OLD_CHECKS = frozenset(("integrity", "order", "progress", "never-unlearned"))
@@ -79,8 +81,10 @@ class _OldModules:
 
 
 def find_old_modules() -> None:
-    """Let Python ask `compat` for the modules of this package that do not exist."""
+    """Let Python find the modules of this package that have moved, and ask `compat` for those that
+    do not exist.
+    """
     sys.meta_path.append(_OldModules("paxos_des."))
     # Git leaves these folders behind with their `__pycache__`, and Python would import them.
     removed = ("paxos_des.museum", "paxos_des.study", "paxos_des.report.figures")
-    sys.meta_path.insert(0, _OldModules(*removed))
+    sys.meta_path[:0] = MovedModules(), _OldModules(*removed)

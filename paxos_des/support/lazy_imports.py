@@ -39,3 +39,13 @@ def lazy_getattr(package: str, homes: Mapping[str, str]) -> Callable[[str], Any]
         return found
 
     return find
+
+
+def front_door(
+    package: str, homes: Mapping[str, str]
+) -> tuple[Callable[[str], Any], Callable[[], list[str]]]:
+    """Return `__getattr__` and `__dir__` for a package that users import from. `homes` maps modules
+    below `paxos_des` to the names that they give to it, which are imported on first use.
+    """
+    by_name = {name: f"paxos_des.{home}" for home, names in homes.items() for name in names.split()}
+    return lazy_getattr(package, by_name), lambda: sorted({*vars(sys.modules[package]), *by_name})

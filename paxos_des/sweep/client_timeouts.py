@@ -17,10 +17,10 @@ from typing import TypeVar
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import simulate
+from paxos_des.cluster.untested import SettingsWatch
 from paxos_des.errors import InputError
 from paxos_des.sim.describe import format_duration
-from paxos_des.simulation.run import simulate
-from paxos_des.simulation.untested import SettingsWatch
 from paxos_des.sweep.metrics import Meter, Window
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.plan import Point, Settings

@@ -4,11 +4,11 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
 from paxos_des.names import group_of
-from paxos_des.runtime.messages import Redirect, Reply, Request
+from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
-from paxos_des.simulation.run import Run
 from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.sweep.leadership import Nodes, QuorumTime, reports_leaders
 from paxos_des.sweep.service import MeasuredRequest, ServiceMeter, Window

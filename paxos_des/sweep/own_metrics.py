@@ -7,6 +7,7 @@ from numbers import Real
 
 import numpy as np
 
+from paxos_des.cluster.run import Run
 from paxos_des.errors import (
     InputError,
     describe_exception,
@@ -15,7 +16,6 @@ from paxos_des.errors import (
     short_repr,
 )
 from paxos_des.scenario import parse
-from paxos_des.simulation.run import Run
 from paxos_des.sweep.plan import NEWEST, RESERVED, Cell
 
 OwnMetrics = Mapping[str, Callable[[Run], float | None]]

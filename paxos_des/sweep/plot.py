@@ -1,7 +1,7 @@
 """Figures of sweeps, in one style.
 
     figure, axes = new_figure()
-    plot(table, axes, x="failed_acceptors", y="latency_us", by="acceptors", statistic="p99")
+    plot_metric(table, axes, x="failed_acceptors", y="latency_us", by="acceptors", statistic="p99")
     save(figure, "latency")
 
 A figure fits a column of a paper. Points have 95 % confidence intervals over runs, and stand where
@@ -19,7 +19,9 @@ from matplotlib.ticker import PercentFormatter
 
 from paxos_des.sweep.figures.canvas import COLOURS, MARKERS, STYLE, new_figure, save
 from paxos_des.sweep.figures.overview import plot_service
-from paxos_des.sweep.figures.panel import plot
+from paxos_des.sweep.figures.panel import plot_metric
+
+plot = plot_metric  # as released; in `paxos_des.sweep`, this module has that name
 
 __all__ = [
     "COLOURS",
@@ -29,6 +31,7 @@ __all__ = [
     "mpl",
     "new_figure",
     "plot",
+    "plot_metric",
     "plot_service",
     "save",
 ]

@@ -20,7 +20,7 @@ FORMAT_VERSION = 2
 """Tables of version 1 have no provenance, and count a request's time from when it was sent."""
 
 
-def provenance(table: "pd.DataFrame") -> dict[str, Any]:
+def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
     """Return how a table was made; nothing if it does not say so.
 
     The keys are `version`, `format_version`, `scenario` (all its keys), `points` (the varied
@@ -28,6 +28,9 @@ def provenance(table: "pd.DataFrame") -> dict[str, Any]:
     `warm_up`, `deadline`, and the names of `metrics` and `extend`.
     """
     return dict(json.loads(table.attrs.get(ATTRIBUTE, "{}")))
+
+
+provenance = provenance_of  # as released; in `paxos_des.sweep`, this module has that name
 
 
 def has_closed_loop(origin: Mapping[str, Any]) -> bool:

@@ -16,13 +16,13 @@ import msgspec
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import require_simulated, simulate
+from paxos_des.cluster.untested import IdleSettings, SettingsWatch, UntestedWarning
 from paxos_des.errors import InputError
-from paxos_des.failure import Failure
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
-from paxos_des.simulation.run import require_simulated, simulate
-from paxos_des.simulation.untested import IdleSettings, SettingsWatch, UntestedWarning
+from paxos_des.search.failures import Failure
 from paxos_des.support.files import format_json
 from paxos_des.sweep.client_timeouts import TimeoutProbe
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window

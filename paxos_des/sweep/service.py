@@ -15,10 +15,11 @@ from typing import Any, NamedTuple, NoReturn
 import numpy as np
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
-from paxos_des.runtime.client import ARRIVAL_TIMER
-from paxos_des.runtime.commands import Command
+from paxos_des.node.runtime.client import ARRIVAL_TIMER
+from paxos_des.node.runtime.commands import Command
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CompleteEvent,
@@ -26,7 +27,6 @@ from paxos_des.sim.events import (
     InvokeEvent,
     TimerEvent,
 )
-from paxos_des.simulation.run import Run
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.outages import OutageMeter
 

@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 from paxos_des.support.extras import require_packages
 from paxos_des.support.first_release import old_names
-from paxos_des.support.lazy_imports import lazy_getattr
+from paxos_des.support.lazy_imports import front_door
 
 if TYPE_CHECKING:
-    from paxos_des.simulation.untested import UntestedWarning
+    from paxos_des.cluster.untested import UntestedWarning
     from paxos_des.testing.assertions import SafetyViolation, assert_histories_agree, assert_safe
     from paxos_des.testing.drawn_scenarios import scenarios
+    from paxos_des.testing.failures import assert_fixed
     from paxos_des.testing.live_cluster import LiveCluster
     from paxos_des.testing.stateful import ClusterMachine
     from paxos_des.testing.strategies import runs
@@ -22,26 +23,24 @@ __all__ = [
     "LiveCluster",
     "SafetyViolation",
     "UntestedWarning",
+    "assert_fixed",
     "assert_histories_agree",
     "assert_safe",
     "runs",
     "scenarios",
 ]
 
+_HOMES = {
+    "cluster.untested": "UntestedWarning",
+    "testing.assertions": "SafetyViolation assert_histories_agree assert_safe",
+    "testing.drawn_scenarios": "scenarios",
+    "testing.failures": "assert_fixed",
+    "testing.live_cluster": "LiveCluster",
+    "testing.stateful": "ClusterMachine",
+    "testing.strategies": "runs",
+}
 # Imported on first use, as pytest imports the plugin each time it starts.
-_find = lazy_getattr(
-    __name__,
-    {
-        "ClusterMachine": "paxos_des.testing.stateful",
-        "LiveCluster": "paxos_des.testing.live_cluster",
-        "SafetyViolation": "paxos_des.testing.assertions",
-        "assert_histories_agree": "paxos_des.testing.assertions",
-        "assert_safe": "paxos_des.testing.assertions",
-        "UntestedWarning": "paxos_des.simulation.untested",
-        "scenarios": "paxos_des.testing.drawn_scenarios",
-        "runs": "paxos_des.testing.strategies",
-    },
-)
+_find, _ = front_door(__name__, _HOMES)
 _find_old = old_names(
     __name__, "Case", "FaultPlan", "Schedule", "UnsafeError", "Workload", "fault_plans", "networks",
     "schedules", "workloads",

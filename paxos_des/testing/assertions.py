@@ -5,20 +5,20 @@ from contextlib import closing, suppress
 from functools import cached_property, lru_cache
 
 from paxos_des.checks.check import Violation
+from paxos_des.cluster.guard.endless_handlers import recognising_loops
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact
 from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
-from paxos_des.failure import Failure
-from paxos_des.failure.fresh_process import FreshProcess, RunRequest
-from paxos_des.failure.reproducibility import why_not_reproducible
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import save_page
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.shrink.shrink import shrink
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
+from paxos_des.search.failures.reproducibility import why_not_reproducible
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice
-from paxos_des.simulation.guard.endless_handlers import recognising_loops
-from paxos_des.simulation.run import Run, simulate
-from paxos_des.simulation.untested import UntestedWarning, warn_of_no_contact
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import current_tally

@@ -7,11 +7,11 @@ from functools import cache, partial
 
 from hypothesis import strategies as st
 
+from paxos_des.cluster.untested import unused_classes
 from paxos_des.errors import ScenarioError
-from paxos_des.protocol.scenario_space import Keys
+from paxos_des.scenario.protocol.scenario_space import Keys
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.simulation.untested import unused_classes
 from paxos_des.support.first_release import compat
 from paxos_des.testing.engine import untimed
 

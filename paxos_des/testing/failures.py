@@ -4,9 +4,9 @@ import sys
 from pathlib import Path
 from shlex import quote
 
-from paxos_des.failure import Failure
-from paxos_des.failure.verdict import replay_failure
 from paxos_des.report.failure_text import failure_page
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.verdict import replay_failure
 from paxos_des.support.first_release import old_names
 
 __getattr__ = old_names(__name__, "assert_mended")

@@ -5,10 +5,12 @@ from itertools import count, takewhile
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.fault_injector import NOTHING, injection
 from paxos_des.cluster.overrides import check_choice
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import InputError, is_at_end, mismatch, short_repr
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Slot, Value
-from paxos_des.runtime.logs import Logs, logs_of
+from paxos_des.node.runtime.commands import Slot, Value
+from paxos_des.node.runtime.logs import Logs, logs_of
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
@@ -16,8 +18,6 @@ from paxos_des.scenario.topology import require_known
 from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
-from paxos_des.simulation.run import Run, simulate
-from paxos_des.simulation.simulation import Simulation
 from paxos_des.support.first_release import old_attributes
 
 

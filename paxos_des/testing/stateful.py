@@ -20,11 +20,11 @@ from typing import Any, ClassVar, TypeVar
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
+from paxos_des.cluster.contact import why_no_contact
+from paxos_des.cluster.untested import SettingsWatch, unused_classes
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.simulation.contact import why_no_contact
-from paxos_des.simulation.untested import SettingsWatch, unused_classes
 from paxos_des.testing.assertions import assert_safe
 from paxos_des.testing.live_cluster import LiveCluster
 from paxos_des.testing.tally import current_tally

@@ -6,14 +6,14 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.untested import SettingsWatch, UntestedWarning
 from paxos_des.errors import NotSimulatedError
-from paxos_des.fuzz.strategies import DEFAULT
-from paxos_des.fuzz.strategies.step_faults import StepFaults
-from paxos_des.fuzz.variation import step_kinds, varied_keys
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.fuzzing.strategies import DEFAULT
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.variation import step_kinds, varied_keys
 from paxos_des.sim.choices import Choice
-from paxos_des.simulation.guard.guard import quiet_nodes
-from paxos_des.simulation.untested import SettingsWatch, UntestedWarning
 
 AT_STEPS_ONE_IN = 3
 SHORT_RUNS = 8

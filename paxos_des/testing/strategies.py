@@ -8,12 +8,12 @@ from hypothesis import note, reject
 from hypothesis import strategies as st
 
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.run import Run
+from paxos_des.cluster.untested import SettingsWatch
 from paxos_des.errors import InputError, is_runaway, mismatch, short_repr
-from paxos_des.failure.fairness import is_dead, is_stall
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.fairness import is_dead, is_stall
 from paxos_des.sim.choices import Choice
-from paxos_des.simulation.run import Run
-from paxos_des.simulation.untested import SettingsWatch
 from paxos_des.support.first_release import compat, old_attributes
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,

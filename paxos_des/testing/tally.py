@@ -9,16 +9,16 @@ from time import process_time
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.lasting_faults import spare_nodes
-from paxos_des.fuzz.untried import lacks_lasting_faults
-from paxos_des.scenario.nemesis_config import NemesisConfig
-from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.simulation.untested import (
+from paxos_des.cluster.untested import (
     IdleSettings,
     UntestedWarning,
     mark_hint,
     unused_classes,
     why_skipped,
 )
+from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.search.fuzzing.untried import lacks_lasting_faults
 from paxos_des.testing.engine import per_test
 
 _SAY_NOTHING = ("no-exceptions", "something-chosen", "liveness")

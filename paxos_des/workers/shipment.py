@@ -18,11 +18,11 @@ from types import ModuleType
 from typing import Any, NamedTuple
 from uuid import uuid4
 
+from paxos_des.cluster.run import simulate
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.scenario.protocols import defining_module, protocol_named, standing_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, homes_of, is_installed, package_hash
-from paxos_des.simulation.run import simulate
 from paxos_des.workers.fingerprint import Fingerprint, hashes_of_packages, namespace_of
 
 Function = Callable[[Any], Any]

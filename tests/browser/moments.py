@@ -9,6 +9,7 @@ from simpy.core import EmptySchedule, StopSimulation
 
 from paxos_des import simulate
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
 from paxos_des.names import group_of
 from paxos_des.paxos.view.paxos_wording import format_ballot
 from paxos_des.report.story.recorder import STATUS, Line
@@ -17,7 +18,6 @@ from paxos_des.report.value_text import as_json, format_value
 from paxos_des.report.view import view_of
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.machine import Machine
-from paxos_des.simulation.run import Run
 
 Answers = dict[tuple[str, int | None], tuple[Line, ...]]
 """What each node knows about each slot; None: what does not belong to a slot."""

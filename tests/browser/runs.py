@@ -5,9 +5,9 @@ from typing import Any
 from pages import ROOT
 
 from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import schedule_path
-from paxos_des.simulation.run import Run
+from paxos_des.cluster.run import Run
+from paxos_des.paxos.mutants.mutant import schedule_path
+from paxos_des.search.failures import Failure
 
 LONG = {"2009": 100, "2009-adversarial": 40}
 """Requests in the presets that otherwise have hundreds of them."""

@@ -7,7 +7,7 @@ from browser.runs import of_mutant, of_preset
 from playwright.sync_api import Page
 
 from paxos_des import Scenario
-from paxos_des.mutants import MUTANTS
+from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.report.page.page import page_of
 
 pytestmark = pytest.mark.browser

@@ -10,9 +10,9 @@ from browser.moments import Moments
 from browser.runs import of_mutant, of_preset, of_raft
 from playwright.sync_api import Page
 
+from paxos_des.cluster.run import Run
 from paxos_des.report.page.page import page_of
 from paxos_des.sim.choices import Random
-from paxos_des.simulation.run import Run
 
 pytestmark = pytest.mark.browser
 

@@ -7,8 +7,8 @@ import pytest
 from browser.runs import of_mutant, of_preset
 from playwright.sync_api import Page, expect
 
+from paxos_des.cluster.run import Run
 from paxos_des.report.page.page import page_of
-from paxos_des.simulation.run import Run
 
 pytestmark = pytest.mark.browser
 

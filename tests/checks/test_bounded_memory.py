@@ -6,7 +6,7 @@ from failures import duel_failure
 from story import ACCEPTORS, LEADERS, Story
 
 from paxos_des import Scenario, simulate
-from paxos_des.simulation.result import StatsCollector
+from paxos_des.cluster.result import StatsCollector
 
 SNAPSHOT_EVERY = 500
 

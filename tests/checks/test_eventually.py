@@ -13,13 +13,13 @@ from shell import ROOT, assert_refuses, in_process
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.errors import ScenarioError
-from paxos_des.explore import explore
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.scenario.protocols import registered
-from paxos_des.shrink.shrink import shrink
+from paxos_des.search.exploring import explore
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sweep import sweep
 from paxos_des.testing import (
     ClusterMachine,

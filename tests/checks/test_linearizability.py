@@ -12,8 +12,8 @@ from histories import MODELS, Machine, busy_history, is_linearizable, random_his
 from paxos_des.checks.linearizability.checker import Linearizability, check_linearizability
 from paxos_des.checks.linearizability.models import Model
 from paxos_des.checks.linearizability.search import ClientOperation
+from paxos_des.node.runtime.events import ApplyEvent
 from paxos_des.paxos.types import Command
-from paxos_des.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, TraceEvent
 
 

@@ -21,9 +21,9 @@ from paxos_des.checks.linearizability import search
 from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.errors import ScenarioError
+from paxos_des.node.values import copy_of, recorded, same_value
+from paxos_des.node.values.restoring import restored
 from paxos_des.report.failure_text import failure_page
-from paxos_des.values import copy_of, recorded, same_value
-from paxos_des.values.restoring import restored
 
 RESULTS = (0, 1, 2)
 

@@ -15,8 +15,8 @@ from programs import scenario_of
 from shell import assert_refuses, in_process
 
 from paxos_des import Node, Program, Scenario, simulate
-from paxos_des.explore import explore
 from paxos_des.paxos.leader import Leader
+from paxos_des.search.exploring import explore
 from paxos_des.testing import LiveCluster, UntestedWarning, assert_histories_agree, runs
 
 DIFFERENT = [

@@ -23,10 +23,10 @@ from shell import (
 )
 
 from paxos_des import Scenario, simulate
+from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import SHIPPED
 from paxos_des.sim.choices import KINDS, Choice
-from paxos_des.simulation.run import Run
 
 BIG = 100_000_000
 ARGUMENTS: list[tuple[str, tuple[str, ...]]] = [

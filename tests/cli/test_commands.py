@@ -13,11 +13,11 @@ from shell import assert_refuses, in_process
 
 from paxos_des import Scenario, __version__
 from paxos_des.__main__ import main as start
-from paxos_des.failure import Failure
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot
 from paxos_des.scenario.protocols import registered
+from paxos_des.search.failures import Failure
 
 KEYS = {
     "scenario", "seed", "digest", "verdict", "verdicts", "violations", "chosen",

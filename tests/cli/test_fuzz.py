@@ -11,8 +11,8 @@ import pytest
 from fuzzing import NAME, FakeStrategy, use
 from shell import assert_refuses, in_process, interrupted_at_a_terminal
 
-from paxos_des.failure import Failure
-from paxos_des.shrink.oracle import FailingSchedule, Oracle
+from paxos_des.search.failures import Failure
+from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 
 BROKEN = ("fuzz", "duel", "--protocol", "accept-below-promise", "--strategy", "random-delays")
 RIGHT = ("fuzz", "duel", "--strategy", "random-delays")

@@ -14,7 +14,7 @@ from paxos_des import __version__
 from paxos_des.cli.commands import PROGRAM
 from paxos_des.scenario.scenario import Scenario
 
-HEAVY = {"numpy", "simpy", "msgspec", "rich", "paxos_des.simulation", "paxos_des.cli.run"}
+HEAVY = {"numpy", "simpy", "msgspec", "rich", "paxos_des.cluster", "paxos_des.cli.run"}
 
 
 def completed(words: str) -> list[str]:

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 from shell import assert_refuses, in_process
 
-from paxos_des.failure import Failure
-from paxos_des.mutants import MUTANTS
+from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.search.failures import Failure
 
 
 def test_mutants_are_listed_and_explained_with_their_code() -> None:
@@ -26,7 +26,7 @@ def test_mutants_are_listed_and_explained_with_their_code() -> None:
 def test_a_mutant_without_a_saved_failure_says_how_to_make_one(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr("paxos_des.mutants.mutant.SCHEDULES", tmp_path)
+    monkeypatch.setattr("paxos_des.paxos.mutants.mutant.SCHEDULES", tmp_path)
 
     assert "paxos-des show" not in in_process("mutants", "ignores-accepted-values")[1]
     says = "experiments.strategies.schedules ignores-accepted-values"

@@ -17,12 +17,12 @@ from shell import assert_refuses, at_a_terminal, in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cli.files import scenario_of
-from paxos_des.failure import Failure
-from paxos_des.failure.shell_commands import scenario_words
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.strategies import STRATEGIES
-from paxos_des.mutants import MUTANTS
+from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.report.failure_text import failure_page
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.shell_commands import scenario_words
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.strategies import STRATEGIES
 from paxos_des.sim.describe import format_duration
 from paxos_des.testing import assert_safe
 from paxos_des.testing.failures import assert_fixed
@@ -52,7 +52,7 @@ def _in_a_project(tmp_path, monkeypatch):
 
 @pytest.fixture
 def _without_shrinking(monkeypatch):
-    monkeypatch.setattr("paxos_des.fuzz.worker.shrink", shrink_nothing)
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
 
 
 def command_after(title, printed):
@@ -136,8 +136,8 @@ def test_the_command_of_fuzz_repeats_the_run(scenario, first, strategy):
 @pytest.mark.slow
 @pytest.mark.usefixtures("_without_shrinking")
 def test_runs_of_later_rounds_are_repeated(monkeypatch):
-    monkeypatch.setattr("paxos_des.fuzz.strategies.coverage_guided.ROUND_WORK", 1)
-    monkeypatch.setattr("paxos_des.fuzz.fuzz.KNOWN_IN_A_ROW_MAX", 1000)
+    monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_WORK", 1)
+    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.KNOWN_IN_A_ROW_MAX", 1000)
     in_process("fuzz", *DUEL, "--seeds", "3:140", "--jobs", "1", "--out", "found")
     failures = [Failure.load(file) for file in Path("found/not-shrunk").iterdir()]
 
@@ -290,14 +290,14 @@ def test_arguments_describe_any_scenario():
 @pytest.mark.parametrize("is_too_long", [False, True])
 def test_a_sweep_names_the_command_of_its_first_violated_run(is_too_long, monkeypatch):
     if is_too_long:
-        monkeypatch.setattr("paxos_des.failure.size_limits.REQUESTS_MAX", 1)
+        monkeypatch.setattr("paxos_des.search.failures.size_limits.REQUESTS_MAX", 1)
     printed = in_process(
         "sweep", "--scenario", "duel", "--vary", "protocol=multi-paxos,accept-below-promise",
         "--vary", "drop=0.2,0.1", "--replications", "5",
         "--deadline", "1ms", "--jobs", "1", "--out", "swept",
     )[1]  # fmt: skip
     command = command_after("To replay the first failure", printed)
-    monkeypatch.setattr("paxos_des.failure.size_limits.REQUESTS_MAX", 100)
+    monkeypatch.setattr("paxos_des.search.failures.size_limits.REQUESTS_MAX", 100)
 
     scenario = Scenario.named("duel").replace(protocol="accept-below-promise", drop=0.2)
     runs = (simulate(scenario, seed=seed) for seed in range(5))

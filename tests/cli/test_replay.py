@@ -13,8 +13,8 @@ from shell import assert_refuses, git, in_process
 
 from paxos_des.__main__ import main as begin
 from paxos_des.cli import replay as command
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.paxos.mutants.mutant import saved_schedule
+from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import Choice, ChoiceKey
 
 NEVER = Choice(ChoiceKey("drop", ("leader-1", "acceptor-2"), '{"type":"Accept","slot":4}', 1), True)

@@ -7,7 +7,7 @@ import pytest
 from failures import duel_failure
 from shell import in_process
 
-from paxos_des.failure import Failure
+from paxos_des.search.failures import Failure
 
 
 @pytest.fixture

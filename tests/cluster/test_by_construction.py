@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 from world import machine_b
 
 from paxos_des.node import Node
+from paxos_des.node.runtime.events import SnapshotEvent, TruncateEvent
 from paxos_des.paxos.types import Command
-from paxos_des.runtime.events import SnapshotEvent, TruncateEvent
 from paxos_des.sim import storage
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.delays import Constant, Exponential, Uniform

@@ -8,9 +8,9 @@ import pytest
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
 from paxos_des.errors import ScenarioError
 from paxos_des.report.timeline import with_deliveries
-from paxos_des.simulation.run import Run
 
 SCENARIO = Scenario(
     requests=20, max_in_flight=2, delay="10ms", fsync="4ms", initial_primaries="highest",

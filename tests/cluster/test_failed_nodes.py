@@ -10,9 +10,9 @@ from hypothesis import find as find_example
 from hypothesis import settings
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.cluster.untested import IdleSettings, SettingsWatch
 from paxos_des.errors import ScenarioError
-from paxos_des.explore import explore
-from paxos_des.simulation.untested import IdleSettings, SettingsWatch
+from paxos_des.search.exploring import explore
 from paxos_des.testing import scenarios
 
 DOWN = Scenario(failed_acceptors=3, requests=1, horizon="2s")

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from paxos_des import Scenario, simulate
+from paxos_des.cluster.run import Run
 from paxos_des.report.timeline import with_deliveries
-from paxos_des.simulation.run import Run
 
 SCENARIO = Scenario(
     requests=20,

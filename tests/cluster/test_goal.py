@@ -4,8 +4,8 @@ import pytest
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.stop_condition import StopCondition
+from paxos_des.node.runtime.events import InstallEvent, SnapshotEvent
 from paxos_des.paxos.types import Command, Slot
-from paxos_des.runtime.events import InstallEvent, SnapshotEvent
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.events import CompleteEvent, LearnEvent, RestartEvent
 from paxos_des.sim.trace import Trace

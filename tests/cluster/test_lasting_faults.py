@@ -15,12 +15,12 @@ from shell import assert_refuses, in_process
 
 from experiments.raft.raft import Raft
 from paxos_des import Node, Request, Scenario, simulate
+from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import ScenarioError
-from paxos_des.failure import fault_of
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.untried import untried_faults
-from paxos_des.fuzz.variation import Variation
-from paxos_des.simulation.untested import UntestedWarning
+from paxos_des.search.failures import fault_of
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.untried import untried_faults
+from paxos_des.search.fuzzing.variation import Variation
 from paxos_des.testing import runs, scenarios
 
 STATES = ("crash", "isolated", "mute", "deaf", "one-link")

@@ -12,11 +12,11 @@ from scipy.stats import gamma
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.fault_injector import NEMESIS, NOTHING
+from paxos_des.cluster.run import Run
 from paxos_des.errors import FailureError, ScenarioError
-from paxos_des.failure import Failure
+from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import Choice, ChoiceKey, canonical_json
 from paxos_des.sim.describe import describe
-from paxos_des.simulation.run import Run
 
 ACCEPTORS = {
     "node": "acceptor-*",

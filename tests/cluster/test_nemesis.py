@@ -10,12 +10,12 @@ from experiments.one_screen_paxos import Paxos
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.nemesis import FaultBudget, FaultTolerance, Nemesis
+from paxos_des.cluster.run import Run
 from paxos_des.errors import ScheduleError
 from paxos_des.scenario.faults import Fault, fault
 from paxos_des.scenario.nemesis_config import DRAWN
 from paxos_des.sim.choices import Choice, ChoiceKey
 from paxos_des.sim.describe import describe
-from paxos_des.simulation.run import Run
 
 MODEL: dict[str, Any] = {"every": "100ms", "lasts": ["20ms", "300ms"], "until": "2s"}
 SCENARIO = Scenario(

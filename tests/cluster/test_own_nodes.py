@@ -16,8 +16,8 @@ from pages import ROOT
 from shell import assert_refuses, in_process
 
 from paxos_des import Node, Request, Scenario, simulate
+from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, ScenarioError
-from paxos_des.simulation.run import Run
 
 ONE_BY_ONE = {"requests": 4, "max_in_flight": 1, "horizon": "20s"}
 

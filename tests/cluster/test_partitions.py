@@ -3,7 +3,7 @@
 from itertools import product
 
 from paxos_des.paxos.adapter.partitions import cut_in_shape
-from paxos_des.protocol.partitions import SHAPES, between_groups
+from paxos_des.scenario.protocol.partitions import SHAPES, between_groups
 
 NodeId = str
 DRAWS = range(15)

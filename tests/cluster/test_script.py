@@ -19,8 +19,8 @@ from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.cli.main import main
 from paxos_des.cluster.fault_injector import injection
 from paxos_des.errors import InputError, ScenarioError
-from paxos_des.failure import Failure
-from paxos_des.failure.tokens import failure_of, token_of
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.tokens import failure_of, token_of
 from paxos_des.testing import UntestedWarning
 
 EXPERIMENTS = Path(__file__).parents[2] / "experiments"

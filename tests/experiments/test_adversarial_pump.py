@@ -14,8 +14,8 @@ from theory.moments import mean_and_variance
 
 from experiments.leaders import slowest_round_trip
 from experiments.make import HERE
-from paxos_des.failure import Failure
-from paxos_des.simulation.run import Run, simulate
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.search.failures import Failure
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.plan import Point, points_of
 

@@ -4,7 +4,7 @@ import pytest
 
 from experiments.time_to_failure.run import BUGS, IN_SYNC, scenario_of
 from paxos_des import Scenario, simulate
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.search.fuzzing.fuzz import fuzz
 
 CORRECT = scenario_of(IN_SYNC, "Broker")
 

@@ -13,8 +13,8 @@ from pages import ROOT
 
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
-from paxos_des.failure import Failure
-from paxos_des.failure.fresh_process import FreshProcess, RunRequest
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 
 needs_pyraftlog = pytest.mark.skipif(not find_spec("pyraftlog"), reason="make slow installs it")
 
@@ -107,7 +107,7 @@ def output_of(*arguments, env=None):
 @needs_pyraftlog
 def test_a_repaired_pyraftlog_passes_the_saved_failure(repaired):
     source = (
-        "from paxos_des.failure import Failure\n"
+        "from paxos_des.search.failures import Failure\n"
         "print(Failure.load('experiments/pyraftlog/lost-entry.json').replay().verdict)"
     )
     assert output_of("-c", source, env=repaired) == "ok\n"

@@ -7,8 +7,8 @@ from pages import ROOT, type_all
 
 from experiments.time_to_failure.run import PAPERS, scenario_of
 from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
 
 EXPERIMENTS = ROOT / "experiments"
 EPAXOS = {"protocol": f"{EXPERIMENTS}/epaxos/epaxos.py:EPaxos", "params": {}}

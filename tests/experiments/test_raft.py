@@ -4,7 +4,7 @@ import pytest
 from pages import ROOT
 
 from paxos_des import Scenario, simulate
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.intervals import summarize
 

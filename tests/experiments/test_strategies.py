@@ -11,8 +11,8 @@ from experiments.strategies.report import median_ms, tables
 from experiments.strategies.schedules import make_schedule
 from experiments.strategies.search import Result, all_violations, search
 from paxos_des.checks.suite import CHECKS
-from paxos_des.mutants import MUTANTS
-from paxos_des.simulation.run import simulate
+from paxos_des.cluster.run import simulate
+from paxos_des.paxos.mutants import MUTANTS
 
 FOUND = Result("ignores-accepted-values", "pct", 0, 7, found=True, cpu_s=0.5, checks="agreement")
 GIVEN_UP = replace(FOUND, schedules=100, found=False, checks="")
@@ -116,7 +116,7 @@ def test_the_benchmark_resumes_with_what_is_missing(
 def test_a_schedule_is_replaced_only_by_a_smaller_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("paxos_des.mutants.mutant.SCHEDULES", tmp_path)
+    monkeypatch.setattr("paxos_des.paxos.mutants.mutant.SCHEDULES", tmp_path)
 
     first = make_schedule("accept-below-promise")
     content = (tmp_path / "accept-below-promise.json").read_bytes()

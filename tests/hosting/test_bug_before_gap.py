@@ -6,8 +6,8 @@ import shlex
 import pytest
 from shell import in_process
 
-from paxos_des.failure import Failure
-from paxos_des.failure.possible_runs import is_possible
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.possible_runs import is_possible
 
 REGISTER = """
 import asyncio, subprocess

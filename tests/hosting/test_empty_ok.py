@@ -15,7 +15,7 @@ from programs import scenario_of
 from shell import in_process
 
 from paxos_des import Node, Program, simulate
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.testing import UntestedWarning, assert_safe, runs
 
 NONE = "no node ever reached another"

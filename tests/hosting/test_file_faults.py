@@ -17,11 +17,11 @@ from programs import outcome, results_of, scenario_of
 
 from paxos_des import Program, Scenario, simulate
 from paxos_des.errors import NotSimulatedError
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.untried import untried_faults
 from paxos_des.hosting import inodes
-from paxos_des.shrink.shrink import shrink
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.untried import untried_faults
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
 from paxos_des.testing import UntestedWarning
 

@@ -17,8 +17,8 @@ import pytest
 from programs import scenario_of
 
 from paxos_des import Program, simulate
-from paxos_des.failure import Failure
-from paxos_des.shrink.shrink import shrink
+from paxos_des.search.failures import Failure
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
 
 GUESTS = Path(__file__).parent / "guests"

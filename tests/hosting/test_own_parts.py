@@ -9,7 +9,7 @@ from programs import results_of, scenario_of
 
 from paxos_des import Program, simulate
 from paxos_des.errors import NotSimulatedError
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.search.fuzzing.fuzz import fuzz
 
 
 class Audits(Program):

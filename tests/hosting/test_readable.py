@@ -14,10 +14,10 @@ from shell import in_process
 from ticket_office import CarefulOffice, Office
 
 from paxos_des import Program, simulate
-from paxos_des.failure import Failure
 from paxos_des.hosting.payloads import content_in_words, values_in
 from paxos_des.hosting.stream_reader import StreamReader
 from paxos_des.report.page.page import page_of, tell
+from paxos_des.search.failures import Failure
 
 SAVED = Path(__file__).with_name("ticket_office.json")
 """Commit 9d8db074 has written it."""

@@ -11,7 +11,7 @@ import pytest
 from programs import results_of
 
 from paxos_des.errors import NotSimulatedError
-from paxos_des.values import copy_of
+from paxos_des.node.values import copy_of
 
 GUESTS = Path(__file__).with_name("guests")
 FUNCTIONS = [

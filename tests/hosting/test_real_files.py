@@ -203,8 +203,8 @@ def test_a_database_from_before_the_run_is_not_changed(folder, name):
 @pytest.mark.lengthy
 def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder, is_sampled, monkeypatch):
     if is_sampled:  # as if the collection took so long that it might be an endless loop
-        monkeypatch.setattr("paxos_des.simulation.guard.guard.STALLED_S", 0)
-        monkeypatch.setattr("paxos_des.simulation.guard.watchdog.INTERVAL_S", 0.001)
+        monkeypatch.setattr("paxos_des.cluster.guard.guard.STALLED_S", 0)
+        monkeypatch.setattr("paxos_des.cluster.guard.watchdog.INTERVAL_S", 0.001)
 
     class Cycle:
         def __init__(self, path):
@@ -368,10 +368,10 @@ SEARCHES = """
 import multiprocessing, sys
 from hypothesis import given, settings
 from paxos_des import Scenario
-from paxos_des.failure.verdict import replay_failure
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.shrink.shrink import shrink
+from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sweep import sweep
 from paxos_des.testing import assert_safe, runs
 from paxos_des import simulate

@@ -16,10 +16,10 @@ from programs import outcome, results_of, scenario_of
 
 from paxos_des import Program, simulate
 from paxos_des.errors import ScenarioError
-from paxos_des.failure import Failure
-from paxos_des.shrink.oracle import Oracle
-from paxos_des.shrink.shrink import shrink
-from paxos_des.shrink.single_stall import with_single_stall
+from paxos_des.search.failures import Failure
+from paxos_des.search.shrinking.oracle import Oracle
+from paxos_des.search.shrinking.shrink import shrink
+from paxos_des.search.shrinking.single_stall import with_single_stall
 
 NUMBERS = count()
 CRASH = [{"at": "1s", "crash": "node-0", "duration": "1s"}]

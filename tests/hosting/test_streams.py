@@ -15,11 +15,11 @@ import pytest
 from programs import outcome, scenario_of
 
 from paxos_des import Program, simulate
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.shrink.shrink import shrink
+from paxos_des.cluster.untested import UntestedWarning
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
-from paxos_des.simulation.untested import UntestedWarning
 
 PORT = 7000
 DELAY = "uniform 1ms 20ms"

@@ -10,10 +10,10 @@ from hypothesis import given, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import tell
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.sweep import sweep
 from paxos_des.testing import (
     ClusterMachine,

@@ -17,10 +17,10 @@ from shell import in_process
 
 from paxos_des import Program, simulate
 from paxos_des.errors import NotSimulatedError
-from paxos_des.failure import Failure
-from paxos_des.failure.similar_runs import find_again
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.strategies import STRATEGIES
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.similar_runs import find_again
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.strategies import STRATEGIES
 from paxos_des.testing import UntestedWarning, assert_histories_agree, assert_safe, runs
 
 LINE = r"node-0 uses a blocking time.sleep, .*\(test_verdicts.py, line \d+, in on_request\)"

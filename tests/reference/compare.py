@@ -23,9 +23,9 @@ from rich.progress import track
 
 from experiments.strategies.search import search
 from paxos_des import Scenario, simulate
-from paxos_des.fuzz.strategies import DEFAULT
-from paxos_des.mutants import MUTANTS
-from paxos_des.protocol.history import LeaderHistory
+from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.scenario.protocol.history import LeaderHistory
+from paxos_des.search.fuzzing.strategies import DEFAULT
 
 FOLDER = Path(__file__).parent
 SEEDS = 200

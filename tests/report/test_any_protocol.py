@@ -11,13 +11,13 @@ from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.fault_injector import injection
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import schedule_path
+from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.page.page import tell
 from paxos_des.report.snapshots import snapshot_of
 from paxos_des.report.value_text import describe_change
 from paxos_des.report.wording import Wording
+from paxos_des.search.failures import Failure
 
 
 class Forgetful(Node):

@@ -17,16 +17,16 @@ from shell import in_process
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import schedule_path
+from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.report.page.page import page_of, tell
 from paxos_des.report.story.story import Story
+from paxos_des.search.failures import Failure
 
 PAGE_OF_A_MUTANT = """
 import sys
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import schedule_path
+from paxos_des.search.failures import Failure
+from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.report.page.page import page_of
 
 print(page_of(Failure.load(schedule_path(sys.argv[1])).replay()))

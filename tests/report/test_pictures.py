@@ -10,14 +10,14 @@ from failures import duel_failure
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.cluster.run import Run
+from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.paxos.view.paxos_wording import PaxosWording
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.timeline import with_deliveries
-from paxos_des.simulation.run import Run
+from paxos_des.search.failures import Failure
 
 PARSER = r"(?P<host>\S*) (?P<clock>{.*})\n(?P<event>.*)"
 

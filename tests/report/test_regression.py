@@ -7,11 +7,11 @@ import pytest
 from failures import DUEL, duel_failure
 
 from paxos_des.cli.files import regression_test
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import saved_schedule
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.scenario.protocols import registered
+from paxos_des.search.failures import Failure
 
 BUG = Failure.load(saved_schedule("accept-below-promise"))
 FIXED = replace(BUG, scenario=BUG.scenario.replace(protocol="multi-paxos"))

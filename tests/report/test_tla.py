@@ -7,8 +7,8 @@ from shell import assert_refuses, in_process
 from tla import refused_event
 
 from paxos_des import Run, Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.paxos.mutants.mutant import saved_schedule
+from paxos_des.search.failures import Failure
 
 UNSUPPORTED = ("everything", "reconfigure")
 REFUSED = {

@@ -5,11 +5,11 @@ from dataclasses import replace
 from failures import DUEL, duel_failure, supposed_failures
 
 from paxos_des import Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import schedule_path
+from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.paxos.view.paxos_wording import PaxosWording
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import WIDTH, failure_page, variation
+from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import KINDS, NODE_CHOICE_KINDS, Choice, ChoiceKey
 from paxos_des.sim.describe import add_unit_space, describe, format_duration
 

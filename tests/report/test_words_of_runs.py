@@ -6,14 +6,14 @@ from dataclasses import dataclass, replace
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.failure import Failure
-from paxos_des.failure.tokens import token_of
+from paxos_des.cluster.simulation import Simulation
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import tell
 from paxos_des.report.timeline import timeline
 from paxos_des.report.view import view_of
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.tokens import token_of
 from paxos_des.sim.describe import describe, format_duration
-from paxos_des.simulation.simulation import Simulation
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*no effect")
 

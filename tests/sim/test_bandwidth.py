@@ -12,13 +12,13 @@ from fixes import Bug, assert_needs_its_bug, find
 from programs import scenario_of
 
 from paxos_des import Node, Program, Scenario, simulate
+from paxos_des.cluster.scheduled_run import schedulable
 from paxos_des.errors import ScenarioError
-from paxos_des.failure import Failure
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.node.values.sizes import wire_size_of
 from paxos_des.report.timeline import timeline, with_deliveries
 from paxos_des.report.wording import Wording
-from paxos_des.simulation.scheduled_run import schedulable
-from paxos_des.values.sizes import wire_size_of
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
 
 LINK = ["node-0", "node-1"]
 

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from paxos_des import Scenario, simulate
+from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.sim import choices
 from paxos_des.sim.choices import (
     Choice,
@@ -17,7 +18,6 @@ from paxos_des.sim.choices import (
     probability_threshold,
     stream_id,
 )
-from paxos_des.simulation.untested import UntestedWarning
 
 DELAYS = stream_id("delay", ("a", "b"))
 DROPS = stream_id("drop", ("a", "b"))

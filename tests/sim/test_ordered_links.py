@@ -7,10 +7,10 @@ from typing import NamedTuple
 import pytest
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.cluster.scheduled_run import schedulable
 from paxos_des.errors import ScenarioError
-from paxos_des.failure import Failure
-from paxos_des.shrink.shrink import shrink
-from paxos_des.simulation.scheduled_run import schedulable
+from paxos_des.search.failures import Failure
+from paxos_des.search.shrinking.shrink import shrink
 
 
 class Count(NamedTuple):

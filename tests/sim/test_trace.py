@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from world import sent_note
 
+from paxos_des.node.runtime.events import InstallEvent, TruncateEvent
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Promise
 from paxos_des.paxos.records import Promised, Timer, Voted
 from paxos_des.paxos.types import NOOP, Ballot, Command, Vote
-from paxos_des.runtime.events import InstallEvent, TruncateEvent
 from paxos_des.sim.events import (
     CompleteEvent,
     DeliverEvent,

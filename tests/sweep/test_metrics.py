@@ -8,7 +8,7 @@ import pytest
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.mutants import MUTANTS
+from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.sweep.metrics import COLUMNS, PARTS, Meter, Window
 
 EVERY_20_MS = Scenario(

@@ -10,7 +10,7 @@ from paxos_des import Node, Scenario
 from paxos_des.sweep import read_plan, sweep
 from paxos_des.sweep.intervals import compare, estimates, summarize
 from paxos_des.sweep.plot import plot_service
-from paxos_des.sweep.provenance import provenance
+from paxos_des.sweep.provenance import provenance_of
 
 
 class Echo(Node):
@@ -90,7 +90,7 @@ def test_the_figure_has_a_panel_unless_the_table_is_older():
 
 def test_a_point_records_that_it_resets_a_key():
     scenario = EVERY_100_MS.replace(failed_nodes=1, failed_at="1s")
-    (point,) = provenance(sweep({"failed_at": ["0us"]}, scenario, replications=1))["points"]
+    (point,) = provenance_of(sweep({"failed_at": ["0us"]}, scenario, replications=1))["points"]
 
     assert point["changes"] == {"failed_at": "0us"}
 

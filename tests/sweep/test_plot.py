@@ -8,7 +8,7 @@ import pytest
 from paxos_des import Scenario, __version__
 from paxos_des.errors import InputError
 from paxos_des.sweep import sweep
-from paxos_des.sweep.plot import COLOURS, new_figure, plot, plot_service, save
+from paxos_des.sweep.plot import COLOURS, new_figure, plot_metric, plot_service, save
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ def table() -> pd.DataFrame:
 def test_points_stand_where_they_were_measured(table: pd.DataFrame) -> None:
     _, axes = new_figure()
 
-    plot(table, axes, x="failed_acceptors", y="latency_us", by="acceptors")
+    plot_metric(table, axes, x="failed_acceptors", y="latency_us", by="acceptors")
 
     three, five = (line for line in axes.lines if line.get_label().startswith("acceptors"))
     assert (list(three.get_xdata()), list(three.get_ydata())) == ([0, 1], [1.5, 2])
@@ -41,7 +41,7 @@ def test_what_is_beyond_the_deadline_is_marked_and_not_drawn_as_a_number(
 ) -> None:
     _, axes = new_figure()
 
-    plot(table, axes, x="failed_acceptors", y="latency_us", by="acceptors", statistic="p99")
+    plot_metric(table, axes, x="failed_acceptors", y="latency_us", by="acceptors", statistic="p99")
 
     (mark,) = axes.texts
     assert mark.get_text() == "▲"
@@ -52,7 +52,7 @@ def test_what_is_beyond_the_deadline_is_marked_and_not_drawn_as_a_number(
 def test_theory_is_a_line_in_the_colour_of_its_series(table: pd.DataFrame) -> None:
     _, axes = new_figure()
 
-    plot(
+    plot_metric(
         table, axes, x="failed_acceptors", y="availability", by="acceptors",
         theory=lambda point: float(2 * point["failed_acceptors"] < point["acceptors"]),
     )  # fmt: skip
@@ -67,7 +67,7 @@ def test_texts_stand_on_the_axis_in_their_order(table: pd.DataFrame) -> None:
     _, axes = new_figure()
     named = table.assign(shape=table["failed_acceptors"].map({0: "none", 1: "few", 2: "many"}))
 
-    plot(named[named["acceptors"] == 5], axes, x="shape", y="availability")
+    plot_metric(named[named["acceptors"] == 5], axes, x="shape", y="availability")
 
     assert [label.get_text() for label in axes.get_xticklabels()] == ["none", "few", "many"]
 
@@ -91,7 +91,7 @@ def test_an_unknown_column_is_refused(table: pd.DataFrame) -> None:
     _, axes = new_figure()
 
     with pytest.raises(InputError, match=r"unknown column 'availabilty' .did you mean 'availab"):
-        plot(table, axes, x="acceptors", y="availabilty")
+        plot_metric(table, axes, x="acceptors", y="availabilty")
 
 
 def test_lines_say_what_is_between_measurements() -> None:
@@ -100,7 +100,7 @@ def test_lines_say_what_is_between_measurements() -> None:
 
     for steps, style in ((True, ("steps-mid", "-")), (False, ("default", ":"))):
         _, axes = new_figure()
-        plot(table, axes, x="acceptors", y="availability", steps=steps)
+        plot_metric(table, axes, x="acceptors", y="availability", steps=steps)
 
         assert (axes.lines[0].get_drawstyle(), axes.lines[0].get_linestyle()) == style
         (bars,) = axes.containers
@@ -189,7 +189,7 @@ def test_labels_are_shown_as_typed(tmp_path):
     names = ["$5 (10%) or $9", r"\$x^$", "_low"]
     table = pd.DataFrame({"$a%$": names, "$b%$": names, "chosen": 1})
     figure, axes = new_figure()
-    plot(table, axes, x="$a%$", y="chosen", by="$b%$")
+    plot_metric(table, axes, x="$a%$", y="chosen", by="$b%$")
 
     for one in (figure, plot_service(table, ["$a%$", "$b%$"])):
         (file,) = save(one, tmp_path / "figure", ["svg"])
@@ -199,7 +199,7 @@ def test_labels_are_shown_as_typed(tmp_path):
 def test_a_legend_that_finds_no_room_stands_beside_the_data(tmp_path):
     table = pd.DataFrame([{"x": x, "line": y, "y": y} for x in (0, 1) for y in range(6)])
     figure, axes = new_figure()
-    plot(table, axes, x="x", y="y", by="line")
+    plot_metric(table, axes, x="x", y="y", by="line")
 
     save(figure, tmp_path / "figure", ["svg"])
 

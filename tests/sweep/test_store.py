@@ -10,8 +10,8 @@ from shell import in_process
 
 from paxos_des import Scenario, __version__, simulate
 from paxos_des.sweep import sweep
-from paxos_des.sweep.plot import new_figure, plot, save
-from paxos_des.sweep.provenance import provenance
+from paxos_des.sweep.plot import new_figure, plot_metric, save
+from paxos_des.sweep.provenance import provenance_of
 
 SMALL = Scenario(requests=5, acceptors=3, leaders=1)
 
@@ -38,7 +38,7 @@ def test_the_numbers_of_a_release_are_kept_but_not_used_again(tmp_path):
     (moved,) = json.loads(in_process(*command.split(), str(out))[1])["earlier"]
 
     assert Path(moved, "table.parquet").read_bytes() == (old / "table.parquet").read_bytes()
-    assert provenance(pd.read_parquet(old / "table.parquet")) == {}
+    assert provenance_of(pd.read_parquet(old / "table.parquet")) == {}
     assert len(list(out.glob("points/*"))) == 2 * len(list(old.glob("points/*")))
     assert pd.read_parquet(out / "table.parquet")["throughput"].notna().all()
 
@@ -48,13 +48,13 @@ def test_a_run_can_be_repeated_from_the_metadata_of_a_table_or_figure(tmp_path):
     sweep(vary, SMALL, replications=1, seed=7, out=tmp_path)
     table = pd.read_parquet(tmp_path / "table.parquet")
     figure, axes = new_figure()
-    plot(table, axes, x="net", y="latency_us")
+    plot_metric(table, axes, x="net", y="latency_us")
     png, *others = save(figure, tmp_path / "figure")
 
     with Image.open(png) as image:
         (origin,) = json.loads(image.text["Description"])
 
-    assert origin == provenance(table)
+    assert origin == provenance_of(table)
     assert origin["version"] == __version__
     assert all(b"exponential 9ms" in file.read_bytes() for file in others)
     scenario = Scenario(**origin["scenario"] | origin["points"][0]["changes"])

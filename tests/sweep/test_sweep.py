@@ -14,7 +14,7 @@ from pandas.testing import assert_frame_equal
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.failure import Failure
+from paxos_des.search.failures import Failure
 from paxos_des.sweep import sweep
 from paxos_des.sweep.runner import Task, run_task
 from paxos_des.sweep.store import POINTS, TABLE

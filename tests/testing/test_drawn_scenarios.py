@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
-from paxos_des.mutants import MUTANTS
+from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.testing import SafetyViolation, assert_safe, runs, scenarios
 
 GENERATE = settings(phases=[Phase.generate])

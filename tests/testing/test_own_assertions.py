@@ -4,7 +4,7 @@ import pytest
 from hypothesis import Phase, given, settings
 
 from paxos_des import Node, Scenario
-from paxos_des.failure import Failure
+from paxos_des.search.failures import Failure
 from paxos_des.testing import assert_safe, runs
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from paxos_des.failure import Failure
-from paxos_des.mutants.mutant import saved_schedule
+from paxos_des.paxos.mutants.mutant import saved_schedule
+from paxos_des.search.failures import Failure
 from paxos_des.testing import SafetyViolation, assert_safe
 
 pytest_plugins = ["pytester"]

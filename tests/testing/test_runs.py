@@ -10,8 +10,8 @@ from hypothesis.strategies import SearchStrategy, integers
 
 from paxos_des import Run, Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.mutants import MUTANTS
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
+from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.scenario.protocols import registered
 from paxos_des.sim.describe import describe
 from paxos_des.testing import assert_histories_agree, assert_safe, runs, strategies

@@ -9,9 +9,9 @@ import pytest
 import paxos_des.testing.assertions
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError
-from paxos_des.failure import Failure
-from paxos_des.simulation.run import Run
+from paxos_des.search.failures import Failure
 from paxos_des.testing import SafetyViolation, assert_histories_agree, assert_safe
 
 DUEL = Scenario.named("duel")

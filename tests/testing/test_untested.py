@@ -10,7 +10,7 @@ from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.testing import (
     ClusterMachine,
     SafetyViolation,

@@ -11,8 +11,8 @@ from shell import ROOT, in_process
 
 from paxos_des import Scenario
 from paxos_des.checks.suite import CHECKS
-from paxos_des.fuzz.fuzz import fuzz
-from paxos_des.fuzz.worker import FuzzConfig, Worker
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 from paxos_des.sweep.runner import sweep
 
 
@@ -28,13 +28,13 @@ def forked_workers():
 @pytest.mark.usefixtures("forked_workers")
 @pytest.mark.lengthy
 def test_guided_search_does_not_depend_on_processes_or_interruptions(monkeypatch, tmp_path):
-    monkeypatch.setattr("paxos_des.fuzz.worker.shrink", shrink_nothing)
-    monkeypatch.setattr("paxos_des.fuzz.strategies.coverage_guided.ROUND_MAX", 15)
-    monkeypatch.setattr("paxos_des.fuzz.worker.FIRST_ROUND", 3)
-    monkeypatch.setattr("paxos_des.fuzz.fuzz.usable_cores", lambda: 3)
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
+    monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_MAX", 15)
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.FIRST_ROUND", 3)
+    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.usable_cores", lambda: 3)
     scenario, seeds = BROKEN.replace(drop=0.1), range(3, 55)
     alone = fuzz(scenario, seeds, jobs=None, checks=["agreement"])
-    monkeypatch.setattr("paxos_des.fuzz.fuzz.ALONE_S", 0)
+    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.ALONE_S", 0)
     fuzz(scenario, seeds[:22], folder=tmp_path, checks=["agreement"])
     others = [
         fuzz(scenario, seeds, checks=["agreement"], **keys)
@@ -80,8 +80,8 @@ def test_workers_join_at_once_unless_a_failure_may_end_the_search(monkeypatch, m
 
     monkeypatch.setattr("time.process_time", lambda: len(tried) * 0.04)
     monkeypatch.setattr(Worker, "try_seeds", try_seeds)
-    monkeypatch.setattr("paxos_des.fuzz.worker.FIRST_ROUND", 8)
-    monkeypatch.setattr("paxos_des.fuzz.fuzz.usable_cores", lambda: 2)
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.FIRST_ROUND", 8)
+    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.usable_cores", lambda: 2)
     report = fuzz(Scenario.named("duel"), range(24), jobs=None, max_failures=max_failures)
 
     assert (report.jobs, report.schedules) == (jobs, 24)
@@ -97,7 +97,7 @@ def test_no_more_rounds_than_jobs_are_tried_at_a_time_while_this_process_has_one
             future.set_result(function(seeds))
             return future
 
-    monkeypatch.setattr("paxos_des.fuzz.worker.FIRST_ROUND", 4)
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.FIRST_ROUND", 4)
     fuzz(
         Scenario.named("duel"), range(16), jobs=2, executor=Inline(), max_seconds=1e6,
         on_progress=lambda progress: counts.setdefault(progress.schedules, len(sent)),

@@ -77,7 +77,7 @@ from pandas.testing import assert_frame_equal
 import helper, server
 from paxos_des import Scenario
 from paxos_des.errors import InputError
-from paxos_des.fuzz.fuzz import fuzz
+from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.sweep import sweep
 

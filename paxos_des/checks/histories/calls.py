@@ -9,7 +9,7 @@ import msgspec
 
 from paxos_des.checks.histories.formats import ABSENT, HistoryEvent, refuse_line
 from paxos_des.checks.histories.pairing import EventPair
-from paxos_des.values import same_value
+from paxos_des.node.values import same_value
 
 VERBS = {
     "read": "read", "get": "read", "write": "write", "put": "write", "cas": "cas",

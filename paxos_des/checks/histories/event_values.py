@@ -9,9 +9,9 @@ from typing import Any
 from paxos_des.checks.histories.edn import EdnMap, EdnSet, Keyword
 from paxos_des.checks.histories.formats import HistoryEvent
 from paxos_des.errors import InputError
+from paxos_des.node.values import value_key
+from paxos_des.node.values.equality import TYPE
 from paxos_des.support.text import NESTING_MAX, TOO_DEEP
-from paxos_des.values import value_key
-from paxos_des.values.equality import TYPE
 
 
 def convert_values(events: Sequence[HistoryEvent]) -> set[str]:

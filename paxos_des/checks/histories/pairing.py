@@ -7,7 +7,7 @@ from operator import attrgetter
 import msgspec
 
 from paxos_des.checks.histories.formats import ABSENT, HistoryEvent, refuse_line
-from paxos_des.values import same_value
+from paxos_des.node.values import same_value
 
 
 class EventPair(msgspec.Struct, gc=False):

@@ -11,7 +11,7 @@ from paxos_des.checks.histories.formats import ABSENT, refuse_line
 from paxos_des.checks.linearizability.models import Action, ObjectModel
 from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.errors import InputError, mismatch, short_repr
-from paxos_des.values import same_value, to_json, value_key
+from paxos_des.node.values import same_value, to_json, value_key
 
 MODELS = {
     "register": ("read", "write", "cas", "delete", "append"),

@@ -19,7 +19,7 @@ from paxos_des.checks.linearizability.models import Action, Model, ObjectModel, 
 from paxos_des.checks.linearizability.search import ClientOperation, Search
 from paxos_des.checks.linearizability.witness import LinearizationWitness
 from paxos_des.names import NodeId
-from paxos_des.runtime.events import ApplyEvent
+from paxos_des.node.runtime.events import ApplyEvent
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
 
 STEPS_MAX = 300_000

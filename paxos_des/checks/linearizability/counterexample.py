@@ -17,7 +17,7 @@ import msgspec
 
 from paxos_des.checks.linearizability.models import Action, ObjectModel
 from paxos_des.checks.linearizability.search import ClientOperation, Search, SearchResult
-from paxos_des.values import value_key
+from paxos_des.node.values import value_key
 
 STEPS_MAX, SEARCH_STEPS_MAX = 10_000, 1_000
 """Maximum number of steps to make a counterexample small, and of each search for that: about half a

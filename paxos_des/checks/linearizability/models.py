@@ -10,7 +10,7 @@ part on each object is (Herlihy and Wing 1990, *locality*).
 from collections.abc import Callable
 from typing import Any, Literal, NamedTuple
 
-from paxos_des.values import same_value
+from paxos_des.node.values import same_value
 
 Model = Literal["kv", "register", "list"] | Callable[..., Any]
 """The state machine of the replicas; or a function, whose first state is None: see `own_model`."""

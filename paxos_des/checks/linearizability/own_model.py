@@ -15,8 +15,8 @@ from inspect import isfunction, isgeneratorfunction, signature, unwrap
 from typing import Any
 
 from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
-from paxos_des.values import copy_of, recorded, value_key
-from paxos_des.values.restoring import restored
+from paxos_des.node.values import copy_of, recorded, value_key
+from paxos_des.node.values.restoring import restored
 
 NEXT_STATES_MAX = 100_000
 

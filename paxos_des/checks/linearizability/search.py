@@ -38,8 +38,8 @@ from paxos_des.checks.linearizability.own_model import (
 )
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import Operation
-from paxos_des.values import state_key, value_key
+from paxos_des.node.runtime.commands import Operation
+from paxos_des.node.values import state_key, value_key
 
 _TRIES_MAX = 500
 """How often a user's model is asked before the search, to find operations that only read."""

@@ -21,10 +21,10 @@ from paxos_des.checks.linearizability.models import (
     parse_operation,
 )
 from paxos_des.names import NodeId
-from paxos_des.runtime.commands import commands_in
-from paxos_des.runtime.events import ApplyEvent
+from paxos_des.node.runtime.commands import commands_in
+from paxos_des.node.runtime.events import ApplyEvent
+from paxos_des.node.values import same_value
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
-from paxos_des.values import same_value
 
 _CommandId = tuple[NodeId, int]
 

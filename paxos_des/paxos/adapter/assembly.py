@@ -8,10 +8,10 @@ from typing import Any
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.cluster.workload import client_config
 from paxos_des.names import NodeId, index_of
+from paxos_des.node.runtime.client import Client, Workload
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.settings import asked_for, settings_of
-from paxos_des.runtime.client import Client, Workload
 from paxos_des.scenario.scenario import Scenario
 
 

@@ -7,12 +7,13 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import commands_in
 from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
 from paxos_des.paxos.types import Ballot, Slot
-from paxos_des.runtime.commands import commands_in
 from paxos_des.sim.events import (
     CompleteEvent,
     CrashEvent,
@@ -20,7 +21,6 @@ from paxos_des.sim.events import (
     LearnEvent,
     SendEvent,
 )
-from paxos_des.simulation.run import Run
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.service import MeasuredRequest, RequestId, request_id
 

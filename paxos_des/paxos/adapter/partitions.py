@@ -15,7 +15,7 @@ both ways.
 from collections.abc import Callable
 
 from paxos_des.names import NodeId
-from paxos_des.protocol.partitions import Link, Links, Names, all_but, apart, some_of
+from paxos_des.scenario.protocol.partitions import Link, Links, Names, all_but, apart, some_of
 
 Shape = Callable[[Names, Names, NodeId, int], set[Link]]
 

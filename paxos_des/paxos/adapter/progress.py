@@ -4,9 +4,9 @@ from collections.abc import Callable
 
 from paxos_des.checks.watermark import WatermarkSet
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Slot, commands_in
+from paxos_des.node.runtime.events import InstallEvent, SnapshotEvent
 from paxos_des.paxos.settings import settings_of
-from paxos_des.runtime.commands import Slot, commands_in
-from paxos_des.runtime.events import InstallEvent, SnapshotEvent
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import CompleteEvent, LearnEvent, RestartEvent, TraceEvent
 from paxos_des.sim.trace import Trace

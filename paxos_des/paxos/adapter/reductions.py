@@ -6,9 +6,14 @@ from msgspec.structs import replace
 
 from paxos_des.names import NodeId
 from paxos_des.paxos.settings import settings_of
-from paxos_des.protocol.reductions import Reductions, Smaller
+from paxos_des.scenario.protocol.reductions import Reductions, Smaller
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.shrink.scenario_passes import NO_STATE_MACHINE, Schedule, each_change, fewer_nodes
+from paxos_des.search.shrinking.scenario_passes import (
+    NO_STATE_MACHINE,
+    Schedule,
+    each_change,
+    fewer_nodes,
+)
 
 
 def _fewer_standbys(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:

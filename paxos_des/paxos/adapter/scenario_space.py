@@ -5,7 +5,7 @@ few thousand events has many ballots.
 """
 
 from paxos_des.names import acceptor_name
-from paxos_des.protocol.scenario_space import (
+from paxos_des.scenario.protocol.scenario_space import (
     FAULT_PERIOD,
     Aspect,
     Keys,

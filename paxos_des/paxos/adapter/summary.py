@@ -1,7 +1,7 @@
 """What `paxos-des run` says about a run of Paxos, and its columns in a sweep."""
 
+from paxos_des.cluster.result import Stats, format_counts
 from paxos_des.scenario.scenario import pluralize
-from paxos_des.simulation.result import Stats, format_counts
 
 PARTS = {
     "client_retry_us": "until the client asked the leader that proposed its command",

@@ -6,8 +6,8 @@ from typing import Literal
 
 from paxos_des.names import NodeId, group_of
 from paxos_des.paxos.adapter.partitions import cut_in_shape
-from paxos_des.protocol.partitions import Links
-from paxos_des.protocol.topology import PRIMARY, Names, Topology
+from paxos_des.scenario.protocol.partitions import Links
+from paxos_des.scenario.protocol.topology import PRIMARY, Names, Topology
 
 AcceptorsTalk = Literal["to-leaders", "to-each-other"]
 _TYPES = {

@@ -2,11 +2,11 @@
 
 from typing import Required, TypedDict
 
+from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.paxos.messages import KINDS
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Vote
-from paxos_des.protocol.trace_types import TraceTypes
-from paxos_des.runtime.commands import Slot, Value
+from paxos_des.scenario.protocol.trace_types import TraceTypes
 
 
 class _Promise(TypedDict, total=False):

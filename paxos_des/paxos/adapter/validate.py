@@ -3,8 +3,8 @@
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.paxos.lease import holder_duration_us
 from paxos_des.paxos.settings import PaxosSettings, asked_for, settings_of
-from paxos_des.protocol.definition import KeyNeed
 from paxos_des.scenario.parse import reject, unparse_duration
+from paxos_des.scenario.protocol.definition import KeyNeed
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import require_known
 from paxos_des.scenario.validate import check_rules, check_value

@@ -6,9 +6,9 @@ from typing import Any
 
 from paxos_des.checks.check import Observers, drop_below, ignore
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.events import TruncateEvent
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot
-from paxos_des.runtime.events import TruncateEvent
 from paxos_des.sim.events import RecoverEvent, TraceEvent
 
 REFUSED: Slot = 2**62

@@ -11,6 +11,7 @@ from paxos_des.checks.check import Check, Observers, drop_below
 from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId, leader_name
+from paxos_des.node.values import same_value
 from paxos_des.paxos.checks.acceptor_state import AcceptorState, AcceptorStates, as_ballot
 from paxos_des.paxos.checks.vote_evidence import VoteEvidence
 from paxos_des.paxos.checks.votes import FirstVote
@@ -18,7 +19,6 @@ from paxos_des.paxos.messages import Accept, Prepare, Promise
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Slot, Vote
 from paxos_des.sim.events import DurableEvent, SendEvent
-from paxos_des.values import same_value
 
 
 class Promises(Check):

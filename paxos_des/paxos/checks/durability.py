@@ -11,13 +11,14 @@ from paxos_des.checks.check import Check, CheckContext, Observers, drop_below
 from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.events import InstallEvent, SnapshotEvent, TruncateEvent
+from paxos_des.node.values import same_value
 from paxos_des.paxos.checks.acceptor_state import REFUSED, AcceptorState, AcceptorStates, as_ballot
 from paxos_des.paxos.checks.vote_evidence import VoteEvidence
 from paxos_des.paxos.checks.votes import Votes, has_command
 from paxos_des.paxos.messages import Accepted
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Command, Slot
-from paxos_des.runtime.events import InstallEvent, SnapshotEvent, TruncateEvent
 from paxos_des.sim.events import (
     CompleteEvent,
     LearnEvent,
@@ -26,7 +27,6 @@ from paxos_des.sim.events import (
     SendEvent,
     TraceEvent,
 )
-from paxos_des.values import same_value
 
 
 class _Prefix(NamedTuple):

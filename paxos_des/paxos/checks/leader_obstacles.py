@@ -8,6 +8,7 @@ from typing import Any
 from paxos_des.checks.check import CheckContext
 from paxos_des.checks.obstacles import WAITS_KEPT, Obstacles, Stall
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Command, commands_in
 from paxos_des.paxos.checks.quorum_rule import QuorumRule
 from paxos_des.paxos.checks.waiting import LeaderWaitGraph
 from paxos_des.paxos.events import Phase1CompleteEvent
@@ -22,7 +23,6 @@ from paxos_des.paxos.messages import (
     QuorumCheck,
 )
 from paxos_des.paxos.types import Ballot
-from paxos_des.runtime.commands import Command, commands_in
 from paxos_des.sim.delays import Uniform, median_us
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import LearnEvent, PrimaryEvent, SendEvent, TimerEvent, TraceEvent

@@ -5,11 +5,11 @@ from typing import Any, ClassVar
 from paxos_des.checks.check import Check, Observers
 from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
+from paxos_des.node.runtime.commands import Batch, commands_in
+from paxos_des.node.values import same_value
 from paxos_des.paxos.checks.votes import FirstVote, QuorumsBySlot, Votes
 from paxos_des.paxos.types import NOOP, Command, Slot
-from paxos_des.runtime.commands import Batch, commands_in
 from paxos_des.sim.events import DurableEvent, InvokeEvent, LearnEvent
-from paxos_des.values import same_value
 
 
 class LearnedIsChosen(Check):

@@ -7,12 +7,12 @@ import msgspec
 from paxos_des.checks.check import Check, Observers
 from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId
+from paxos_des.node.values import same_value
 from paxos_des.paxos.checks.votes import QuorumsBySlot
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Promise
 from paxos_des.paxos.types import Ballot, Slot
 from paxos_des.sim.events import SendEvent
-from paxos_des.values import same_value
 
 
 class _Phase1(msgspec.Struct, gc=False):

@@ -17,14 +17,14 @@ from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId, acceptor_name
+from paxos_des.node.runtime.commands import commands_in
+from paxos_des.node.values import same_value
 from paxos_des.paxos.checks.acceptor_state import as_ballot
 from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
 from paxos_des.paxos.checks.vote_evidence import VoteEvidence
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Ballot, Command, Slot
-from paxos_des.runtime.commands import commands_in
 from paxos_des.sim.events import DurableEvent, RecoverEvent
-from paxos_des.values import same_value
 
 Configuration = tuple[AbstractSet[NodeId], QuorumRule]
 

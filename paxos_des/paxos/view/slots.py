@@ -4,13 +4,13 @@ from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.node import Node
+from paxos_des.node.runtime.commands import Slot
+from paxos_des.node.runtime.events import InstallEvent, TraceEvent, TruncateEvent
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Accept, Accepted, Nack, Prepare, Promise
 from paxos_des.paxos.view.node_state import lines_of_role
 from paxos_des.report.story.recorder import Line, Recorder
-from paxos_des.runtime.commands import Slot
-from paxos_des.runtime.events import InstallEvent, TraceEvent, TruncateEvent
 from paxos_des.sim.events import DeliverEvent, DuplicateEvent, SendEvent
 
 

@@ -13,11 +13,11 @@ import msgspec
 
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.events import TruncateEvent
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Accepted, Prepare, Promise
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Slot, Vote
-from paxos_des.runtime.events import TruncateEvent
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import DurableEvent, LearnEvent, RecoverEvent, SendEvent, TraceEvent
 from paxos_des.support.files import reject_os_errors, short_path, write_text

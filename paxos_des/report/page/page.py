@@ -23,11 +23,9 @@ import msgspec
 
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, raise_if_from_outside
-from paxos_des.failure import Failure, limit_trace
-from paxos_des.failure.shell_commands import replay_as_found
 from paxos_des.names import NodeId
-from paxos_des.protocol.history import FORGOTTEN
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
@@ -38,7 +36,9 @@ from paxos_des.report.story.story import Story
 from paxos_des.report.timeline import TimelineEvent, signs_of
 from paxos_des.report.value_text import Text, ValueText, as_json, command_of, format_value
 from paxos_des.report.view import view_of
-from paxos_des.simulation.run import Run, simulate
+from paxos_des.scenario.protocol.history import FORGOTTEN
+from paxos_des.search.failures import Failure, limit_trace
+from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.support.files import write_text
 
 COMPRESSION = 4

@@ -8,10 +8,10 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.hosting.thread_words import ThreadState
 from paxos_des.names import NodeId, group_of
 from paxos_des.node import Node
+from paxos_des.node.runtime.commands import Slot
 from paxos_des.report.snapshots import ObjectCopy, snapshot_of
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
 from paxos_des.report.value_text import describe_change, describe_data
-from paxos_des.runtime.commands import Slot
 
 _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params", "random"))
 

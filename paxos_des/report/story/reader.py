@@ -8,11 +8,11 @@ from typing import Any, Literal
 import msgspec
 
 from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Slot, Value
+from paxos_des.node.runtime.logs import describe_slot, slot_from_json
 from paxos_des.report.timeline import FAULTS, TimelineEvent, describe_entry
 from paxos_des.report.value_text import Text, format_value
 from paxos_des.report.wording import Entry
-from paxos_des.runtime.commands import Slot, Value
-from paxos_des.runtime.logs import describe_slot, slot_from_json
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.link_words import join_names
 

@@ -9,11 +9,12 @@ from paxos_des.checks.check import Violation
 from paxos_des.checks.suite import CHECKS, Suite
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.narrator import Narrator
 from paxos_des.hosting.thread_words import ThreadState
 from paxos_des.names import NodeId
 from paxos_des.node import Node
-from paxos_des.runtime.client import Client
-from paxos_des.runtime.commands import Slot
+from paxos_des.node.runtime.client import Client
+from paxos_des.node.runtime.commands import Slot
 from paxos_des.sim.choices import ChoiceKey
 from paxos_des.sim.events import (
     CONTINUES,
@@ -29,7 +30,6 @@ from paxos_des.sim.events import (
     TraceEvent,
 )
 from paxos_des.sim.machine import Machine, State
-from paxos_des.simulation.narrator import Narrator
 
 Line = tuple[str, Any]
 """Words, and the value that follows them; None if none does."""

@@ -40,7 +40,7 @@ from paxos_des.sweep.figures.panel import (
 )
 from paxos_des.sweep.intervals import check_columns
 from paxos_des.sweep.outages import NO_ANSWER
-from paxos_des.sweep.provenance import has_closed_loop, provenance
+from paxos_des.sweep.provenance import has_closed_loop, provenance_of
 
 PANEL_IN, LINE_IN, LETTER_IN = 1.8, 0.17, 0.065
 """The height of a panel and of a line of text, and the width of a letter."""
@@ -139,7 +139,7 @@ def _groups(points: pd.DataFrame, keys: list[str]) -> dict[tuple[Any, ...], pd.S
 
 
 def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> list[Panel]:
-    origin = provenance(table)
+    origin = provenance_of(table)
     table = table.assign(violated=table.get("verdict") == "violated")
 
     def measured(*wanted: str, statistic: str = "mean") -> list[Panel]:
@@ -299,7 +299,7 @@ def _add_legend(figure: Figure, keys: Sequence[str], lines: Sequence[tuple[Any, 
 
 def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hidden: int) -> None:
     said = []
-    if origin := provenance(table):
+    if origin := provenance_of(table):
         scenario, seeds = origin["scenario"], table["seed"]
         facts = [f"Scenario {scenario['name']}"]
         if "protocol" not in _changed_keys(origin):

@@ -35,7 +35,7 @@ Theory = Callable[[Mapping[str, Any]], float]
 """Returns the expected value for the varied columns of a point."""
 
 
-def plot(
+def plot_metric(
     table: pd.DataFrame,
     axes: Axes,
     *,

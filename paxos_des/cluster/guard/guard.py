@@ -1,0 +1,190 @@
+"""The context in which a user's protocol runs.
+
+A protocol that exceeds a limit is ended by a RunawayError. The guard catches it, adds it to the
+trace like any exception of a node, and stops the run.
+"""
+
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from threading import get_ident
+
+from paxos_des.cluster.cluster import Cluster, prepare
+from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.cluster.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
+from paxos_des.cluster.guard.frames import (
+    active_node,
+    handler_stack,
+    is_adding_event,
+    users_frames,
+)
+from paxos_des.cluster.guard.node_output import NodeOutput
+from paxos_des.cluster.guard.storms import COUNT_EVERY, StormDetector
+from paxos_des.cluster.guard.watchdog import WATCHDOG, raise_in
+from paxos_des.errors import RunawayError, describe_call
+from paxos_des.names import NodeId
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import ErrorEvent
+from paxos_des.sim.scheduler import ScheduledEnvironment
+from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals, running_library
+from paxos_des.support.unwinding import Unwinding
+
+STALLED_S = 0.25
+"""The CPU time of one event after which the stack of a hosted library is sampled."""
+_active: dict[int, "Guard"] = {}  # by thread
+_IS_QUIET = ContextVar("is_quiet", default=False)
+
+
+@contextmanager
+def quiet_nodes() -> Iterator[None]:
+    """Drop what nodes print and log in all runs that begin here: a search has thousands."""
+    token = _IS_QUIET.set(True)
+    try:
+        yield
+    finally:
+        _IS_QUIET.reset(token)
+
+
+class Guard:
+    """A context that can be entered many times. If it `is_quiet`, output of nodes is dropped."""
+
+    def __init__(self, cluster: Cluster, *, is_quiet: bool) -> None:
+        self._cluster, self._is_quiet = cluster, is_quiet or _IS_QUIET.get()
+        self.signals = Signals(cluster.env.stop)
+        self._storms = StormDetector(cluster)
+        self._timer: HandlerTimer | None = None
+        self._recognition = present_recognition()
+        self._actions = 0
+        self.hosts_library = cluster.protocol.has_programs
+        self._progress = (-1, -1), 0.0  # a moment of the run, and the CPU time when it was seen
+        self._finding: tuple[NodeId, str, str, tuple[str, ...]] | None = None
+        self._unwinding: Unwinding | None = None
+
+    def __enter__(self) -> None:
+        self.signals.__enter__()
+        self._forbidden = forbidden_calls(prepare(self._cluster.scenario).replacements)
+        self._forbidden.__enter__()
+        self._thread = get_ident()
+        self._outer = _active.get(self._thread)
+        _active[self._thread] = self
+        self._cluster.roster.on_action = self._count
+        _OUTPUT.open()
+        WATCHDOG.watch(self._look)
+        if self.signals.error is not None:
+            self.__exit__(None, None, None)  # it raises the error
+
+    def __exit__(self, kind: object, error: BaseException | None, calls: object) -> bool:
+        try:
+            return self._leave(error)
+        finally:
+            self.signals.__exit__(kind, error, calls)
+
+    def _leave(self, error: BaseException | None) -> bool:
+        WATCHDOG.watch(None if self._outer is None else self._outer._look)
+        if self._unwinding is not None:
+            self._unwinding.close()
+        _OUTPUT.close()
+        trace, env = self._cluster.trace, self._cluster.env
+        self._cluster.roster.on_action = None
+        if self._outer is None:
+            del _active[self._thread]
+        else:
+            _active[self._thread] = self._outer
+        self._forbidden.__exit__(None, None, None)
+        finding, self._finding, self._unwinding, self._timer = self._finding, None, None, None
+        if finding is None:
+            return False
+        if self._cluster.script is not None:
+            self._cluster.script.refuse_own_storm()
+        node, handler, text, calls = finding
+        text = f"{RunawayError.__name__}: {text}"
+        trace.add(ErrorEvent, env.now, node, "no-exceptions", handler, text, calls)
+        env.has_stopped = True
+        return isinstance(error, RunawayError)
+
+    @property
+    def must_leave(self) -> bool:
+        """Whether the context has a finding or an exception, with which it ends the run."""
+        return self._finding is not None or self.signals.error is not None
+
+    def break_cycles(self) -> None:
+        """Break reference cycles, so that the run is freed without a garbage collection."""
+        vars(self._storms).clear()
+
+    def _count(self) -> None:
+        """Count an action of a node, and stop a storm."""
+        self._actions += 1
+        if self._actions % COUNT_EVERY or not (storm := self._storms.find(self._actions)):
+            return
+        cluster = self._cluster
+        node, frames = active_node(cluster.env), users_frames(handler_stack(sys._getframe()))
+        more = 10 * cluster.scenario.event_limit
+        text = f"{storm}; if that is intended, set event_limit={more}"
+        calls = tuple(describe_call(frame.f_code, frame.f_lineno) for frame in frames)
+        self._finding = node, frames[0].f_code.co_name if frames else "", text, calls
+        raise _UncatchableError
+
+    def _occasion(self) -> Occasion:
+        cluster, node = self._cluster, active_node(self._cluster.env)
+        # Seed and schedule do not tell what a scheduler does, or a search outside of all processes.
+        is_determined = node and not isinstance(cluster.env, ScheduledEnvironment)
+        moment = cluster.env.now, node, self._actions, cluster.scenario
+        return Occasion(moment, cluster.choices.origin if is_determined else object())
+
+    def _is_stalled(self, cpu_s: float) -> bool:
+        moment = self._cluster.env.now, self._cluster.trace.events
+        if moment != self._progress[0]:
+            self._progress, self._timer = (moment, cpu_s), None
+        return cpu_s - self._progress[1] >= STALLED_S
+
+    def _look(self, cpu_s: float) -> bool:
+        """Stop a handler that does not return. The watchdog's thread calls this."""
+        if self.hosts_library and not self._is_stalled(cpu_s):
+            return False  # a sample keeps local variables alive, so files would be closed later
+        cluster, stack = self._cluster, handler_stack(sys._current_frames()[self._thread])
+        timer = self._timer = self._timer or HandlerTimer(cluster.scenario, self._recognition)
+        if found := timer.sample(stack, cpu_s, self._actions, self._occasion()):
+            limit_us = cluster.scenario.handler_cpu_limit_us
+            text = (
+                f"does not return within {format_duration(limit_us)} of CPU time; if it needs "
+                f"longer, set handler_cpu_limit={max(1, limit_us // 100_000)}s"
+            )
+            # The thread may have gone on meanwhile. Half an event would damage the trace.
+            now = handler_stack(sys._current_frames()[self._thread])
+            if now[:1] != stack[:1] or is_adding_event(now[timer.depth :]):
+                return True
+            self._finding = self._finding or (active_node(cluster.env), found[0], text, found[1])
+            self._timer = None
+            raise_in(self._thread, _UncatchableError)
+        return timer.is_suspicious
+
+
+class _UncatchableError(RunawayError):
+    """Python creates it in the thread that simulates, before any `except` clause runs."""
+
+    def __init__(self) -> None:
+        guard = _active[get_ident()]
+        if guard._unwinding is None:
+            guard._unwinding = Unwinding(users_frames(handler_stack(sys._getframe())))
+
+
+def raise_if_signalled() -> None:
+    """Raise the exception of a signal handler that a node has caught, in a search that no
+    environment runs.
+    """
+    guard = _active.get(get_ident())
+    if guard is not None and guard.signals.error is not None:
+        raise guard.signals.error
+
+
+def _label() -> str | None:
+    if (system := running_library()) is not None and (system.refusal or not system.is_running):
+        return None  # it cleans up after its end
+    guard = None if IN_SIGNAL_HANDLER.get() else _active.get(get_ident())
+    if guard is None or not (node := active_node(env := guard._cluster.env)):
+        return ""
+    return None if guard._is_quiet else f"[{format_duration(env.now)} {node}] "
+
+
+_OUTPUT = NodeOutput(_label)

@@ -1,0 +1,451 @@
+"""Which faults and clocks that a user has set may have no effect."""
+
+from collections.abc import Callable, Iterable, Iterator
+from fnmatch import fnmatchcase
+from functools import partial
+from itertools import chain
+
+from msgspec.structs import replace
+
+from paxos_des.cluster.cluster import Cluster, assumptions_of
+from paxos_des.cluster.fault_injector import ENDS
+from paxos_des.cluster.idle_keys import NOTHING_STORED, Asked, Doubt, has_carried, has_stored
+from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
+from paxos_des.cluster.nemesis import FaultBudget
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.client import Client
+from paxos_des.scenario.faults import NEEDS_DISK, RULES, TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig
+from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.protocol.partitions import Link
+from paxos_des.scenario.protocol.topology import PRIMARY, Names
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.script_rules import possible_takers, scripted_clients
+from paxos_des.scenario.topology import life_of
+from paxos_des.sim.clock import NodeClock
+from paxos_des.sim.describe import describe_moment
+from paxos_des.sim.scripted_timers import ScriptedTimers
+
+_DAMAGES = ("corrupt", "misdirected-write")
+_CRASHES = NEEDS_DISK - {*_DAMAGES, "disk-latency", "leave"}
+_COUNTS_AS = {"partition": "cut", "flap": "cut", **dict.fromkeys(NEEDS_DISK, "crash")}
+"""Kinds of fault that end like another kind."""
+_DRAWS_TRIED = 6
+_ENDED_BEFORE = 'the run ended before (set stop_when = "horizon", or more requests)'
+_NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
+
+
+def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Iterator[Doubt]:
+    """Yield them. If a run `is_extended`, a user's own code may cause and end further faults."""
+    yield from (one for one in _doubts_about_failed(it) if one.subject.split()[0] in asked.keys)
+    has_steps = any(one.trigger for one in it.faults)  # then the order of faults is not known
+    for place, fault in asked.items("faults"):
+        subject = _subject(fault)
+        if fault.is_scripted:
+            yield from _doubts_about_script(it, fault, subject)
+        possible = dict.fromkeys(map(fault.taken_by, possible_takers(it, fault.trigger)))
+        yield from _doubts_of_all(_doubts_about_fault(it, one, subject) for one in possible)
+        if not (is_extended or it.nemesis or it.random_failures or has_steps):
+            yield from _doubts_about_order(it, place, subject)
+    yield from _ended_by_nemesis(it, asked)
+    for _, rule in asked.items("random_failures"):
+        subject = f"the rule for random failures of {rule.node}"
+        names = tuple(
+            one for one in it.node_names if life_of(it.random_failures, it.roles, one) is rule
+        )
+        yield Doubt(subject, "later rules replace it", bool(names))
+        yield Doubt(subject, "the run ended before any failure", partial(_has_failed, names))
+        yield from _doubts_about_kind(it, rule.fault, names, subject)
+    for place, _ in asked.items("clocks"):
+        yield from _doubts_about_clock(it, place)
+    if it.nemesis is not None and it.nemesis.leaves:
+        why = "the protocol needs all its nodes (add nodes, or declare nodes_needed)"
+        yield Doubt("nemesis.leaves", why, bool(spare_nodes(it)))
+        why = 'a later fault heal = "all" ends them'
+        yield Doubt("nemesis.leaves", why, not is_healed_later(it), " on the deadline")
+    if it.nemesis is not None and "nemesis" in asked.keys:
+        usual = getattr(asked.preset, "nemesis", None) or NemesisConfig()
+        yield from _doubts_about_nemesis(it, it.nemesis, usual)
+
+
+def _doubts_of_all(cases: Iterable[Iterable[Doubt]]) -> Iterator[Doubt]:
+    """Yield the doubts about a fault that several nodes may begin. Any of them refutes a doubt."""
+    alike: dict[Doubt, list[bool | Callable[[Cluster], bool]]] = {}
+    for doubt in chain.from_iterable(cases):
+        alike.setdefault(doubt._replace(is_wrong=False), []).append(doubt.is_wrong)
+    for doubt, answers in alike.items():
+        tests = [one for one in answers if callable(one)]
+        is_known = True in answers or not tests
+        yield doubt._replace(is_wrong=any(answers) if is_known else partial(_passes_any, tests))
+
+
+def _passes_any(tests: list[Callable[[Cluster], bool]], cluster: Cluster) -> bool:
+    return any(test(cluster) for test in tests)
+
+
+def _subject(fault: Fault) -> str:
+    if fault.trigger is None:
+        return f"the fault at {unparse_duration(fault.at_us)} ({fault})"
+    return f"the fault {describe_moment(fault.to_dict())} ({fault})"
+
+
+def _doubts_about_script(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
+    for trigger, about, time in (
+        (fault.trigger, subject, "at_us"),
+        (fault.until, f"until of {subject}", "ended_us"),
+    ):
+        for name in trigger.types if trigger else ():
+            # The fault itself may keep the only such message from leaving.
+            tests: list[Callable[[Cluster], bool]] = [
+                partial(_was_sent, name),
+                partial(_has_occurred, time, fault),
+            ]
+            yield Doubt(about, f"no {name} was sent", partial(_passes_any, tests))
+    if fault.trigger is not None:
+        yield Doubt(subject, "the step did not happen", partial(_has_occurred, "at_us", fault))
+    if fault.until is not None:
+        why = "the step did not happen while the fault lasted"
+        yield Doubt(f"until of {subject}", why, partial(_has_occurred, "ended_us", fault))
+    if fault.trigger is None:
+        yield Doubt(subject, _ENDED_BEFORE, partial(_has_reached, fault.at_us))
+    if fault.kind == "hold-timers":
+        why = "no such timer was due while it lasted"
+        yield Doubt(subject, why, partial(_has_held, fault))
+    elif fault.trigger is not None or fault.kind == "timeout":
+        why = "no such timer was set" if fault.kind == "timeout" else "it hit no node or link"
+        yield Doubt(subject, why, partial(_has_occurred, "has_effect", fault))
+    if fault.kind == "request" and it.max_in_flight != "all":
+        why = "the client waited for earlier answers (use another client, or raise max_in_flight)"
+        yield Doubt(subject, why, partial(_has_asked_all, scripted_clients(it, fault)))
+
+
+def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    """Yield the user's faults that would last longer without the nemesis."""
+    if it.nemesis is None:
+        return
+    until_us = it.nemesis.until_us
+    why = "the nemesis then ends all faults (to prevent that, set nemesis=none)"
+    rest = f" after {unparse_duration(until_us)}"
+    for key in sorted(asked.keys & {"failed_nodes", *it.definition.failed_keys}):
+        fails = (Fault(it.failed_at_us, "fail", (name,)) for name in it.failed_names)
+        if any(_outlasts(it, one, until_us) for one in fails):
+            yield Doubt(key, why, rest=rest)
+    for _, fault in asked.items("faults"):
+        if not (fault.trigger or fault.until) and _outlasts(it, fault, until_us):
+            yield Doubt(_subject(fault), why, rest=rest)
+
+
+def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
+    """Return whether a fault begins up to a time, and the scenario lets it go on after that."""
+    length_us = fault.length_us
+    stays = fault.kind == "leave" or "duration" in RULES[fault.kind].optional
+    stays &= fault.kind not in (*_DAMAGES, "wipe", "power-loss") and fault.when != "after-send"
+    if fault.at_us > time_us or not (fault.at_us + length_us > time_us if length_us else stays):
+        return False
+    places = set(_places_of(it, fault))
+    for other in it.faults:
+        if fault.at_us <= other.at_us <= time_us:
+            if other.kind == "heal-all":
+                return False
+            if _COUNTS_AS.get(fault.kind, fault.kind) in ENDS.get(other.kind, ()):
+                places -= set(_places_of(it, other))
+    return bool(places)
+
+
+def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
+    """Yield what `failed_at` and `failed_order` need."""
+    at_us, centre = it.failed_at_us, it.failed_centre
+    for key in ("failed_at", "failed_order"):
+        yield Doubt(key, f"no node fails (set {_failed_key(it)})", bool(it.failed_names))
+        yield Doubt(key, "the run ends before, at its horizon", at_us < it.horizon_us)
+        yield Doubt(key, _ENDED_BEFORE, partial(_has_reached, at_us))
+    groups = [names for names, count in it.failed_groups if count < len(names)]
+    yield Doubt("failed_order", "all nodes of the group fail", bool(groups))
+    if it.failed_order in ("nearest", "farthest"):
+        differs = any(
+            len({it.round_trip_us(one, name) for name in names if name != one}) > 1
+            for one in (it.leader_names if it.failed_needs_primary else (centre,))
+            for names in groups
+        )
+        why = "all nodes are equally far from the primary (set latency_matrix, or links)"
+        yield Doubt("failed_order", why, differs or _spares_primary)
+    if it.failed_needs_primary and it.failed_names:
+        why = (
+            f"no node had named a leader with believes when the nodes failed, so it measured from "
+            f"{centre} (set a later failed_at)"
+        )
+        subject = f"failed_order at {unparse_duration(at_us)}"  # a sweep may vary the time
+        yield Doubt(subject, why, _is_around_primary, " around the primary")
+
+
+def _failed_key(it: Scenario) -> str:
+    return next(iter(it.definition.failed_keys), "failed_nodes")
+
+
+def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
+    rule, places = RULES[fault.kind], _places_of(it, fault)
+    yield Doubt(subject, "the run ends before, at its horizon", fault.at_us < it.horizon_us)
+    if "amount" in rule.required:
+        yield Doubt(subject, "its amount is 0", bool(fault.amount_us))
+    if fault.kind == "clock-rate" and fault.rate_ppm == TRUE_RATE_PPM:
+        rates = {one.rate_ppm for one in it.clocks} | {one.rate_ppm for one in it.faults}
+        rates -= {None, TRUE_RATE_PPM}
+        yield Doubt(subject, "the clock has that rate already", bool(rates))
+    yield Doubt(subject, _ENDED_BEFORE, partial(_has_reached, fault.at_us))
+    if rule.aim == "node":
+        names = tuple(name for (name,) in places)
+        yield from _doubts_about_kind(it, fault.kind, names, subject)
+        yield from _doubts_about_writes(fault, names, subject)
+    elif rule.aim != "all":
+        links = [(source, target) for source, target in places]
+        yield Doubt(subject, "no message was sent there", partial(has_carried, links))
+        if fault.types:
+            why = f"no {' or '.join(fault.types)} was sent there while it lasted"
+            yield Doubt(subject, why, partial(_has_filtered, links, fault.types))
+        for name in fault.types if len(fault.types) > 1 else ():
+            yield Doubt(f"{name} in {subject}", "none was sent", partial(_was_sent, name))
+    if fault.draw:
+        others = (replace(fault, draw=draw) for draw in range(_DRAWS_TRIED))
+        cuts = {it.roles.links(one, it.leader_names[-1]) for one in (fault, *others)}
+        yield Doubt(f"draw of {subject}", "the partition has no variants", len(cuts) > 1)
+    named = (*fault.nodes, *(name for group in fault.groups for name in group))
+    if (PRIMARY in named or fault.shape == "primary-alone") and len(it.leader_names) > 1:
+        why = f"no node named a leader with believes, so it hit {it.leader_names[-1]}"
+        yield Doubt(subject, why, _has_primary, " on a primary")
+
+
+def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[Doubt]:
+    why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
+    if fault.when != "now":
+        yield Doubt(f"when of {subject}", why, is_written)
+    elif fault.kind in ("fsync-fails", "misdirected-write", "disk-latency"):
+        yield Doubt(subject, why, is_written)
+    elif fault.kind == "corrupt":
+        records = {(name, fault.records_back) for name in names}
+        yield Doubt(subject, "the disk had no such record", partial(_has_corrupted, records))
+
+
+def _places_of(it: Scenario, fault: Fault) -> list[tuple[NodeId, ...]]:
+    """Return the nodes or links that a fault may affect, whoever is the primary."""
+    aim, roles = RULES[fault.kind].aim, it.roles
+    named = (*fault.nodes, *(name for group in fault.groups for name in group))
+    leaders = it.leader_names if fault.shape or PRIMARY in named else it.leader_names[-1:]
+    found: dict[tuple[NodeId, ...], None] = {}
+    for one in leaders if aim != "all" else ():
+        found |= dict.fromkeys(
+            zip(roles.nodes(fault, one)) if aim == "node" else roles.links(fault, one)
+        )
+    return list(found)
+
+
+def _doubts_about_kind(it: Scenario, kind: str, names: Names, subject: str) -> Iterator[Doubt]:
+    """Yield what a kind of fault needs of the nodes that it hits."""
+    if kind in (*_DAMAGES, "fsync-fails", "disk-latency"):
+        yield Doubt(subject, NOTHING_STORED, partial(has_stored, names))
+        if kind == "fsync-fails":
+            why = "the Program called no fsync while it lasted"
+            yield Doubt(subject, why, partial(_has_failed_fsync, names))
+    elif kind == "wipe":
+        yield Doubt(subject, NOTHING_STORED, partial(has_stored, names), " beyond a crash")
+    elif kind == "power-loss":
+        is_hosted = any(hasattr(one, "_hosted_packages") for one in it.definition.classes)
+        rest = " beyond a crash"
+        yield Doubt(subject, "only a Program has files that are not synced", is_hosted, rest)
+        why = "no file was written, and no TCP was used"
+        yield Doubt(subject, why, partial(_has_files_or_streams, names), rest)
+    elif kind == "clock-rate":
+        why = "no node with that clock set a timer or read the time"
+        yield Doubt(subject, why, partial(_uses_rate, names))
+    elif kind == "clock-jump":
+        yield Doubt(subject, _NO_WALL_CLOCK, partial(_notices_jumps, names))
+        is_intended = partial(_reads_no_other_clock, names)
+        yield Doubt(subject, _NO_WALL_CLOCK, is_intended, " beyond moving timers")
+    elif kind != "request" and not it.total_requests and set(names) <= set(it.client_names):
+        links = [(name, other) for name in names for other in it.leader_names]
+        yield Doubt(subject, "no client sends a request", partial(has_carried, links))
+
+
+def _doubts_about_order(it: Scenario, place: int, subject: str) -> Iterator[Doubt]:
+    """Yield what a fault needs of the faults before and after it."""
+    fault = it.faults[place]
+    places = set(_places_of(it, fault))
+    earlier: list[Fault] = []
+    later: list[Fault] = []
+    for at, other in enumerate(it.faults):
+        if at != place and (not places or not places.isdisjoint(_places_of(it, other))):
+            (earlier if (other.at_us, at) < (fault.at_us, place) else later).append(other)
+    is_after_failures = it.failed_at_us <= fault.at_us
+    failed = {(name,) for names in it.possible_failed for name in names if is_after_failures}
+    if fault.kind in ENDS:
+        lasting = {
+            _COUNTS_AS.get(one.kind, one.kind)
+            for one in earlier
+            if one.duration_us is None or one.at_us + one.duration_us >= fault.at_us
+        }
+        lasting |= {"fail"} if places & failed else set()
+        why = f"it ends only {', '.join(ENDS[fault.kind])}, and there is no such fault at that time"
+        yield Doubt(subject, why, not lasting.isdisjoint(ENDS[fault.kind]))
+    elif fault.kind == "heal-all":
+        yield Doubt(subject, "no fault comes before it", bool(earlier or failed))
+    elif fault.kind in _DAMAGES and fault.duration_us is None:
+        others = (*earlier, *later)
+        restarts = any(one.kind in _CRASHES for one in others)
+        restarts |= any(one.kind in _DAMAGES and one.duration_us for one in others)
+        why = "a node reads its disk only after a crash (add a duration)"
+        yield Doubt(subject, why, restarts)
+
+
+def _doubts_about_clock(it: Scenario, place: int) -> Iterator[Doubt]:
+    rule = it.clocks[place]
+    for key, name, usual in (("offset", "offset_us", 0), ("rate", "rate_ppm", TRUE_RATE_PPM)):
+        if getattr(rule, name) in (None, usual):
+            continue
+        subject = f"the {key} of the clock of {rule.node}"
+        later = [one.node for one in it.clocks[place + 1 :] if getattr(one, name) is not None]
+        names = tuple(
+            one
+            for one in it.node_names
+            if fnmatchcase(one, rule.node) and not any(fnmatchcase(one, other) for other in later)
+        )
+        yield Doubt(subject, "later rules replace it", bool(names))
+        if key == "rate":
+            yield from _doubts_about_kind(it, "clock-rate", names, subject)
+        else:
+            yield Doubt(subject, _NO_WALL_CLOCK, partial(_reads_wall_clock, names))
+
+
+def _doubts_about_nemesis(
+    it: Scenario, nemesis: NemesisConfig, usual: NemesisConfig
+) -> Iterator[Doubt]:
+    kinds = set(nemesis.may_draw)
+    needs = {
+        "by_us": {"slow", "bandwidth", "latency", "disk-latency", "clock-jump"},
+        "drift": {"clock-rate"},
+    }
+    for name, needed in needs.items():
+        if getattr(nemesis, name) != getattr(usual, name):
+            why = f"it needs {' or '.join(sorted(needed))} in nemesis.kinds"
+            yield Doubt(f"nemesis.{name.removesuffix('_us')}", why, bool(kinds & needed))
+    if nemesis.lasts_us != usual.lasts_us:
+        is_used = bool(kinds - {"clock-jump", "reset"})
+        yield Doubt("nemesis.lasts", "no fault of nemesis.kinds has a duration", is_used)
+    for label in nemesis.without:
+        why = "nemesis.kinds does not have it"
+        yield Doubt(f"{label} in nemesis.without", why, label.split()[0] in kinds)
+    for kind in () if nemesis.may_draw == DRAWN else nemesis.may_draw:  # else: all that apply
+        if kind not in nemesis.without and (usual.may_draw == DRAWN or kind not in usual.may_draw):
+            yield from _doubts_about_listed_kind(it, nemesis, kind)
+
+
+def _doubts_about_listed_kind(
+    it: Scenario, nemesis: NemesisConfig, kind: FaultKind
+) -> Iterator[Doubt]:
+    subject, servers = f"{kind} in nemesis.kinds", it.roles.servers
+    if RULES[kind].aim != "node":
+        has_link = len(servers) > 1 or (kind != "partition" and bool(it.total_requests))
+        yield Doubt(subject, "the cluster has no such link", has_link)
+        if kind == "filter":
+            is_known = it.total_requests or it.roles.message_types(servers[0], servers[-1])
+            yield Doubt(subject, "it hits only the messages of clients", bool(is_known))
+        return
+    if kind == "clock-rate":
+        yield Doubt(subject, "nemesis.drift is 0", bool(nemesis.drift_ppm))
+    elif nemesis.bounded == "yes" and kind != "pause":  # that may stop all nodes together
+        budget = FaultBudget(assumptions_of(it, nemesis))
+        faults = (Fault(nemesis.from_us, kind, (name,), duration_us=1) for name in servers)
+        why = 'too few nodes would be left (add nodes, or set nemesis.bounded = "no")'
+        yield Doubt(subject, why, any(map(budget.allows, faults)), " on the nodes")
+    yield from _doubts_about_kind(it, kind, servers, subject)
+
+
+# What a run has shown.
+
+
+def _has_reached(at_us: int, cluster: Cluster) -> bool:
+    return cluster.env.now >= at_us
+
+
+def _has_occurred(attribute: str, fault: Fault, cluster: Cluster) -> bool:
+    """Return whether an `Occurrence` of a fault has a time, or True, in an attribute."""
+    found = () if cluster.script is None else cluster.script.occurrences.get(fault, ())
+    values = (getattr(one, attribute) for one in found)
+    return any(value is not None and value is not False for value in values)
+
+
+def _has_held(fault: Fault, cluster: Cluster) -> bool:
+    found = () if cluster.script is None else cluster.script.occurrences.get(fault, ())
+    places = (place for one in found for place in _places_of(cluster.scenario, one.fault))
+    timers = (cluster.machines[name].timers for (name,) in places)
+    return any(
+        isinstance(one, ScriptedTimers) and fault.timer_name in one.names_held for one in timers
+    )
+
+
+def _has_asked_all(names: Names, cluster: Cluster) -> bool:
+    clients = (cluster.machines[name].node for name in names)
+    return not any(isinstance(one, Client) and one.has_unsent_script for one in clients)
+
+
+def _clocks(names: Names, cluster: Cluster) -> list[NodeClock]:
+    return [clock for name in names if (clock := cluster.machines[name].clock) is not None]
+
+
+def _reads_wall_clock(names: Names, cluster: Cluster) -> bool:
+    return any(clock.is_read for clock in _clocks(names, cluster))
+
+
+def _notices_jumps(names: Names, cluster: Cluster) -> bool:
+    return any(clock.is_read or clock.has_timers for clock in _clocks(names, cluster))
+
+
+def _reads_no_other_clock(names: Names, cluster: Cluster) -> bool:
+    clocks = _clocks(names, cluster)
+    is_unread = bool(clocks) and not any(clock.steady.is_read for clock in clocks)
+    return is_unread or _reads_wall_clock(names, cluster)
+
+
+def _uses_rate(names: Names, cluster: Cluster) -> bool:
+    clocks = (one for clock in _clocks(names, cluster) for one in (clock, clock.steady))
+    return any(clock.is_read or clock.has_timers for clock in clocks)
+
+
+def _has_failed_fsync(names: Names, cluster: Cluster) -> bool:
+    machines = [cluster.machines[name] for name in names]
+    disks = [one.disk for one in machines if hasattr(one.node, "_hosted_packages")]
+    return not disks or any(one.disk is not None and one.disk.has_failed for one in machines)
+
+
+def _has_files_or_streams(names: Names, cluster: Cluster) -> bool:
+    nodes = (cluster.machines[name].node for name in names)
+    logs = (one.storage.get("files", ()) for one in nodes if hasattr(one, "_hosted_packages"))
+    return any(logs) or bool(cluster.roster.tcp_senders)
+
+
+def _has_filtered(links: list[Link], types: tuple[str, ...], cluster: Cluster) -> bool:
+    return any(not cluster.network.link(*link).filtered.isdisjoint(types) for link in links)
+
+
+def _was_sent(name: str, cluster: Cluster) -> bool:
+    return any(kind.__name__ == name for kind in cluster.network.sent_by_type)
+
+
+def _has_primary(cluster: Cluster) -> bool:
+    return cluster.fault_injector is not None and cluster.fault_injector.has_primary
+
+
+def _spares_primary(cluster: Cluster) -> bool:
+    return cluster.scenario._failed_by_index != set(cluster.failed.names)
+
+
+def _is_around_primary(cluster: Cluster) -> bool:
+    return cluster.failed.first_primary == cluster.failed.centre
+
+
+def _has_corrupted(records: set[tuple[NodeId, int]], cluster: Cluster) -> bool:
+    injector = cluster.fault_injector
+    return injector is not None and not injector.corrupted.isdisjoint(records)
+
+
+def _has_failed(names: Names, cluster: Cluster) -> bool:
+    failures = cluster.random_failures
+    return failures is not None and not failures.failed.isdisjoint(names)

@@ -1,0 +1,333 @@
+"""Which keys that a user has set may have no effect. `idle_faults` does the same for faults."""
+
+from collections.abc import Callable, Iterable, Iterator
+from fnmatch import fnmatchcase
+from functools import cache, partial
+from itertools import permutations
+from typing import Any, NamedTuple
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.errors import short_repr
+from paxos_des.names import NodeId
+from paxos_des.node.params import UNREAD_PARAMS
+from paxos_des.node.runtime.messages import Request
+from paxos_des.node.runtime.own_methods import eventually_of, uses_name
+from paxos_des.scenario.faults import NEEDS_DISK
+from paxos_des.scenario.protocol.definition import KeyNeed
+from paxos_des.scenario.protocol.nodes_needed import declaration_of, declared_count
+from paxos_des.scenario.protocol.partitions import Link
+from paxos_des.scenario.rules import LinkRule
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_code import homes_of
+
+_OF_CLIENTS = (
+    "state_machine", "operations", "key_count", "max_in_flight", "arrivals",
+    "arrival_rate", "think_min", "think_max", "interarrival_min", "interarrival_max",
+    "first_contact", "client_retries", "request_timeout", "request_timeout_max", "retry_jitter",
+)  # fmt: skip
+_OF_MESSAGES = (
+    "delay", "latency_matrix", "drop", "duplicate", "transport", "receive_cost", "send_cost",
+    "bandwidth",
+)  # fmt: skip
+_OF_LINKS = ("delay", "drop", "duplicate", "bandwidth")
+UNDECIDED = (
+    "the run ended before the deadline (set a horizon of liveness_deadline after the last fault "
+    "and the last answer), or too few nodes ran and reached each other"
+)
+NOTHING_STORED = "nothing was written to storage"
+
+
+class Doubt(NamedTuple):
+    """Why a setting may have no effect. `is_wrong` is a function of a cluster whose run is over,
+    unless the scenario alone tells.
+    """
+
+    subject: str
+    why: str
+    is_wrong: bool | Callable[[Cluster], bool] = False
+    rest: str = ""  # the effect that it has all the same, such as " beyond a crash"
+
+    def __str__(self) -> str:
+        return f"{self.subject} has no effect{self.rest}: {self.why}"
+
+
+class Asked:
+    """The keys that a user has set, to other values than those of the preset and the defaults."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._scenario, self.preset = scenario, _preset_named(scenario.name)
+        self.keys = {
+            name.removesuffix("_us")
+            for name, field in scenario.fields.items()
+            if name.removesuffix("_us") in scenario.given_keys
+            and getattr(scenario, name) not in (field.default, getattr(self.preset, name, None))
+        }
+
+    def items(self, key: str) -> Iterator[tuple[int, Any]]:
+        """Yield those items of a list that the user has added, each with its place."""
+        for place, one in enumerate(getattr(self._scenario, key) if key in self.keys else ()):
+            if one not in getattr(self.preset, key, ()):
+                yield place, one
+
+
+@cache
+def _preset_named(name: str) -> Scenario | None:
+    return Scenario.named(name) if name in Scenario.names() else None
+
+
+def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    rules = [*_general_rules(it), *_rules_of_network(it, asked), *it.definition.key_needs(it)]
+    for keys, why, is_wrong in rules:
+        yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
+    if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
+        yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
+    yield from _doubts_about_files(it, asked)
+    yield from _doubts_about_nodes_needed(it)
+    yield from _doubts_about_splits_sends(it)
+    yield from _doubts_about_threads(it, asked)
+    why = "no two tasks or sockets of asyncio were ready together"
+    yield from _doubts_about_switch(it, "shuffles_tasks", why, _has_shuffled)
+    why = "no node sent to a port of localhost that another had bound"
+    yield from _doubts_about_switch(it, "shares_localhost", why, _has_shared_localhost)
+    for kind in it.definition.classes:
+        if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
+            yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
+    yield from _doubts_about_eventually(it) if it.definition.eventually else ()
+    if not it.definition.kinds and it.definition.conversion in ("added", "needed"):
+        why = "a function makes the node (give the protocol its class instead)"
+        yield Doubt("eventually of a role", why, _knows_eventually)
+    for key in asked.keys & {"fsync"}:  # clients store their requests
+        rest = " on the nodes" if it.total_requests else ""
+        yield Doubt(key, NOTHING_STORED, partial(has_stored, it.roles.servers), rest)
+    for name in it.params if "params" in asked.keys else ():
+        yield Doubt(
+            f"params.{name}", f"no node read self.params[{name!r}]", partial(_is_read, name)
+        )
+    for place, rule in asked.items("links"):
+        yield from _doubts_about_link_rule(it, place, rule)
+
+
+def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
+    sizes = {kind: len(it.groups[group]) for group, kind in it.definition.kinds.items()}
+    for kind in it.definition.classes:
+        subject = f"{kind.__name__}.nodes_needed"
+        if declaration_of(kind) is not None and kind not in sizes:
+            yield Doubt(subject, "the quorums of Paxos decide", rest=" on faults")
+        elif declaration_of(kind) is not None and declared_count(kind, sizes[kind]) is None:
+            why = f"it is neither 'all' nor a number up to {sizes[kind]}, so a majority is needed"
+            yield Doubt(subject, why, rest=" on faults")
+
+
+def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
+    for kind in (one for one in it.definition.classes if hasattr(one, "_hosted_packages")):
+        subject, value = f"{kind.__name__}.splits_sends", getattr(kind, "splits_sends", None)
+        if type(value) is bool:
+            why = "it sent no data to another node over TCP"
+            yield Doubt(subject, why, partial(_has_used_tcp, kind))
+        elif value is not None and not hasattr(value, "__get__"):  # a method is the adapter's own
+            yield Doubt(subject, f"it needs True, False or None, not {short_repr(value)}")
+
+
+def _doubts_about_switch(
+    it: Scenario, name: str, why: str, has_effect: Callable[[type, Cluster], bool]
+) -> Iterator[Doubt]:
+    """Doubt an attribute of a `Program` that is True or False."""
+    for kind in (one for one in it.definition.classes if hasattr(one, "_hosted_packages")):
+        subject, value = f"{kind.__name__}.{name}", getattr(kind, name, False)
+        if value is True:
+            yield Doubt(subject, why, partial(has_effect, kind))
+        elif value is not False and not hasattr(value, "__get__"):
+            yield Doubt(subject, f"it needs True or False, not {short_repr(value)}")
+
+
+def _doubts_about_threads(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    programs: list[Any] = [one for one in it.definition.classes if hasattr(one, "_has_threads")]
+    needs, unused = (
+        "it needs a Program with threads = True",
+        "packages has no function that could stall",
+    )
+    if "stall_max" in asked.keys:
+        has_threads = any(one._has_threads() for one in programs)
+        yield Doubt("stall_max", f"{needs}, or with an executor", has_threads or _may_stall)
+        yield Doubt("stall_max", unused, not (has_threads and it.stall_max_us) or _may_stall)
+    for kind in programs:
+        value = getattr(kind, "threads", False)
+        if isinstance(value, int | str) and not isinstance(value, bool):
+            yield Doubt(f"{kind.__name__}.threads", f"it needs True, not {short_repr(value)}")
+        owns = (vars(one).get("stall_max") for one in kind.__mro__)
+        if any(isinstance(one, int | float) for one in owns):
+            yield Doubt(f"{kind.__name__}.stall_max", needs, kind._has_threads())
+
+
+def _doubts_about_files(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    if "disk_faults" in asked.keys and it.disk_faults.lost_names:
+        why = "it needs a Program, and the fault power-loss"
+        yield Doubt("disk_faults.lost_names", why, it.may_lose_power_of_files)
+
+
+def _doubts_about_eventually(it: Scenario) -> Iterator[Doubt]:
+    nemesis, servers = it.nemesis, it.roles.servers
+    if it.liveness_deadline_us is None:
+        yield Doubt("eventually", "it is not checked without liveness_deadline")
+        return
+    if nemesis is not None and nemesis.bounded != "yes":
+        why = 'it is not checked without nemesis.bounded = "yes"'
+        yield Doubt("eventually", why, nemesis.bounded != "no" and _is_bounded)
+    yield Doubt("eventually", UNDECIDED, _has_judged)
+    if nemesis is not None and nemesis.leaves is not None and len(servers) > 1:
+        why = "nemesis.leaves harms all others (to compare nodes, raise nodes_needed)"
+        is_alone = all(it.definition.is_core(it, (name,)) for name in servers)
+        yield Doubt("eventually", why, not is_alone, " beyond a single node")
+
+
+def _general_rules(it: Scenario) -> list[KeyNeed]:
+    kinds = {fault.kind for fault in it.faults} | {rule.fault for rule in it.random_failures}
+    kinds |= set(() if it.nemesis is None else it.nemesis.may_inject)
+    may_crash = not kinds.isdisjoint(NEEDS_DISK - {"disk-latency"}) or not it.disk_faults.torn
+    asks = bool(it.total_requests) or "request" in kinds or _has_asked
+    is_own, servers = bool(it.definition.kinds), it.roles.servers
+    has_model = any(one.model for one in it.definition.classes)
+    return [
+        (_OF_CLIENTS, "no client sends a request", asks),
+        (("clients",), "no client sends a request", not it.clients or asks),
+        (("liveness_deadline",), "no client sends a request",
+         not is_own or bool(it.definition.eventually) or asks),
+        (("interarrival_min", "interarrival_max"), 'it needs arrivals = "open"',
+         it.arrivals == "open"),
+        (("request_timeout_max",), 'it needs client_retries = "on"', it.client_retries == "on"),
+        (("request_timeout_max",), "it is not above request_timeout",
+         it.request_timeout_max_us > it.request_timeout_us),
+        (("first_contact",), "clients can ask only one node", len(it.names_asked) != 1),
+        (("first_contact",), "clients of this protocol spread their requests anyway",
+         it.first_contact != "spread" or not it.definition.client_habits.asks_any),
+        (("pump_wait", "pump_skip"), 'it needs pump = "adversarial"', it.pump == "adversarial"),
+        (("grace_period",), 'stop_when is "horizon"', it.stop_when != "horizon"),
+        (("stop_when",), "no node called learned",
+         it.stop_when != "learned" or not is_own or _has_learned),
+        (("handler_cpu_limit", "event_limit", "default_random"),
+         "it needs a protocol of your own", bool(homes_of(it.protocol))),
+        (("default_random",), "no node used self.random", _has_drawn),
+        (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),
+        (("state_machine",), "the protocol has its own model and operations",
+         not (has_model and it.definition.operations) or bool(it.operations.weights)),
+        (("disks",), f"{NOTHING_STORED}, and no node crashes",
+         partial(_uses_disks, servers)),
+        (("disk_faults",), NOTHING_STORED, partial(has_stored, servers)),
+        (("disk_faults",), "no node crashes", may_crash or _has_crashed),
+    ]  # fmt: skip
+
+
+def _rules_of_network(it: Scenario, asked: Asked) -> Iterator[KeyNeed]:
+    is_ordered = it.transport == "ordered"
+    yield ("delay",), "latency_matrix replaces it", it.latency_matrix is None
+    yield ("intra_region_delay",), "it needs latency_matrix", it.latency_matrix is not None
+    if it.latency_matrix is not None and "intra_region_delay" in asked.keys:
+        is_near = any(it._regions[one] == it._regions[other] for one, other in it.roles.pairs())
+        yield ("intra_region_delay",), "no link is within a region", is_near
+    yield ("duplicate",), "ordered links duplicate nothing", not is_ordered
+    yield ("transport_retry",), 'it needs transport = "ordered"', is_ordered
+    has_faults = it.faults or it.nemesis or it.random_failures
+    may_lose = it.drop or any(rule.drop for rule in it.links) or has_faults
+    yield ("transport_retry",), "no link loses messages", bool(may_lose)
+    for key in asked.keys.intersection(_OF_LINKS) if it.links else ():
+        is_left = any(_last_rule(it, key, link) is None for link in _links_of(it))
+        yield (key,), "links replaces it on every link", is_left
+    yield _OF_MESSAGES, "no message was sent", _has_sent
+
+
+def _doubts_about_link_rule(it: Scenario, place: int, rule: LinkRule) -> Iterator[Doubt]:
+    subject = f"the rule for links from {rule.source} to {rule.target}"
+    links = [link for link in _links_of(it) if _matches(rule, link)]
+    yield Doubt(subject, "the cluster has no such link", bool(links))
+    for key in _OF_LINKS if links else ():
+        if getattr(rule, key) is not None:
+            is_last = any(_last_rule(it, key, link) == place for link in links)
+            yield Doubt(f"{key} in {subject}", "later rules replace it", is_last)
+    if rule.duplicate and links:
+        why = "ordered links duplicate nothing"
+        yield Doubt(f"duplicate in {subject}", why, it.transport != "ordered")
+    yield Doubt(subject, "no message was sent there", partial(has_carried, links))
+
+
+def _links_of(it: Scenario) -> Iterator[Link]:
+    return (link for link in permutations(it.node_names, 2) if it.roles.has_link(*link))
+
+
+def _matches(rule: LinkRule, link: Link) -> bool:
+    return fnmatchcase(link[0], rule.source) and fnmatchcase(link[1], rule.target)
+
+
+def _last_rule(it: Scenario, key: str, link: Link) -> int | None:
+    """Return the place of the rule from which a link gets the value of a key."""
+    rules = reversed([*enumerate(it.links)])
+    found = (at for at, one in rules if getattr(one, key) is not None and _matches(one, link))
+    return next(found, None)
+
+
+# What a run has shown.
+
+
+def has_carried(links: Iterable[Link], cluster: Cluster) -> bool:
+    return any(cluster.network.link(*link).has_carried for link in links)
+
+
+def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> bool:
+    storages = (cluster.machines[name].stable_storage for name in names)
+    return any(one is not None and one.used_us >= since_us for one in storages)
+
+
+def _has_used_tcp(kind: type, cluster: Cluster) -> bool:
+    return kind in cluster.roster.tcp_senders
+
+
+def _has_shuffled(kind: type, cluster: Cluster) -> bool:
+    return kind in cluster.roster.shuffled
+
+
+def _has_shared_localhost(_: type, cluster: Cluster) -> bool:
+    return cluster.roster.has_shared_localhost
+
+
+def _may_stall(cluster: Cluster) -> bool:
+    return cluster.roster.may_stall
+
+
+def _is_bounded(cluster: Cluster) -> bool:
+    return cluster.nemesis is None or cluster.nemesis.bounded
+
+
+def _has_judged(cluster: Cluster) -> bool:
+    return cluster.eventually is None or cluster.eventually.has_judged
+
+
+def _knows_eventually(cluster: Cluster) -> bool:
+    known = set(cluster.scenario.definition.eventually)
+    return all(known.issuperset(eventually_of(type(one.node))) for one in cluster.machines.values())
+
+
+def _has_sent(cluster: Cluster) -> bool:
+    return any(cluster.network.sent_by_type.values())
+
+
+def _has_asked(cluster: Cluster) -> bool:
+    return Request in cluster.network.sent_by_type
+
+
+def _has_learned(cluster: Cluster) -> bool:
+    return any(cluster.roster.learned.values())
+
+
+def _has_drawn(cluster: Cluster) -> bool:
+    return any(machine.has_drawn for machine in cluster.machines.values())
+
+
+def _has_crashed(cluster: Cluster) -> bool:
+    return any(machine._lives or not machine.is_up for machine in cluster.machines.values())
+
+
+def _uses_disks(names: Iterable[NodeId], cluster: Cluster) -> bool:
+    return has_stored(names, cluster) or _has_crashed(cluster)
+
+
+def _is_read(name: str, _: Cluster) -> bool:
+    return name not in UNREAD_PARAMS.get(())

@@ -1,0 +1,486 @@
+"""Says what the overrides of a schedule, and the faults of a scenario, do in a run.
+
+`describe` knows only what an override asks for. The run decides the rest: who the primary is, when
+a crash that waits for a write happens, and whether a fault or a timer lasts as long as it should.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+import msgspec
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.fault_injector import FaultInjector
+from paxos_des.cluster.fault_steps import FaultSteps
+from paxos_des.cluster.readable import Readable
+from paxos_des.cluster.script import Occurrence
+from paxos_des.errors import raise_if_from_outside
+from paxos_des.names import NodeId
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.sim.choices import Choice, ChoiceKey, canonical_json
+from paxos_des.sim.describe import (
+    describe,
+    describe_fault,
+    describe_injection,
+    describe_moment,
+    describe_sent,
+    describe_timer,
+    format_duration,
+)
+from paxos_des.sim.events import (
+    CONTINUES,
+    STOPS,
+    DropEvent,
+    EmitEvent,
+    NemesisEvent,
+    PrimaryEvent,
+    RecoverEvent,
+    SendEvent,
+    TimerEvent,
+    TraceEvent,
+)
+from paxos_des.sim.link_words import describe_links, join_names
+from paxos_des.sim.storage import RESTART_US, LostWrite
+from paxos_des.sim.trace import observe_all_data
+
+_LINKS_MAX = 200
+"""Characters in which a sentence lists the links of a partition."""
+_STATE_AFTER = {
+    "crash": "down", "wipe": "down", "power-loss": "down", "fsync-fails": "down",
+    "pause": "paused", "fail": "failed",
+}  # fmt: skip
+_ENDED_BY = {"restart": "down", "resume": "paused", "heal": "failed"}
+_ENDING = {state: event for event, state in _ENDED_BY.items()}
+_INSTANT = ("reset", "clock-jump", "request", "heal-all", "heal-link", "release", *_ENDED_BY)
+_END_OF_LINK = {"cut": "heal", "partition": "heal", "hold": "release"}
+_ADDED_BY = {"fsync": "disk-latency", "cost": "slow"}
+
+
+class Words(NamedTuple):
+    """A sentence for each override of a run, and for each fault of its scenario."""
+
+    overrides: tuple[str, ...]
+    faults: tuple[str, ...]
+
+
+Observe = Callable[[Cluster, object], object]
+
+
+def narrate(
+    scenario: Scenario, overrides: tuple[Choice, ...], repeat: Callable[[Observe], object] | None
+) -> Words:
+    """Return the words for a run. `repeat` simulates it, and returns false or raises an exception
+    if it was another run. Then, and without `repeat`, the words follow from the scenario alone.
+    """
+    has_faults = scenario.faults or scenario.failed_at_us or scenario.failed_order != "index"
+    if repeat is not None and (overrides or has_faults):
+        narrator = Narrator(scenario)
+        try:
+            if repeat(lambda cluster, _: narrator.watch(cluster)):
+                return narrator.words(overrides)
+        except Exception as error:  # noqa: BLE001 - words must not keep a failure from being saved
+            raise_if_from_outside(error)
+    return Narrator(scenario).words(overrides)
+
+
+class _Applied(NamedTuple):
+    """A fault as it began."""
+
+    fault: Fault
+    at_us: int
+    next_event: int  # its index
+    primary: NodeId
+    is_leading: bool  # that node takes itself for the primary
+    places: list[tuple[NodeId, ...]]
+
+    @property
+    def due_us(self) -> int | None:
+        """When it is to end."""
+        fault, duration_us = self.fault, self.fault.duration_us
+        if fault.count:
+            duration_us = (fault.count - 1) * fault.interval_us + fault.interval_us // 2
+        elif fault.kind in ("wipe", "power-loss"):
+            duration_us = duration_us or RESTART_US
+        return None if duration_us is None else self.at_us + duration_us
+
+
+class Narrator:
+    """Watches a run, and then describes its overrides and faults. If it has watched none, it says
+    what follows from the scenario.
+    """
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._scenario = scenario
+        self._cluster: Cluster | None = None
+        self._applied: dict[tuple[Fault, int], _Applied] = {}
+        self._occurrences: Mapping[Fault, list[Occurrence]] = {}
+        self._faults: defaultdict[NodeId, list[TraceEvent]] = defaultdict(list)
+        self._healed: list[NemesisEvent] = []
+        self._leading: set[NodeId] = set()
+        self._amounts: dict[tuple[NodeId, str], Any] = {}  # of the last fault of a kind at a node
+        self._added_us: dict[ChoiceKey, int] = {}  # by such a fault
+        self._sending: list[ChoiceKey] = []  # overrides of the message that is being sent
+        self._sent: dict[ChoiceKey, SendEvent] = {}
+        self._ended: set[tuple[int, NodeId]] = set()  # messages that were lost with a connection
+        self._set_us: dict[ChoiceKey, int] = {}
+        self._lost: list[EmitEvent] = []
+        self._timed: set[NodeId] = set()
+        self._fired: set[tuple[NodeId, str, int]] = set()
+        self._steps: FaultSteps | None = None
+        self._readable: Readable | None = None
+        self._file_changes: dict[ChoiceKey, str | None] = {}  # with which an fsync begins
+
+    def watch(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        trace, injector, earlier = cluster.trace, cluster.fault_injector, cluster.choices.on_used
+
+        def on_used(key: ChoiceKey) -> None:
+            earlier(key)
+            self._on_used(key, cluster.env.now)
+
+        cluster.choices.on_used = on_used
+        if cluster.script is not None:
+            self._occurrences = cluster.script.occurrences
+        if injector is not None:
+            injector.on_apply = lambda fault: self._on_apply(fault, injector, trace.events)
+        if cluster.choices.injected_faults:
+            self._steps = FaultSteps(cluster)
+        if cluster.protocol.has_programs:
+            self._readable = Readable(cluster)
+        for kind in (*STOPS, *CONTINUES, RecoverEvent, NemesisEvent):
+            trace.observe(kind, self._on_fault)
+        trace.observe(PrimaryEvent, self._on_primary)
+        trace.observe(TimerEvent, self._on_timer)
+        trace.observe(DropEvent, self._on_drop)
+        trace.observe(LostWrite, self._lost.append)
+        observe_all_data(trace.observers, self._on_send)
+
+    def words(self, overrides: tuple[Choice, ...]) -> Words:
+        faults = map(self._of_scenario, self._scenario.faults)
+        return Words(tuple(map(self.describe, overrides)), (*faults, *self._failed_nodes()))
+
+    def _of_scenario(self, fault: Fault) -> str:
+        table, cluster = fault.to_dict(), self._cluster
+        if cluster is None or cluster.script is None or not fault.is_scripted:
+            return "{}, {}{}".format(describe_moment(table), *self._fault(fault, fault.at_us))
+        found = self._occurrences.get(fault, [])
+        if len(found) != 1:
+            result = "this step does not happen" if fault.trigger else "the run ends before that"
+            if found:
+                first = f"first at {format_duration(found[0].at_us)} by {found[0].node}"
+                result = f"this happens {len(found):,} times, {first}"
+            return f"{describe_moment(table)}, {fault}; {result}"
+        (it,) = found
+        moment, now = describe_moment(table, it.node), it.fault
+        moment += f" (at {format_duration(it.at_us)})" if fault.trigger else ""
+        if not it.has_effect:
+            why = "no such timer is set" if fault.kind == "timeout" else "this has no effect"
+            return f"{moment}, {now}; {why}"
+        if it.ended_us is not None:
+            return f"{moment}, {now} (at {format_duration(it.ended_us)})"
+        if fault.kind in ("timeout", "request"):
+            return f"{moment}, {now}"
+        action, result = self._fault(now, it.at_us)
+        is_open = fault.until is not None and fault.duration_us is None and not result
+        return f"{moment}, {action}{'; this step does not happen' if is_open else result}"
+
+    def _failed_nodes(self) -> Iterator[str]:
+        """Yield what `failed_at` and `failed_order` do."""
+        scenario, cluster = self._scenario, self._cluster
+        at_us, names = scenario.failed_at_us, scenario.failed_names
+        if not names or not (at_us or scenario.failed_order != "index"):
+            return
+        if cluster is not None or len(scenario.possible_failed) == 1:
+            who = join_names(list(names if cluster is None else cluster.failed.names))
+        elif scenario.failed_order == "random":
+            who = pluralize(len(names), "random node")
+        else:
+            who = f"the {pluralize(len(names), 'node')} {scenario.failed_order} from the primary"
+        is_late = cluster is not None and cluster.env.now < at_us
+        result = "; the run ends before that" if is_late else ""
+        yield f"at {format_duration(at_us)}, fail {who}{result}"
+
+    def describe(self, override: Choice) -> str:
+        key, sentence = override.key, self._describe(override)
+        if change := self._file_changes.get(key):
+            sentence = re.sub(r"(fsync of )?files\[\d+\]", lambda _: f"change ({change})", sentence)
+        if self._readable is None:
+            return sentence
+        return self._readable.reword(sentence, key, self._sent.get(key))
+
+    def _describe(self, override: Choice) -> str:
+        key, answer = override.key, override.answer
+        if key.kind in ("nemesis", "fault"):
+            return self._injection(override)
+        if len(key.place) > 1:
+            return self._message(override)
+        if key in self._set_us and isinstance(answer, int) and not self._scenario.has_clocks:
+            due = key.place[0], _name_of(msgspec.json.decode(key.what)), self._set_us[key] + answer
+            if due not in self._fired:
+                timer = describe_timer(key)
+                return f"set {timer} to {format_duration(answer)}; it does not fire at that time"
+        added_us = self._added_us.get(key)
+        added = f"; a fault adds {format_duration(added_us)}" if added_us else ""
+        return describe(override) + added
+
+    def time_of(self, override: Choice, fault: Fault) -> int:
+        """Return when the fault of an override begins: never before its step of the nemesis."""
+        model, step = self._scenario.nemesis, msgspec.json.decode(override.key.what).get("step")
+        if model is not None and self._is_left(override.key):
+            return model.until_us
+        if override.key.kind != "nemesis" or model is None or not isinstance(step, int):
+            return fault.at_us
+        return max(fault.at_us, model.from_us + step * model.every_us)
+
+    def _is_left(self, key: ChoiceKey) -> bool:
+        """Return whether a choice is about a fault that the nemesis leaves."""
+        model = self._scenario.nemesis
+        return model is not None and bool(model.leaves) and key.what.startswith('{"leave"')
+
+    # What the run does.
+
+    def _on_used(self, key: ChoiceKey, now_us: int) -> None:
+        if self._readable is not None and key.what.startswith('{"append"'):
+            place = msgspec.json.decode(key.what)["append"].get("key")
+            self._file_changes[key] = self._readable.change_at(key.place[0], place)
+        if len(key.place) > 1:
+            self._sending.append(key)
+        elif key.kind == "timer":
+            self._set_us[key] = now_us
+            self._timed.add(key.place[0])
+        elif key.kind in _ADDED_BY and '"send"' not in key.what:
+            self._added_us[key] = self._amounts.get((key.place[0], _ADDED_BY[key.kind]), 0)
+
+    def _on_send(self, entry: object) -> None:
+        if self._sending and type(entry) is SendEvent:
+            self._sent |= dict.fromkeys(self._sending, entry)
+            self._sending.clear()
+
+    def _on_drop(self, entry: DropEvent) -> None:
+        if entry.reason in ("reset", "down") and self._scenario.transport == "ordered":
+            self._ended.add((entry.message_id, entry.node))
+
+    def _on_timer(self, entry: TimerEvent) -> None:
+        if entry.node in self._timed:
+            self._fired.add((entry.node, _name_of(entry.timer), entry.time_us))
+
+    def _on_primary(self, entry: PrimaryEvent) -> None:
+        (self._leading.add if entry.primary == entry.node else self._leading.discard)(entry.node)
+
+    def _on_fault(self, entry: TraceEvent) -> None:
+        self._faults[entry.node].append(entry)
+        if entry.event == "crash":
+            self._leading.discard(entry.node)
+        elif isinstance(entry, NemesisEvent):
+            self._amounts[entry.node, entry.action] = entry.detail
+            if entry.action == "healed":
+                self._healed.append(entry)
+            elif self._steps and entry.peer and entry.action in _END_OF_LINK.values():
+                self._steps.on_heal((entry.node, entry.peer))
+
+    def _on_apply(self, fault: Fault, injector: FaultInjector, index: int) -> None:
+        now_us, primary = injector.env.now, injector.primary
+        places = [] if fault.kind == "heal-all" else injector.places(fault)
+        applied = _Applied(fault, now_us, index, primary, primary in self._leading, places)
+        self._applied.setdefault((fault, now_us), applied)
+        if self._steps is not None:
+            self._steps.on_apply(fault, places)
+
+    # Messages.
+
+    def _message(self, override: Choice) -> str:
+        key, answer = override.key, override.answer
+        sent, is_ordered = self._sent.get(key), self._scenario.transport == "ordered"
+        is_ended = sent is not None and (sent.index, key.place[1]) in self._ended
+        ended = "; it is lost with its connection" if is_ended else ""
+        if is_ordered and key.kind == "drop" and answer:
+            retry = format_duration(self._scenario.transport_retry_us)
+            resent = "due to be resent" if is_ended else "resent"
+            return f"let {describe_sent(key)} be lost once, and {resent} {retry} later{ended}"
+        if is_ordered and key.kind in ("duplicate", "duplicate-delay"):
+            return f"leave {describe_sent(key)} as it is: ordered links duplicate nothing"
+        if key.kind != "delay" or sent is None or is_ended:
+            return describe(override) + ended
+        took_us = sent.delays_us[sent.to.index(key.place[1])]
+        if took_us is None:
+            return f"{describe(override)}, after a fault has held it up"
+        later = "" if took_us == answer else f"; it arrives only after {format_duration(took_us)}"
+        return describe(override) + later
+
+    # Faults.
+
+    def _injection(self, override: Choice) -> str:
+        if not str(override.answer).startswith("{"):
+            return describe(override)
+        fault = Fault.from_text(str(override.answer), "schedule")
+        at_us, model = self.time_of(override, fault), self._scenario.nemesis
+        action, result = self._fault(fault, at_us)
+        is_at_work = model is not None and (at_us < model.until_us or self._is_left(override.key))
+        if override.key.kind == "nemesis" and not is_at_work:
+            result = "; this does not happen, because no nemesis is at work then"
+        if self._steps is not None and override.key.kind == "fault":
+            action += self._steps.clauses.get((fault, at_us), "")
+        return describe_injection(override.key, format_duration(at_us), action) + result
+
+    def _fault(self, fault: Fault, at_us: int) -> tuple[str, str]:
+        """Return what a fault is to do, and a further clause if the result is another one."""
+        table, applied = fault.to_dict(), self._applied.get((fault, at_us))
+        if self._cluster is None:
+            return describe_fault(table), ""
+        if applied is None:
+            injector = self._cluster.fault_injector
+            primary = "the primary" if self._leading or injector is None else injector.primary
+            return describe_action(table, primary), "; the run ends before that"
+        end_us = self._cluster.env.now
+        is_stop = fault.kind in _STATE_AFTER
+        result = self._stops(applied, end_us) if is_stop else self._other_result(applied)
+        if result and fault.when != "after-send":
+            table.pop("duration", None)
+        primary = f"the primary {applied.primary}" if applied.is_leading else applied.primary
+        result += "".join(self._lost_writes(applied))
+        return describe_action(table, primary, tuple(applied.places)), result
+
+    def _lost_writes(self, applied: _Applied) -> Iterator[str]:
+        """Yield which writes the first crash of a fault loses after a message has left."""
+        fault = applied.fault
+        waits = fault.when != "now" or fault.kind == "fsync-fails"
+        for entry in self._lost if _STATE_AFTER.get(fault.kind) == "down" else ():
+            latest_us = (applied.due_us or entry.time_us) if waits else applied.at_us
+            span = next(self._spans(entry.node, "down", applied.next_event), (-1, None))
+            is_own = (entry.node,) in applied.places and entry.index >= applied.next_event
+            if is_own and applied.at_us <= span[0] == entry.time_us <= latest_us:
+                lost = entry.what
+                yield (
+                    f"; {entry.node} loses its write of {join_names(lost.items)}, which its "
+                    f"{lost.sent} to {join_names(lost.to)} did not wait for"
+                )
+
+    def _stops(self, applied: _Applied, end_us: int) -> str:
+        """Return when nodes were down, paused or failed; empty if it was as the fault says."""
+        fault, due_us = applied.fault, applied.due_us
+        state, waits = _STATE_AFTER[fault.kind], fault.when != "now" or fault.kind == "fsync-fails"
+        latest_us = applied.at_us if not waits else end_us if due_us is None else due_us
+        spans: dict[tuple[int, int | None] | None, list[NodeId]] = {}
+        for (node,) in applied.places:
+            span = next(self._spans(node, state, applied.next_event), None)
+            spans.setdefault(span if span and span[0] <= latest_us else None, []).append(node)
+        expected_us = {due_us, None} if due_us is None or due_us >= end_us else {due_us}
+        if not waits and all(span and span[1] in expected_us for span in spans):
+            return ""
+        clauses = []
+        for span, nodes in spans.items():
+            who = "it" if len(applied.places) == 1 else join_names(nodes)
+            if span is None and waits:
+                until = format_duration(min(latest_us, end_us))
+                clauses.append(f"; there is no such crash of {join_names(nodes)} up to {until}")
+            elif span is None:
+                clauses.append(f"; this has no effect on {join_names(nodes)}")
+            elif span[0] == span[1]:
+                ending, time = _ENDING[state], self._end_in_words(span[0])
+                ending += "s" if len(nodes) == 1 else ""
+                if waits:
+                    crash = "crashes" if len(nodes) == 1 else "crash"
+                    clauses.append(f"; {who} {crash} and at once {ending} at {time}")
+                else:
+                    clauses.append(f"; {who} {ending} at once{self._why_it_ends(span[0])}")
+            else:
+                is_long = (end_us if span[1] is None else span[1]) - span[0] > RESTART_US
+                is_joined = all(self._is_crashed_by_other(one, applied, *span) for one in nodes)
+                if is_long and fault.when == "after-send":  # which is said to restart it at once
+                    who = f"but {'together with another fault, ' if is_joined else ''}{who}"
+                elif is_joined and fault.kind == "fsync-fails":  # a `Program` may have gone on
+                    who = f"together with another fault, {who}"
+                end = "on" if span[1] is None else f"to {self._end_in_words(span[1])}"
+                verb = "is" if len(nodes) == 1 else "are"
+                clauses.append(f"; {who} {verb} {state} from {format_duration(span[0])} {end}")
+        return "".join(clauses)
+
+    def _is_crashed_by_other(
+        self, node: NodeId, applied: _Applied, start_us: int, end_us: int | None
+    ) -> bool:
+        return any(
+            one is not applied
+            and _STATE_AFTER.get(one.fault.kind) == "down"
+            and (node,) in one.places
+            and (end_us is None or one.at_us <= end_us)
+            and (one.due_us is None or one.due_us >= start_us)
+            for one in self._applied.values()
+        )
+
+    def _spans(self, node: NodeId, state: str, index: int) -> Iterator[tuple[int, int | None]]:
+        """Yield the times in which a node is in a state, unless they end before an event."""
+        start_us, events = None, self._faults[node]
+        for entry, following in zip(events, (*events[1:], None), strict=False):
+            event = entry.event
+            is_end = _ENDED_BY.get(event) == state or (event, state) == ("crash", "paused")
+            if start_us is None and _STATE_AFTER.get(event) == state:
+                start_us = entry.time_us
+            elif start_us is not None and is_end and not getattr(following, "refused", None):
+                if entry.index >= index:
+                    yield start_us, entry.time_us
+                start_us = None
+        if start_us is not None:
+            yield start_us, None
+
+    def _other_result(self, applied: _Applied) -> str:
+        """Return that a fault which stops no node has no effect, or ends early; or nothing."""
+        kind, due_us = applied.fault.kind, applied.due_us
+        if kind in ("corrupt", *_ENDED_BY) and not any(
+            kind in (one.event, getattr(one, "action", None)) and one.time_us == applied.at_us
+            for (node,) in applied.places
+            for one in self._faults[node]
+            if one.index >= applied.next_event
+        ):
+            return "; this has no effect"
+        is_damage = kind in ("corrupt", "misdirected-write")
+        if kind in _INSTANT or (is_damage and due_us is None):
+            return ""
+        ends_us = [one.time_us for one in self._healed if one.index >= applied.next_event][:1]
+        by_place = [self._end_at(place, applied) for place in applied.places]
+        if by_place and None not in by_place:
+            ends_us.append(max(one or 0 for one in by_place))
+        if not ends_us or (due_us is not None and min(ends_us) >= due_us):
+            return ""
+        what = "the restart is cancelled" if is_damage else "this ends"
+        return f"; {what} at {self._end_in_words(min(ends_us))}"
+
+    def _end_at(self, place: tuple[NodeId, ...], applied: _Applied) -> int | None:
+        """Return when a node or a link is first rid of a fault; None if never."""
+        kind, peer = applied.fault.kind, place[1] if len(place) > 1 else None
+        for one in self._faults[place[0]]:
+            if (
+                isinstance(one, NemesisEvent)
+                and one.index >= applied.next_event
+                and one.peer == peer
+            ):
+                is_undone = one.action == kind and one.detail in (0, ())
+                if is_undone or one.action == _END_OF_LINK.get(kind):
+                    return one.time_us
+        return None
+
+    def _end_in_words(self, time_us: int) -> str:
+        return format_duration(time_us) + self._why_it_ends(time_us)
+
+    def _why_it_ends(self, time_us: int) -> str:
+        is_healed = any(one.time_us == time_us for one in self._healed)
+        return ", when all faults end" if is_healed else ""
+
+
+def describe_action(table: dict[str, Any], primary: str, links: tuple[Any, ...] = ()) -> str:
+    """Return what a fault does. A partition with a name is described by the links that it cuts."""
+    shape = table.get("partition")
+    if not isinstance(shape, str):
+        return describe_fault(table, primary)
+    listed = describe_links(links)
+    if shape == "primary-alone":
+        return describe_fault(table, primary, f"cut {primary} off from all others")
+    cut = f"the links {listed}" if 0 < len(listed) <= _LINKS_MAX else "some links"
+    return describe_fault(table, primary, f"cut {cut} ({shape})")
+
+
+def _name_of(timer: object) -> str:
+    """Return a timer as a text that is the same for the trace and for the key of a choice."""
+    return canonical_json(sorted(msgspec.to_builtins(timer).items()))

@@ -1,0 +1,278 @@
+"""The parts of a run's result: leader histories, client history, trace and statistics."""
+
+from array import array
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any, Literal, cast
+
+import msgspec
+
+from paxos_des.checks.check import Verdict
+from paxos_des.checks.chosen import ChosenValues
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.readable import Readable
+from paxos_des.errors import Tolerated
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.commands import Command, Slot
+from paxos_des.node.runtime.messages import Redirect, Reply, Request
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_code import hashes_of_classes
+from paxos_des.sim.choices import Choice
+from paxos_des.sim.events import CompleteEvent, InvokeEvent, PrimaryEvent
+from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, Trace, TraceHeader
+from paxos_des.support.first_release import entry_reader
+
+_entry_of = msgspec.json.Decoder(dict[str, Any]).decode
+
+
+RecordType = Literal["invoke", "ok", "fail", "info"]
+
+
+class ClientRecord(msgspec.Struct, frozen=True, gc=False):
+    """An event in the history of a client, as in Jepsen.
+
+    `invoke`: the client sent a request. `ok`: it was answered. `fail`: the operation did not take
+    effect. `info`: the outcome is unknown.
+    """
+
+    at_us: int
+    type: RecordType
+    client: NodeId
+    sequence: int
+    operation: Any
+    slot: Slot | None = None  # with `ok`: where it was chosen; None for a read under a lease
+    result: Any = None
+
+
+class RunTrace:
+    """A trace: a sequence of entries, which are dicts. It can be saved to a file."""
+
+    def __init__(self, header: TraceHeader, trace: Trace, readable: Readable | None = None) -> None:
+        self.header = header
+        self._trace, self._readable = trace, readable
+
+    @cached_property
+    def _lines(self) -> tuple[bytes, ...]:
+        return tuple(self._trace.lines())
+
+    def __len__(self) -> int:
+        return len(self._lines)
+
+    def __getitem__(self, number: int) -> dict[str, Any]:
+        return entry_reader(_entry_of)(self._lines[number])
+
+    def __iter__(self) -> Iterator[dict[str, Any]]:
+        return map(entry_reader(_entry_of), self._trace.lines())
+
+    def _for_reports(self) -> Iterator[dict[str, Any]]:
+        """Yield the entries, with the packets and files of a `Program` as people read them."""
+        return iter(self) if self._readable is None else self._readable.entries(self)
+
+    def save(self, path: str | Path) -> None:
+        """Write the header and the entries to a file, as JSON Lines."""
+        self._trace.save(Path(path), self.header)
+
+
+class Stats(msgspec.Struct, frozen=True, kw_only=True):
+    """Counts and latencies of a run. Times are in µs of simulated time."""
+
+    messages: dict[str, int]  # sent ones, by type, without duplicates made by the network
+    events: int
+    simulated_us: int
+    chosen: int  # commands; one that was chosen twice, because of a retry, counts once
+    chosen_slots: int  # with no-ops
+    answered: int  # requests
+    unanswered: int
+    leased_reads: int  # reads that were answered under a lease, without a slot
+    choose_us: Sequence[int]
+    """Time from the first request for a command until it was chosen, in the order of choosing."""
+    reply_us: Sequence[int]  # the same until it was answered, in the order of answers
+    elections: int  # how often a leader started to take itself for the primary
+
+
+class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
+    """What the nemesis did in a run."""
+
+    bounded: bool  # it injected only faults under which the protocol must keep making progress
+    kinds: tuple[str, ...]  # the enabled kinds of fault
+    happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
+    refused: dict[NodeId, str]
+    """Nodes that refused to recover after a restart, each with what its disk had lost."""
+
+
+def nemesis_record(cluster: Cluster) -> NemesisRecord | None:
+    nemesis = cluster.nemesis
+    if nemesis is None:
+        return None
+    return NemesisRecord(
+        bounded=nemesis.bounded,
+        kinds=nemesis.kinds,
+        happened=dict(sorted(nemesis.happened.items())),
+        refused={
+            name: node.refused
+            for name, node in cluster.machines.items()
+            if node.refused is not None
+        },
+    )
+
+
+class HistoryRecorder:
+    """Records the client history while a run goes on."""
+
+    def __init__(self) -> None:
+        self._records: list[ClientRecord] = []
+        self._open: dict[Command, None] = {}
+
+    def observe(self, trace: Trace) -> None:
+        trace.observe(InvokeEvent, self._on_invoke)
+        trace.observe(CompleteEvent, self._on_complete)
+
+    def records(self, end_us: int) -> tuple[ClientRecord, ...]:
+        """Return all records of a run that has ended. Requests that were not answered end with
+        `info`.
+        """
+        for command in self._open:
+            self._add(end_us, "info", command)
+        return tuple(self._records)
+
+    def _on_invoke(self, entry: InvokeEvent) -> None:
+        self._open[entry.command] = None
+        self._add(entry.time_us, "invoke", entry.command)
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        del self._open[entry.command]
+        self._add(
+            entry.time_us,
+            cast("RecordType", entry.outcome),
+            entry.command,
+            entry.slot,
+            entry.result,
+        )
+
+    def _add(self, at_us: int, kind: RecordType, it: Command, *outcome: Any) -> None:  # noqa: ANN401
+        self._records.append(
+            ClientRecord(at_us, kind, it.client, it.sequence, it.operation, *outcome)
+        )
+
+
+class ExceptionCounts:
+    """Counts the exceptions of hosted libraries that do not end a run: see `Run`."""
+
+    def __init__(self, trace: Trace) -> None:
+        self.tolerated: dict[str, int] = {}
+        self.logged: dict[str, int] = {}
+        trace.observe(Tolerated, self._add)
+
+    def _add(self, error: Tolerated) -> None:
+        counts = self.logged if error.is_logged else self.tolerated
+        counts[error.what] = counts.get(error.what, 0) + 1
+
+
+class StatsCollector:
+    """Collects the statistics while a run goes on."""
+
+    def __init__(self, trace: Trace, votes: ChosenValues) -> None:
+        self._votes = votes
+        # For each open command, when it was first requested.
+        self._invoked_at_us: dict[Any, int] = {}
+        self._choose_us = array("q")
+        self._reply_us = array("q")
+        self._elections = 0
+        self._leased_reads = 0
+        self.exceptions = ExceptionCounts(trace)
+        votes.on_chosen.append(self._on_chosen)
+        trace.observe(InvokeEvent, self._on_invoke)
+        trace.observe(CompleteEvent, self._on_complete)
+        trace.observe(PrimaryEvent, self._on_primary)
+
+    def stats(self, cluster: Cluster) -> Stats:
+        protocol = cluster.protocol
+        return Stats(
+            messages=message_counts(cluster.network.sent_by_type, protocol.counted_messages),
+            events=cluster.env.executed_calls,
+            simulated_us=cluster.env.now,
+            chosen=self._votes.commands.count,
+            chosen_slots=self._votes.slots,
+            answered=len(self._reply_us),
+            unanswered=len(self._invoked_at_us),
+            leased_reads=protocol.leased_reads(cluster.scenario, self._leased_reads),
+            choose_us=self._choose_us,
+            reply_us=self._reply_us,
+            elections=self._elections,
+        )
+
+    def _on_chosen(self, command: Command, at_us: int) -> None:
+        invoked_at_us = self._invoked_at_us.get(command)
+        if invoked_at_us is not None:
+            self._choose_us.append(at_us - invoked_at_us)
+
+    def _on_invoke(self, entry: InvokeEvent) -> None:
+        self._invoked_at_us[entry.command] = entry.time_us
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        if entry.outcome != "ok":
+            return
+        self._reply_us.append(entry.time_us - self._invoked_at_us.pop(entry.command))
+        self._leased_reads += entry.slot is None
+
+    def _on_primary(self, entry: PrimaryEvent) -> None:
+        self._elections += entry.primary == entry.node
+
+
+def message_counts(sent: Mapping[type, int], listed: Iterable[str] = ()) -> dict[str, int]:
+    """Return the counts by the names of their types. If a protocol has a `Reply` of its own, that
+    to clients is `Reply (client)`.
+    """
+    counts = dict.fromkeys(listed, 0)
+    names = [kind.__name__ for kind in sent]
+    if len(set(names)) == len(names):
+        return counts | dict(zip(names, sent.values(), strict=True))
+    for name, (kind, count) in zip(names, sent.items(), strict=True):
+        is_taken = kind in (Request, Reply, Redirect) and names.count(name) > 1
+        key = f"{name} (client)" if is_taken else name
+        counts[key] = counts.get(key, 0) + count
+    return counts
+
+
+def header_of(
+    scenario: Scenario,
+    seed: int | None,
+    schedule: Iterable[Choice],
+    verdicts: Mapping[str, Verdict],
+) -> TraceHeader:
+    has_model = callable(scenario.definition.check_context(scenario).replica)
+    checks = tuple(name for name, verdict in verdicts.items() if verdict != "not checked")
+    return TraceHeader(
+        TRACE_FORMAT,
+        TRACE_VERSION,
+        scenario.to_dict(),
+        seed,
+        tuple(override.to_dict() for override in schedule),
+        scenario.protocol,
+        checks,
+        hashes_of_classes(scenario.protocol),
+        verdicts.get("linearizability") if has_model else None,
+        {name: verdicts[name] for name in scenario.definition.eventually_names if name in checks},
+    )
+
+
+def quantiles(times_us: Sequence[int]) -> dict[str, int]:
+    """Return the median, the 99th percentile and the maximum, by nearest rank; 0 without values."""
+    ordered = sorted(times_us) or [0]
+    return {
+        "p50": nearest_rank(ordered, 500),
+        "p99": nearest_rank(ordered, 990),
+        "max": ordered[-1],
+    }
+
+
+def nearest_rank(ordered: Sequence[int], per_mille: int) -> int:
+    """Return a quantile of sorted values: the smallest value that at least `per_mille` thousandths
+    of them do not exceed. It is always one of the values.
+    """
+    return ordered[-(-per_mille * len(ordered) // 1000) - 1]
+
+
+def format_counts(counts: Mapping[str, int]) -> str:
+    return ", ".join(f"{count:,} {kind}" for kind, count in counts.items() if count) or "none"

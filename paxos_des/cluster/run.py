@@ -1,0 +1,436 @@
+"""Simulates a scenario under its checks: `simulate` and its result, `Run`."""
+
+from collections.abc import Callable, Collection, Iterable
+from functools import cached_property, partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+from zlib import crc32
+
+import msgspec
+
+from paxos_des.checks.check import Verdict, Violation
+from paxos_des.checks.chosen import ChosenValues
+from paxos_des.checks.suite import CHECKS, Suite, worst
+from paxos_des.cluster.check_selection import current_checks
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.narrator import Words, narrate
+from paxos_des.cluster.overrides import check_choice, read_schedule
+from paxos_des.cluster.readable import Readable
+from paxos_des.cluster.result import (
+    ClientRecord,
+    HistoryRecorder,
+    NemesisRecord,
+    RunTrace,
+    Stats,
+    StatsCollector,
+    header_of,
+    nemesis_record,
+)
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.cluster.untested import WATCH, IdleSettings, SettingsWatch, warn_of_unused_classes
+from paxos_des.errors import (
+    InputError,
+    NotReproducibleError,
+    NotSimulatedError,
+    is_runaway,
+    mismatch,
+)
+from paxos_des.names import did_you_mean
+from paxos_des.node.runtime.logs import Logs, logs_of
+from paxos_des.scenario.own_protocol import stop_import
+from paxos_des.scenario.protocol.history import LeaderHistory
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
+from paxos_des.sim.events import (
+    CrashEvent,
+    FailEvent,
+    HealEvent,
+    PauseEvent,
+    RestartEvent,
+    ResumeEvent,
+)
+from paxos_des.sim.trace import VERSION_WITH_LOGS, Recording, Trace
+from paxos_des.support.files import write_text
+from paxos_des.support.first_release import old_attributes
+
+if TYPE_CHECKING:
+    from paxos_des.report.picture import Picture
+
+RECORDINGS: tuple[Recording, ...] = ("digest", "trace", "nothing")
+
+
+if not __debug__:  # pragma: no branch - tests always run with assertions
+    message = "paxos_des cannot run under python -O: it relies on assertions"
+    raise ImportError(message)
+
+
+def simulate(
+    scenario: Scenario,
+    *,
+    seed: int | None = None,
+    schedule: Iterable[Choice | dict[str, Any]] | None = None,
+    record: Recording = "digest",
+    checks: Collection[str] = CHECKS,
+    extend: Callable[[Cluster], object] | None = None,
+    observe: Callable[[Cluster, ChosenValues], object] | None = None,
+    stop_at: Collection[str] | None = None,
+) -> "Run":
+    """Simulate a scenario once. The same arguments give the same run, on any machine. Invalid ones
+    are an InputError.
+
+    Parameters
+    ----------
+    seed
+        The seed of all random choices; 0 if there is neither a seed nor a schedule.
+    schedule
+        Overrides of single choices, as `Choice` objects or as the dicts that failure files contain.
+        All other choices are random if there is a seed. Without one, they have their default
+        values: median delays, no loss, no faults.
+    record
+        `digest` computes the hash of the trace, `trace` also keeps the trace, `nothing` does
+        neither.
+    checks
+        Names of the checks to run. The run stops when one of them is violated. The default is all
+        checks that apply to the protocol.
+    extend
+        Called with the cluster before it starts, for example to add SimPy processes.
+    observe
+        Called with the cluster and the votes before it starts, to collect data. It must not change
+        the run. It is called once, and not again when `Run.trace` or `Run.schedule` repeat the
+        simulation.
+    stop_at
+        Names of the checks whose violation ends the run; by default, all. Violations of other
+        checks are reported too, but the run goes on. An exception in a node always ends it.
+    """
+    stop_import()
+    if record not in RECORDINGS:
+        hint = did_you_mean(str(record), RECORDINGS)
+        raise InputError(mismatch("record", f"one of {', '.join(RECORDINGS)}", repr(record), hint))
+    if seed is not None and type(seed) is not int:
+        raise InputError(mismatch("seed", "an integer", repr(seed)))
+    if seed is None and schedule is None:
+        seed = 0
+    checks = current_checks(scenario, checks)
+    overrides = read_schedule(schedule or ())
+    stop_at = None if stop_at is None else tuple(stop_at)
+    if seed is not None and not overrides:
+        warn_of_unused_classes(scenario)
+    run = partial(Run, scenario, seed, overrides, record, checks, extend, observe, stop_at)
+    if schedule is not None or WATCH.get() is not None:  # a repetition, or one of many runs
+        return run()
+    watch = SettingsWatch(scenario, is_extended=extend is not None)
+    if not watch.open:
+        return run()
+    with watch.watching():
+        done = run()
+    IdleSettings([watch]).warn()
+    return done
+
+
+def require_simulated(run: "Run") -> "Run":
+    """Return a run. It is a NotSimulatedError if a gap has ended it before any violation."""
+    if run.verdict == "unknown" and run.gap is not None:
+        raise NotSimulatedError(run.gap)
+    return run
+
+
+class _Finished(NamedTuple):
+    """The objects of a finished simulation."""
+
+    cluster: Cluster
+    suite: Suite
+    choices: ChoiceSource
+    collector: StatsCollector
+    histories: dict[str, LeaderHistory]
+    faults: int  # see `_FaultChecksum`
+    no_contact: str | None
+    readable: Readable | None
+
+
+class _FaultChecksum:
+    """Sums up when nodes stopped and continued, to compare runs that have no digest."""
+
+    checksum = 0
+
+    def observe(self, trace: Trace) -> None:
+        for kind in (CrashEvent, RestartEvent, FailEvent, HealEvent, PauseEvent, ResumeEvent):
+            trace.observers[kind].append(self._add)
+
+    def _add(self, event: object) -> None:
+        self.checksum = crc32(msgspec.json.encode(event), self.checksum)
+
+
+@old_attributes(goal_met="finished", skipped="unused_overrides")
+class Run:
+    """The result of a simulation.
+
+    Some properties repeat the simulation. If that gives another run, it is a NotReproducibleError.
+
+    Attributes
+    ----------
+    digest
+        SHA-256 of the trace's lines after the header, 64 hex digits; None with `record="nothing"`.
+    verdict
+        "violated" if any check is; "unknown" if any could not decide, or nothing was checked; else
+        "ok".
+    verdicts
+        The verdict of each check, by name.
+    gap
+        A sentence with the line in which a hosted library used something that is not simulated, or
+        None. The run has ended there, and no check is "ok".
+    tolerated
+        How often a `Program` has tolerated each exception, by its class and line.
+    logged
+        How often a `Program` has logged or printed each exception, by its class and line.
+    no_contact
+        A sentence with the likely cause if there are several nodes and none has reached another;
+        else None. It is also None after a gap, and a violation without a deadline.
+    reached
+        How often nodes have reached each mark: see `Node.reached`.
+    leader_histories
+        For each leader, the values that it has learned, by slot.
+    logs
+        What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`. The
+        log None has the texts and tuples that name no log. `leader_histories` has none of these.
+    stats
+        Counts and latencies.
+    nemesis
+        What the nemesis did; None without one.
+    overrides
+        The schedule that was given. `schedule` has all overrides that reproduce the run.
+    unused_overrides
+        Overrides of the schedule for choices that never came up.
+    override_numbers
+        The number of each override in the schedule: see `ChoiceKey`.
+    finished
+        Whether the run reached its stop condition, rather than its horizon.
+    """
+
+    def __init__(  # noqa: PLR0917 - those of `simulate`
+        self,
+        scenario: Scenario,
+        seed: int | None,
+        schedule: tuple[Choice, ...],
+        record: Recording,
+        checks: tuple[str, ...],
+        extend: Callable[[Cluster], object] | None,
+        observe: Callable[[Cluster, ChosenValues], object] | None = None,
+        stop_at: tuple[str, ...] | None = None,
+    ) -> None:
+        self.scenario = scenario
+        self.stop_at = stop_at
+        self.seed = seed
+        self.overrides = schedule
+        self.checks = checks
+        self.extend = extend
+        done = self._simulate(record, observe=observe, is_first=True)
+        cluster, suite, choices, collector, self.leader_histories, self._faults, *_ = done
+        roster = cluster.roster
+        self.logs: Logs = logs_of(roster.learned, roster.names) if roster.has_logs else {}
+        self.digest = cluster.trace.digest()
+        self.verdicts: dict[str, Verdict] = suite.verdicts
+        self.verdict: Verdict = worst(self.verdicts.values())
+        self.gap: str | None = suite.gap
+        self.tolerated: dict[str, int] = collector.exceptions.tolerated
+        self.logged: dict[str, int] = collector.exceptions.logged
+        self.no_contact: str | None = done.no_contact
+        self.reached: dict[str, int] = roster.reached
+        self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
+        self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)
+        self._is_mistimed = choices.is_mistimed
+        self.finished = cluster.stop_condition.is_met
+        self.stats: Stats = collector.stats(cluster)
+        self.nemesis: NemesisRecord | None = nemesis_record(cluster)
+        self._violations = suite.violations if self.verdict == "violated" else ()
+        if record == "trace":
+            self.__dict__["trace"] = self._trace_of(done)
+
+    def __repr__(self) -> str:
+        """Return code that repeats the run. Comments say what the overrides of its schedule do."""
+        given = [repr(self.scenario)]
+        if self.seed is not None:
+            given.append(f"seed={self.seed}")
+        if self.overrides:
+            pairs = zip(self.words.overrides, self.overrides, strict=True)
+            items = "".join(f"    # {says}\n    {one.to_dict()},\n" for says, one in pairs)
+            given.append(f"schedule=[\n{items}]")
+        elif self.seed is None:
+            given.append("schedule=[]")
+        if self.checks != CHECKS:
+            given.append(f"checks={self.checks}")
+        if self.stop_at is not None:
+            given.append(f"stop_at={self.stop_at}")
+        # Our own extensions only watch or limit a run, and the code has to work without them.
+        if self._is_extended_by_user:
+            given.append(f"extend={getattr(self.extend, '__name__', self.extend)}")
+        return f"simulate({', '.join(given)})"
+
+    @cached_property
+    def words(self) -> Words:
+        """What each override, and each fault of the scenario, does in this run. The simulation is
+        repeated, unless that would call a function of yours again or has no end.
+        """
+        is_endless = any(is_runaway(one.message) for one in self._violations)
+        repeat = partial(self._repeat, "nothing", "nothing")
+        is_safe = not (is_endless or self._is_extended_by_user)
+        return narrate(self.scenario, self.overrides, repeat if is_safe else None)
+
+    @property
+    def _is_extended_by_user(self) -> bool:
+        module = str(getattr(self.extend, "__module__", ""))
+        return self.extend is not None and not module.startswith("paxos_des.")
+
+    @cached_property
+    def trace(self) -> RunTrace:
+        """All events in order. The simulation is repeated if the trace was not kept."""
+        again = self._repeat("trace")
+        if self._violations:
+            self._violations = again.suite.violations  # with all their evidence
+        return self._trace_of(again)
+
+    def _trace_of(self, done: _Finished) -> RunTrace:
+        header = header_of(self.scenario, self.seed, self.overrides, self.verdicts)
+        if done.cluster.roster.has_logs:
+            header = msgspec.structs.replace(header, version=VERSION_WITH_LOGS)
+        return RunTrace(header, done.cluster.trace, done.readable)
+
+    @cached_property
+    def client_history(self) -> tuple[ClientRecord, ...]:
+        """What clients requested and were answered. The simulation is repeated to find it."""
+        history = HistoryRecorder()
+        self._repeat("nothing", observe=lambda cluster, _: history.observe(cluster.trace))
+        return history.records(self.stats.simulated_us)
+
+    @property
+    def first_violation(self) -> Violation | None:
+        """The first violation, without its trace entries and perhaps without some of the evidence;
+        None if there is none. Unlike `violations`, it never repeats the simulation.
+        """
+        return self._violations[0] if self._violations else None
+
+    @cached_property
+    def violations(self) -> tuple[Violation, ...]:
+        """All violations, with the trace entries that prove them, if the run can be repeated."""
+        if not self._violations:
+            return ()
+        try:
+            trace = self.trace  # now the violations have all their evidence
+        except NotReproducibleError:
+            return self._violations
+        wanted = {number for violation in self._violations for number in violation.evidence}
+        entries = {entry["index"]: entry for entry in trace if entry["index"] in wanted}
+        return tuple(
+            msgspec.structs.replace(
+                violation, entries=tuple(entries[number] for number in violation.evidence)
+            )
+            for violation in self._violations
+        )
+
+    def timeline(self, path: str | Path, *, command: str = "") -> None:
+        """Write a web page that explains the run, for any browser: an HTML file that contains
+        everything it needs. The simulation is repeated. If the run is too long, it is a
+        FailureError. The page shows `command` as the way to repeat the run.
+        """
+        from paxos_des.report.page.page import write_page  # noqa: PLC0415 - few runs need it
+
+        self._repeat("nothing")
+        write_page(self, path, command=command)
+
+    def picture(self, path: str | Path | None = None) -> "Picture":
+        """Return the whole run as SVG: who is up, who leads, faults, and how long clients wait. A
+        notebook shows it as a picture. With a path, it is also written to this file.
+        """
+        from paxos_des.report.picture import picture_of  # noqa: PLC0415 - as above
+
+        picture = picture_of(self)
+        if path is not None:
+            write_text(Path(path), picture)
+        return picture
+
+    def _repr_html_(self) -> str:
+        """Return the page in a frame, for notebooks."""
+        from paxos_des.report.page.page import frame_of  # noqa: PLC0415 - as above
+
+        return frame_of(self)
+
+    @cached_property
+    def schedule(self) -> tuple[Choice, ...]:
+        """The overrides that reproduce this run without its seed: all choices that did not have
+        their default values. The simulation is repeated to find them.
+        """
+        return tuple(self._repeat("nothing", "schedule").choices.remembered)
+
+    @cached_property
+    def decisions(self) -> tuple[Choice, ...]:
+        """All choices of the run, in order. The simulation is repeated to find them."""
+        return tuple(self._repeat("nothing", "decisions").choices.remembered)
+
+    def unverified_schedule(self) -> tuple[Choice, ...]:
+        """Return the schedule of a repetition, even if that is another run. This is for callers
+        that replay the schedule, and explain a difference themselves.
+        """
+        return tuple(self._simulate("nothing", "schedule").choices.remembered)
+
+    def _repeat(
+        self,
+        record: Recording,
+        remember: RecordChoices = "nothing",
+        observe: Callable[[Cluster, ChosenValues], object] | None = None,
+    ) -> _Finished:
+        """Simulate the run again, and make sure that it is the same one."""
+        if self.digest is not None:
+            again = self._simulate("digest" if record == "nothing" else record, remember, observe)
+            is_same = again.cluster.trace.digest() == self.digest
+        else:
+            again = self._simulate(record, remember, observe)
+            found = again.collector.stats(again.cluster), again.suite.verdicts, again.faults
+            is_same = found == (self.stats, self.verdicts, self._faults)
+        if not is_same:
+            cause = "the protocol" if self.extend is None else "extend or the protocol"
+            message = (
+                f"the run differs when it is repeated: {cause} keeps state from one run to the "
+                "next, or has unseeded random numbers (record='trace' keeps the first trace)"
+            )
+            raise NotReproducibleError(message)
+        return again
+
+    def _simulate(
+        self,
+        record: Recording,
+        remember: RecordChoices = "nothing",
+        observe: Callable[[Cluster, ChosenValues], object] | None = None,
+        *,
+        is_first: bool = False,
+    ) -> _Finished:
+        choices = ChoiceSource(self.seed, self.overrides, remember=remember)
+        for override in self.overrides:
+            check_choice(override, self.scenario)
+        trace, faults = Trace(record), _FaultChecksum()
+        simulation = Simulation(
+            self.scenario, choices, trace, self.checks, stop_at=self.stop_at, is_quiet=not is_first
+        )
+        cluster, suite = simulation.cluster, simulation.suite
+        collector = StatsCollector(trace, suite.votes)
+        is_shown = record == "trace" and cluster.protocol.has_programs
+        readable = Readable(cluster) if is_shown else None
+        if self.extend is not None:
+            faults.observe(trace)
+            self.extend(cluster)
+        if observe is not None:
+            observe(cluster, suite.votes)
+        with simulation.repeatable_finalizers():  # one collection afterwards frees all libraries
+            try:
+                simulation.run()
+            except NotSimulatedError:
+                if suite.gap is None:  # it is that of another run, which `extend` has started
+                    raise
+                simulation.finish()
+            except BaseException:
+                simulation.close_processes()
+                raise
+            histories = cluster.protocol.histories(cluster)
+            simulation.break_cycles()
+        return _Finished(
+            cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,
+            readable,
+        )  # fmt: skip

@@ -1,0 +1,319 @@
+"""Runs under controlled scheduling, and their translation into ordinary runs.
+
+In an ordinary run, delays determine the order of events. In a scheduled run, a *scheduler* picks
+the next event from all that are enabled: messages in flight, timers, disk writes, crashes and
+restarts. Fuzzing strategies use this to explore orders directly.
+
+`ScheduledRun.schedule` returns a schedule with which `simulate` reproduces the run with delays.
+"""
+
+import dataclasses
+from bisect import bisect_right
+from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from msgspec.structs import replace
+
+from paxos_des.checks.check import Verdict, Violation
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
+from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.result import ExceptionCounts
+from paxos_des.cluster.run import simulate
+from paxos_des.cluster.signature import TraceSignature
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.errors import ScenarioError, is_at_end
+from paxos_des.names import NodeId
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.rules import OperationMix
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import (
+    Answer,
+    Choice,
+    ChoiceKey,
+    ChoiceSource,
+    Kind,
+    SeededRandom,
+    canonical_json,
+)
+from paxos_des.sim.delays import median_us
+from paxos_des.sim.disk import batch_name
+from paxos_des.sim.event_kinds import EventKind
+from paxos_des.sim.network import message_identity
+from paxos_des.sim.scheduler import Action, Allowed, ScheduledEnvironment, Scheduler
+from paxos_des.sim.trace import Trace
+
+ROUND_NUMBERS: tuple[int, ...] = (
+    0,
+    *(first * 10**zeros for zeros in range(30) for first in (1, 2, 5)),
+)
+"""0, and 1, 2 and 5 times each power of ten."""
+REQUESTS_PER_CLIENT = 2
+"""Requests per client when fuzzing with controlled scheduling."""
+STEPS_PER_DELAY = 10
+"""Number of steps in the median delay of a message from a leader to an acceptor."""
+
+
+@once_per_scenario
+def schedulable(scenario: Scenario) -> Scenario:
+    """Return the part of a scenario that a scheduled run can simulate.
+
+    These are left out:
+
+    - everything that happens to nodes and links at certain times (faults, the nemesis, random
+    failures, `failed_at`, clock errors), as the scheduler causes crashes, losses and delays itself;
+    - the adversarial pump, which is a simpler form of controlled scheduling;
+    - processor time, bandwidth and the liveness deadline, as a scheduler may delay any event.
+
+    If the nodes have disks, they keep them, and can crash. If safety depends on clocks, it is a
+    ScenarioError: a timer may fire at any time.
+    """
+    scenario.definition.require_schedulable(scenario)
+    return without_timed_faults(scenario)
+
+
+def without_timed_faults(scenario: Scenario) -> Scenario:
+    """Do what `schedulable` does, for any protocol. A script says when its timers fire."""
+    if scenario.transport == "ordered":
+        message = (
+            "cannot control the scheduling of a scenario with transport = 'ordered': messages "
+            "would arrive in any order"
+        )
+        raise ScenarioError(message)
+    disks = "on" if scenario.has_disks else scenario.disks
+    left_out = {
+        "faults": (), "nemesis": "none", "random_failures": (), "clocks": (),
+        "liveness_deadline": "none", "receive_cost": "0us", "send_cost": "0us",
+    }  # fmt: skip
+    scenario = scenario.without_bandwidth()
+    return scenario.without_late_failures().replace(**left_out, pump="plain", disks=disks)
+
+
+def limit_requests(scenario: Scenario) -> Scenario:
+    """Return a scenario for controlled scheduling: see `schedulable`. It has few requests per
+    client, as a step costs more if there are more events to choose from. Two are enough to show how
+    one affects the next.
+    """
+    scenario = schedulable(scenario)
+    return scenario.replace(requests=min(scenario.requests, REQUESTS_PER_CLIENT * scenario.clients))
+
+
+@once_per_scenario
+def steps_of(scenario: Scenario) -> tuple[int, int]:
+    """Return the length of a step in µs, and the default maximum number of steps.
+
+    A step is a tenth of the median delay from leaders to acceptors, rounded down to 1, 2 or 5 times
+    a power of ten. It is shorter if the steps would not fit into the scenario's horizon.
+    """
+    steps_max = 100 + scenario.total_requests * scenario.definition.steps_per_request(scenario)
+    delays = sorted(
+        median_us(scenario.link_model(leader, voter).delay)
+        for leader in scenario.leader_names
+        for voter in scenario.roles.voters
+    )
+    delay_us = delays[len(delays) // 2]
+    step_us = min(delay_us // STEPS_PER_DELAY, scenario.horizon_us // (steps_max + 1))
+    return round_below(max(1, step_us)), steps_max
+
+
+@dataclass(frozen=True, eq=False)
+class ScheduledRun:
+    """The result of a scheduled run."""
+
+    scenario: Scenario  # that was simulated: see `schedulable`
+    verdict: Verdict
+    violation: Violation | None  # the first one, without its trace entries
+    behaviour: int  # a hash of what happened: see `TraceSignature`
+    operations: tuple[Choice, ...]  # the overrides for what clients requested, and for chances
+    env: ScheduledEnvironment  # knows which events there were
+    verdicts: dict[str, Verdict] = field(default_factory=dict)
+    ends_in_time: bool = False  # the events that are left after the last step happen, too
+    reached: dict[str, int] = field(default_factory=dict)  # see `Run`
+    no_contact: str | None = None  # likewise
+    tolerated: dict[str, int] = field(default_factory=dict)  # likewise
+    logged: dict[str, int] = field(default_factory=dict)  # likewise
+
+    @property
+    def end_us(self) -> int:
+        """When the run ended: at a violation, at its stop condition, or at the horizon."""
+        return self.env.now if self.env.has_stopped else self.scenario.horizon_us
+
+    @property
+    def steps(self) -> int:
+        return len(self.env.executed)
+
+    def schedule(self) -> tuple[Choice, ...]:
+        """Return the overrides with which `simulate` reproduces the run.
+
+        The time for which an event was enabled becomes the delay of the message, timer or disk
+        write. An event that did not happen needs an override only if it would happen before the end
+        of the run with its default delay.
+        """
+        env = self.env
+        # By number: how often each event happened, and when; None for a message that was lost.
+        happened: dict[int, list[int | None]] = {}
+        for count, (action, event) in enumerate(env.executed, 1):
+            at_us = None if action == "lose" else count * env.step_us
+            happened.setdefault(env.copies.get(event.number, event.number), []).append(at_us)
+        copies: dict[tuple[tuple[NodeId, ...], str], int] = {}
+        delays: list[Choice] = []
+        for event, since_us, default_us in env.history:
+            place = (event.peer, event.node) if event.kind == "deliver" else (event.node,)
+            what = what_of(event.kind, event.content)
+            copy = copies[place, what] = copies.get((place, what), 0) + 1
+            kind, times_us = _KINDS[event.kind], happened.get(event.number)
+            if times_us is None:
+                gone_us = env.withdrawn_us.get(event.number, self.end_us) - since_us
+                answers = _answers_if_gone(kind, gone_us, default_us, self.scenario.horizon_us)
+                if self.ends_in_time and event.number not in env.withdrawn_us:
+                    after_us = max(default_us, (self.steps + 1) * env.step_us - since_us)
+                    answers = _answers(kind, [after_us], default_us)
+            else:
+                delays_us = [None if at_us is None else at_us - since_us for at_us in times_us]
+                answers = _answers(kind, delays_us, default_us)
+            delays += (
+                Choice(ChoiceKey(kind, place, what, copy), answer) for kind, answer in answers
+            )
+        return (*self.operations, *delays, *_crashes(self))
+
+
+def run_scheduled(
+    scenario: Scenario,
+    scheduler: Scheduler,
+    checks: Collection[str] = CHECKS,
+    *,
+    steps_max: int | None = None,
+    seed: int | None = None,
+    extend: Callable[[Cluster], object] | None = None,
+    is_scripted: bool = False,
+) -> ScheduledRun:
+    """Simulate the `schedulable` part of a scenario once under controlled scheduling.
+
+    The run ends when it reaches its stop condition or horizon, when a check is violated, when the
+    scheduler picks nothing or no event is enabled, or after `steps_max` events (by default, see
+    `steps_of`). The seed is that of operations and chances; nothing else is random. `extend` is
+    called with the cluster before it starts. A scheduler that `is_scripted` can run any protocol.
+
+    If an invariant is violated only at the end, the verdict is that of a run with the same steps,
+    after which all other events take their default times.
+    """
+    scenario = without_timed_faults(scenario) if is_scripted else schedulable(scenario)
+    step_us, steps = steps_of(scenario)
+    if steps_max is not None:
+        steps = steps_max
+        step_us = min(step_us, max(1, scenario.horizon_us // (steps_max + 1)))
+    env = ScheduledEnvironment(
+        scheduler, step_us=step_us, steps_max=steps, allowed=allowed_actions(scenario)
+    )
+    choices = scheduled_choices(scenario, seed)
+    simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=env)
+    signature, exceptions = TraceSignature(), ExceptionCounts(simulation.trace)
+    signature.observe(simulation.cluster)
+    if extend is not None:
+        extend(simulation.cluster)
+    simulation.run()
+    simulation.break_cycles()
+    suite = simulation.suite
+    violation = next(iter(suite.violations), None)
+    operations = tuple(choices.remembered)
+    run = ScheduledRun(
+        scenario, suite.verdict, violation, signature.digest(), operations, env, suite.verdicts,
+        reached=simulation.cluster.roster.reached, no_contact=simulation.no_contact,
+        tolerated=exceptions.tolerated, logged=exceptions.logged,
+    )  # fmt: skip
+    if violation is None or not is_at_end(violation.message):
+        return run
+    # The invariant may only have failed because the steps ran out, and events were left undone.
+    run = dataclasses.replace(run, ends_in_time=True)
+    timed = simulate(scenario, schedule=run.schedule(), record="nothing", checks=checks)
+    return dataclasses.replace(
+        run, verdict=timed.verdict, violation=timed.first_violation, verdicts=timed.verdicts
+    )
+
+
+def scheduled_choices(
+    scenario: Scenario, seed: int | None = None, operations: Iterable[Choice] = ()
+) -> ChoiceSource:
+    """Return the choices of a scheduled run: only operations, chances and the failed nodes are
+    random, or given by overrides. They are recorded. The scheduler decides everything else.
+    """
+    choices = ChoiceSource(None, operations, remember="schedule")
+    choices.keyed_places = _places_of_operations(scenario)
+    choices.operations = None if seed is None else SeededRandom(seed)
+    return choices
+
+
+@once_per_scenario
+def _places_of_operations(scenario: Scenario) -> frozenset[tuple[NodeId, ...]]:
+    are_drawn = scenario.operations != OperationMix() or scenario.definition.operations
+    return frozenset((name,) for name in scenario.client_names if are_drawn)
+
+
+@once_per_scenario
+def allowed_actions(scenario: Scenario) -> Allowed:
+    """Return what may happen to messages in a scheduled run: what the scenario's links do."""
+    classes = prepare(scenario).plan.classes
+    lossy = frozenset(place for one in classes if one.drop_below for place in one.places)
+    duplicating = frozenset(place for one in classes if one.duplicate_below for place in one.places)
+    actions: list[Action] = ["happen"]
+    actions += ["lose"] if lossy else []
+    actions += ["double"] if duplicating else []
+    return Allowed(frozenset(actions), lossy, duplicating)
+
+
+def round_below(number: int) -> int:
+    """Return the largest round number that is not above a number; 0 if that is negative."""
+    return ROUND_NUMBERS[max(0, bisect_right(ROUND_NUMBERS, number) - 1)]
+
+
+_KINDS: dict[str, Kind] = {"deliver": "delay", "timer": "timer", "fsync": "fsync"}
+"""The kind of choice that determines when an event happens in an ordinary run."""
+
+
+def what_of(kind: EventKind, content: Any) -> str:  # noqa: ANN401 - a message, a timer or a batch
+    """Return what identifies an event in the keys of choices."""
+    if kind == "deliver":
+        return canonical_json(message_identity(content))
+    return canonical_json(batch_name(content) if kind == "fsync" else content)
+
+
+def _answers(
+    kind: Kind, delays_us: list[int | None], default_us: int
+) -> Iterator[tuple[Kind, Answer]]:
+    """Yield the choices about an event that differ from their defaults."""
+    first_us, *again_us = delays_us
+    if first_us is None:
+        yield "drop", True
+    elif first_us != default_us:
+        yield kind, first_us
+    for duplicate_us in again_us:
+        if duplicate_us is not None:
+            yield "duplicate", True
+            if duplicate_us != default_us:
+                yield "duplicate-delay", duplicate_us
+
+
+def _answers_if_gone(
+    kind: Kind, gone_us: int, default_us: int, horizon_us: int
+) -> Iterator[tuple[Kind, Answer]]:
+    """Yield the choice that keeps an event from happening before it is gone."""
+    if kind == "fsync" and default_us // 2 <= gone_us:
+        yield kind, 2 * horizon_us  # after a crash in its second half, the data is on disk
+    elif kind != "fsync" and default_us <= gone_us:
+        yield kind, horizon_us
+
+
+def _crashes(run: ScheduledRun) -> tuple[Choice, ...]:
+    """Return the crashes of a run, as faults that a schedule injects."""
+    faults: list[Fault] = []
+    last: dict[NodeId, int] = {}
+    for count, (_, event) in enumerate(run.env.executed, 1):
+        at_us = count * run.env.step_us
+        if event.kind == "crash":
+            last[event.node] = len(faults)
+            faults.append(Fault(at_us, "crash", (event.node,)))
+        elif event.kind == "restart":
+            crash = faults[last[event.node]]
+            faults[last[event.node]] = replace(crash, duration_us=at_us - crash.at_us)
+    return tuple(injection(number, fault.to_text()) for number, fault in enumerate(faults))

@@ -1,0 +1,209 @@
+"""A cluster under its checks. Every kind of run is a `Simulation`."""
+
+from collections.abc import Collection
+from contextlib import AbstractContextManager, nullcontext, suppress
+from functools import partial
+
+from paxos_des.checks.check import NoErrors
+from paxos_des.checks.eventually import Eventually
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import deadline_checks, make_check_suite
+from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
+from paxos_des.cluster.contact import why_no_contact
+from paxos_des.cluster.guard.guard import Guard
+from paxos_des.cluster.untested import WATCH
+from paxos_des.errors import AT_END, InputError, mismatch
+from paxos_des.names import NodeId
+from paxos_des.node.values.classes import is_of_package
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.environment import DeterministicEnvironment
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.scheduler import Action, ScheduledEnvironment
+from paxos_des.sim.trace import Trace
+
+
+@once_per_scenario
+def _has_users_code(scenario: Scenario) -> bool:
+    classes = scenario.definition.classes
+    return bool(prepare(scenario).replacements) or not all(map(is_of_package, classes))
+
+
+class Simulation:
+    """Call `start`, then `advance` and `step` in any order, then `finish`. `run` does all of it.
+
+    By default, the simulation is *timed*: delays determine the order of events. In a
+    `ScheduledEnvironment`, any enabled event can be the next one, also a crash or a restart.
+    For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
+    """
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        choices: ChoiceSource,
+        trace: Trace,
+        checks: Collection[str] = CHECKS,
+        *,
+        env: DeterministicEnvironment | None = None,
+        stop_at: Collection[str] | None = None,
+        is_quiet: bool = False,
+    ) -> None:
+        self.scenario, self.choices, self.trace = scenario, choices, trace
+        self.suite = make_check_suite(scenario, checks, trace)
+        self.cluster = Cluster(scenario, choices, trace, env)
+        self.env = self.cluster.env
+        self.suite.stop_on_violation(self.env.stop, stop_at)
+        self._stop_at = stop_at
+        self.no_contact: str | None = None  # see `Run`; `finish` sets it
+        self._guard = Guard(self.cluster, is_quiet=is_quiet) if _has_users_code(scenario) else None
+
+    def run(self) -> None:
+        """Simulate from the start up to a violation, the stop condition or the horizon."""
+        with self.repeatable_finalizers():
+            with self.guarded():  # once for both: entering it costs as much as ten messages
+                self._start()
+                if not (self.env.has_stopped or (self._guard and self._guard.must_leave)):
+                    self.env.run(self.scenario.horizon_us)
+            if self.cluster.roster.invariants and not self.env.has_stopped:
+                self.env._now = self.scenario.horizon_us  # a scheduler may run out of steps before
+            self.finish()
+
+    def start(self) -> None:
+        """Start all nodes."""
+        with self.guarded():
+            self._start()
+
+    def _start(self) -> None:
+        self.cluster.start()
+        if isinstance(self.env, ScheduledEnvironment):
+            for name, machine in self.cluster.machines.items():
+                if machine.disk is not None:
+                    self._enable_crash(self.env, name)
+
+    def advance(self, until_us: int, order: int | None = None) -> None:
+        """Simulate all that happens before a time, unless a violation or the stop condition comes
+        first. With `order`, a timed simulation goes on to that place among the calls of the time.
+        """
+        if self.env.has_stopped:
+            return
+        with self.guarded():
+            if order is None:
+                self.env.run(until_us)
+            else:
+                self.env.run_to(until_us, order)
+
+    @property
+    def enabled(self) -> list[EnabledEvent]:
+        """The events that are pending. Those of a timed simulation are in the order of time."""
+        return [] if self.env.has_stopped else self.env.pending_events()
+
+    def step(
+        self, event: EnabledEvent | None = None, action: Action = "happen"
+    ) -> EnabledEvent | None:
+        """Let one event happen, after all faults and stock processes that are due before it. Return
+        the event, or None if the run is over.
+
+        It is the next one in time, or the scheduler's choice. In a `ScheduledEnvironment`, the
+        caller may choose instead.
+        """
+        env, until_us = self.env, self.scenario.horizon_us
+        with self.guarded():
+            if event is None and action == "happen":
+                return env.step_event(until_us)
+            if event is None or not isinstance(env, ScheduledEnvironment):
+                expected = "no arguments, or an event of a scheduled simulation"
+                raise InputError(mismatch("step", expected, f"{event} and {action!r}"))
+            return env.step_event(until_us, (action, event))
+        return None  # the guard has stopped the run
+
+    def finish(self) -> None:
+        """End the trace, and run the checks that need the whole run."""
+        self.check_invariants()
+        self.cluster.end()
+        self.suite.finish(self.env.now)
+        if (watch := WATCH.get()) is not None and watch.open:
+            watch.look(self.cluster, is_whole=self._is_whole)
+        if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
+            self.no_contact = why
+
+    @property
+    def _is_whole(self) -> bool:
+        return self.suite.verdict != "violated" and self.suite.gap is None
+
+    @property
+    def _is_stalled(self) -> bool:
+        late = deadline_checks(self.scenario)
+        return any(violation.check in late for violation in self.suite.violations)
+
+    def check_invariants(self) -> None:
+        """Call the invariants for the end of the run, and judge `eventually`, unless a violation or
+        a gap has ended it. Since the last event of a node, time has passed, and nodes may have
+        crashed.
+        """
+        roster, stop_at = self.cluster.roster, self._stop_at
+        if not roster.is_watched or self.suite.gap is not None:
+            return
+        is_violated = {check.name: check.violation is not None for check in self.suite.checks}
+        stopping = is_violated if stop_at is None else (*stop_at, NoErrors.name)
+        if any(map(is_violated.get, stopping)):
+            return
+        if self.cluster.eventually is not None:
+            checks = {one.name: one for one in self.suite.checks if isinstance(one, Eventually)}
+            with self.guarded():
+                pending = [name for name in checks if not is_violated[name]]
+                for name, verdict in self.cluster.eventually.judge(pending).items():
+                    checks[name].outcome = verdict
+        # One that does not judge the run must not add to its trace.
+        names = self.scenario.definition.invariant_names
+        left_out = [name for name in names if is_violated.get(name, True)]
+        for name in roster.names if roster.invariants else ():
+            machine = self.cluster.machines[name]
+            if machine.is_up and machine.runtime.has_started:
+                with self.guarded():
+                    machine.handle(partial(roster.check_invariants, machine, left_out, AT_END))
+                return
+
+    def close_processes(self) -> None:
+        """End the processes of the built-in protocol after an exception. Python ignores the
+        exception of a signal handler while the garbage collector ends them, as in a later run.
+        """
+        for machine in self.cluster.machines.values() if self._guard is None else ():
+            with suppress(Exception):  # it may have been interrupted at any line
+                machine.processes.close()
+
+    def break_cycles(self) -> None:
+        """Free the nodes. The trace and the verdicts remain."""
+        with nullcontext() if self._guard is None else self._guard.signals:  # `finally` clauses run
+            self.cluster.break_cycles()
+        self.suite.break_cycles()
+        if self._guard is not None:
+            self._guard.break_cycles()
+
+    def repeatable_finalizers(self) -> AbstractContextManager[None]:
+        """Return the context for a whole run. In it, only a `Program` starts the garbage collector,
+        at fixed events: the finalizers of a hosted library can change the run.
+        """
+        if self._guard is None or not self._guard.hosts_library:
+            return nullcontext()
+        from paxos_des.hosting.process import whole_run  # noqa: PLC0415 - few runs need it
+
+        return whole_run(self.env.stop)
+
+    def guarded(self) -> AbstractContextManager[None]:
+        """Return the context for anything that runs code of the protocol: see `Guard`."""
+        return self._guard or nullcontext()
+
+    def _enable_crash(self, env: ScheduledEnvironment, name: NodeId) -> None:
+        """Let the scheduler crash a node; once that has happened, it can restart the node."""
+        machine = self.cluster.machines[name]
+
+        def crash(_: NodeId) -> None:
+            machine.crash()
+            env.enable("restart", name, restart)
+
+        def restart(_: NodeId) -> None:
+            machine.restart()
+            if machine.is_up:
+                self._enable_crash(env, name)
+
+        env.enable("crash", name, crash)

@@ -1,0 +1,71 @@
+"""Explains common mistakes in the code of a node."""
+
+from collections import deque
+from collections.abc import Callable
+from types import CoroutineType, GeneratorType
+from typing import NoReturn
+
+from paxos_des.errors import mismatch, short_repr
+from paxos_des.node import Node, Request
+from paxos_des.node.runtime.own_methods import must_reach_of, uses_name
+
+SHORT_US = 10_000_000
+"""A timer that is shorter may be longer than the run; a longer one is a mistake then."""
+_CONTAINERS = (list, dict, set, bytearray, deque)
+
+
+def refuse_argument(where: str, expected: str, found: object) -> NoReturn:
+    raise TypeError(mismatch(where, expected, short_repr(found)))
+
+
+def refuse_no_request(where: str, found: object) -> None:
+    if not isinstance(found, Request) or not str(found.client).startswith("client-"):
+        refuse_argument(where, "the request that on_request got", found)
+
+
+def refuse_no_name(where: str, found: object) -> None:
+    if not (isinstance(found, str) and found):
+        refuse_argument(where, "a text as the name", found)
+
+
+def refuse_result(handler: Callable[..., object], found: object) -> None:
+    """Explain a handler that returns something: it would be lost."""
+    name = getattr(handler, "__qualname__", str(handler))
+    if isinstance(found, GeneratorType | CoroutineType):
+        found.close()
+        raise TypeError(mismatch(name, "a handler that does not wait", "one with yield or await"))
+    refuse_argument(name, "a handler that returns nothing", found)
+
+
+def refuse_shared_state(kind: type[Node]) -> None:
+    """Explain attributes of a class that all of its nodes would share."""
+    for one in kind.__mro__[: kind.__mro__.index(Node)]:
+        for name, value in vars(one).items():
+            if isinstance(value, _CONTAINERS) and not _is_setting(kind, name, value):
+                message = (
+                    f"{kind.__name__}.{name}: expected attributes that belong to one node, got a "
+                    f"{type(value).__name__} that all nodes share: create it in on_start"
+                )
+                raise TypeError(message)
+
+
+def _is_setting(kind: type[Node], name: str, value: object) -> bool:
+    if name == "params":
+        return isinstance(value, dict)
+    if name == "eventually":
+        return not uses_name(kind, name)
+    if name == "must_reach":
+        return bool(must_reach_of(kind)) or not uses_name(kind, name)
+    return name.startswith("__") or name in ("invariants", "operations", "timer_loops")
+
+
+def refuse_wrong_time(timer: object, low_us: int, high_us: int, horizon_us: int) -> None:
+    if not 0 <= low_us <= high_us:
+        message = f"set_timer: expected a time from 0 s, and up_to not before it, got {timer!r}"
+        raise ValueError(message)
+    if low_us > SHORT_US and low_us > horizon_us:
+        message = (
+            f"set_timer: {timer!r} would fire after {low_us / 1_000_000:g} s, and the run ends "
+            f"after {horizon_us / 1_000_000:g} s: times are in seconds"
+        )
+        raise ValueError(message)

@@ -1,0 +1,58 @@
+"""What a runtime needs: transport, timers, a disk, a clock and a seed."""
+
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from paxos_des.names import NodeId
+from paxos_des.node import Write
+from paxos_des.node.runtime.outbox import Outbox
+from paxos_des.node.runtime.timers import Timer
+
+
+class Platform(Protocol):
+    """What a node runs on, in all its lives. In the simulator, that is `sim.machine.Machine`."""
+
+    name: NodeId
+    is_up: bool
+    is_idle: bool
+    """The node handles nothing at present."""
+    outbox: Outbox | None
+    """None if writes are durable at once."""
+    transmit: Callable[[NodeId, tuple[NodeId, ...], Any], None]
+    """Called with the sender, the receivers, and a message."""
+
+    def transmit_early(self, targets: tuple[NodeId, ...], message: Any) -> None:  # noqa: ANN401 - any protocol's
+        """Send a message at once, although the outbox is pending."""
+
+    def write(self, write: Write) -> None: ...
+
+    def set_timer(self, timer: Timer, low_us: int, high_us: int, *, is_steady: bool) -> None: ...
+
+    def set_random_timer(self, timer: Timer, delay: Any) -> None: ...  # noqa: ANN401 - a distribution
+
+    def cancel_timer(self, timer: Timer) -> None: ...
+
+    def record(self, kind: type, fields: tuple[Any, ...]) -> None:
+        """Take one of `runtime.events`, with the fields that follow its index, time and node."""
+
+    def record_emitted(self, event: object) -> None: ...
+
+    def now_us(self) -> int:
+        """Return the time on the node's own clock."""
+
+    def wall_us(self) -> int:
+        """Return the same with the clock's offset and jumps."""
+
+    def true_time_us(self) -> int: ...
+
+    def random_seed(self) -> int | str: ...
+
+    def chance(self, name: str, probability: float) -> bool: ...
+
+    def wake(self, timer: Timer) -> None:
+        """Run one round of a `TimerLoop`; without processes, by `node.run_loop_once`."""
+
+    def start_process(self, steps: object, name: str | None) -> str:
+        """Run a process, and call `Runtime.after_event` whenever it has woken up and worked."""
+
+    def interrupt_process(self, name: str, cause: object) -> None: ...

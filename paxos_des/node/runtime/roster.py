@@ -1,0 +1,152 @@
+"""What the runtimes of one cluster share: who the nodes are, and the invariants over them."""
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import lru_cache
+from inspect import signature
+from typing import TYPE_CHECKING, Any
+
+from paxos_des.errors import RunawayError, describe_exception, mismatch, raise_if_from_outside
+from paxos_des.names import NodeId, did_you_mean, invariant_name
+from paxos_des.node.runtime.events import ErrorEvent
+from paxos_des.node.runtime.mistakes import refuse_result
+from paxos_des.node.runtime.platform import Platform
+
+if TYPE_CHECKING:
+    from paxos_des.node.runtime.runtime import Runtime
+
+
+class LockedError(BaseException):
+    """Ends the call of an invariant that needs a lock which a thread of a `Program` holds."""
+
+
+class Roster:
+    """The nodes of one run. `names` are those of the protocol, without clients."""
+
+    def __init__(
+        self, names: tuple[NodeId, ...], horizon_us: int, params: Mapping[str, Any] | None = None
+    ) -> None:
+        self.names = names
+        self.horizon_us = horizon_us
+        self.has_long_timer = False  # a node has set one that a shorter horizon would refuse
+        self.has_early_output = False  # a node has sent with `waits=False`
+        # Each `Program` that has sent TCP data to another node, with its `splits_sends`.
+        self.tcp_senders: dict[type, object] = {}
+        self.shuffled: set[type] = set()  # each `Program` whose `shuffles_tasks` had a choice
+        self.has_files = False  # a `Program` has changed one
+        self.stall_max_us: int | None = None  # of the scenario
+        self.may_stall = False  # a `Program` has a job, or a line before which a thread can stall
+        self.stalled_in_locks: list[Platform] = []  # for each such thread: its data may be changing
+        self.params = params
+        self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
+        # What each node has reported with `learned`, in any of its lives.
+        self.learned: defaultdict[NodeId, dict[Any, Any]] = defaultdict(dict)
+        self.reached: dict[str, int] = {}  # how often, by the name of a mark
+        self.first_reached_us: dict[str, int] = {}
+        # What became of the packets of hosted libraries, each with a node and a port that got one:
+        # "reached", "refused", "hidden" (the port is open only to the node itself), "local", or
+        # "unbound" (local, although nodes share localhost).
+        self.contacts: dict[str, tuple[NodeId, int]] = {}
+        self.localhost_ports: dict[tuple[int, int], Any] = {}  # see `SharedLocalhost`
+        self.has_shared_localhost = False  # one of these has led to another node
+        self.may_have_logs = True  # the checks of Paxos know only one
+        self.has_logs = False  # a node has reported a slot that is no integer
+        # By index, a value and how it is recorded. Most nodes learn the same constant object.
+        self.last_learned: dict[Any, tuple[Any, Any]] = {}
+        # Types of which a message was sent that can change, so that each receiver needs a copy.
+        self.copied_types: set[type] = set()
+        # Called with a node, and with the name of what it stores.
+        self.on_write: Callable[[NodeId, str], object] | None = None
+        # Called with a `Program`, the place of a change in its log of files, and its words.
+        self.on_file_change: list[Callable[[NodeId, int, str], object]] = []
+        # Called before a node sends, writes, sets a timer or reports something.
+        self.on_action: Callable[[], object] | None = None
+        # To whom each node has a link, if that has to be checked before it sends.
+        self.links: Mapping[NodeId, Collection[NodeId]] | None = None
+        # Each with its dict, if it wants one.
+        self.invariants: dict[Callable[..., object], tuple[Any, ...]] = {}
+        self.after_event: Callable[[], object] | None = None  # of any of the nodes: see `watch`
+        self.is_watched = False  # by that function, or by invariants
+        self._targets: dict[object, tuple[NodeId, ...]] = {}
+
+    def targets(self, to: str | Iterable[str]) -> tuple[NodeId, ...]:
+        """Return to whom a message goes: each node once, and in a fixed order, even for a set."""
+        is_key = type(to) is str or type(to) is tuple
+        if is_key and (targets := self._targets.get(to)):
+            return targets
+        names = {to} if isinstance(to, str) else set(to)
+        targets = tuple(filter(names.__contains__, self.names))
+        if len(targets) != len(names):
+            for name in sorted(names, key=str):
+                self.require_known("send", name)
+        if is_key:
+            self._targets[to] = targets
+        return targets
+
+    def require_known(self, where: str, name: object) -> None:
+        if name not in self.names:
+            hint = did_you_mean(str(name), self.names)
+            raise ValueError(mismatch(where, f"one of {', '.join(self.names)}", repr(name), hint))
+
+    def require_links(self, source: NodeId, targets: Iterable[NodeId]) -> None:
+        for target in targets:
+            if self.links is not None and target not in self.links[source]:
+                expected = f"a node to which {source} has a link"
+                raise ValueError(mismatch("send", expected, repr(target)))
+
+    def add_invariants(self, functions: Iterable[Callable[..., object]]) -> None:
+        for function in functions:
+            self.invariants.setdefault(function, further_arguments(function))
+            self.is_watched = True
+
+    def watch(self, after_event: Callable[[], object]) -> None:
+        self.after_event, self.is_watched = after_event, True
+
+    def check_invariants(  # noqa: C901 - it runs after each event, so it calls no helper
+        self, platform: Platform, left_out: Collection[str] = (), when: str = ""
+    ) -> None:
+        """Record which invariants do not hold, once all nodes have started that can. `left_out`
+        has names of invariants, and `when` follows the text of each error.
+        """
+        if self.stalled_in_locks and any(one.is_up for one in self.stalled_in_locks):
+            return
+        nodes = []
+        for name in self.names:
+            runtime = self.runtimes[name]
+            if not runtime.has_started:
+                if not runtime.platform.is_idle:
+                    return
+            elif runtime.platform.is_up:
+                nodes.append(runtime.node)
+        for function, seen in self.invariants.items():
+            if left_out and invariant_name(function) in left_out:
+                continue
+            try:
+                found = function(nodes, *seen)
+                if found is not None:
+                    refuse_result(function, found)
+            except LockedError:
+                continue
+            except RunawayError:
+                raise
+            except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
+                raise_if_from_outside(error)
+                _, text, calls = describe_exception(error)
+                platform.record(
+                    ErrorEvent, (invariant_name(function), function.__name__, text + when, calls)
+                )
+
+
+@lru_cache(maxsize=1024)
+def peers_of(name: NodeId, names: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
+    return tuple(one for one in names if one != name)
+
+
+def further_arguments(function: Callable[..., object]) -> tuple[Any, ...]:
+    """Return what a function of the nodes gets after them: a new dict, if it wants one."""
+    return ({},) if _wants_dict(function) else ()
+
+
+@lru_cache(maxsize=256)
+def _wants_dict(function: Callable[..., object]) -> bool:
+    return len(signature(function).parameters) > 1

@@ -1,0 +1,393 @@
+"""The rules that every node runs under, whatever its protocol and its platform.
+
+The runtime calls the node's handlers, and carries out the node's calls. It copies what is sent and
+stored, holds output until earlier writes are durable, and checks invariants. What is wrong is
+raised as an exception, like any other exception in a node.
+"""
+
+# ruff: noqa: ANN401 - messages, timers and values of any protocol
+
+import sys
+from collections.abc import Callable, Iterable
+from contextvars import copy_context
+from numbers import Real
+from typing import Any
+
+from paxos_des.names import NodeId
+from paxos_des.node import Node, Request, Write
+from paxos_des.node.params import GIVEN_PARAMS
+from paxos_des.node.runtime import messages
+from paxos_des.node.runtime.events import LearnEvent, PrimaryEvent
+from paxos_des.node.runtime.inbox import TIMEOUT, Inbox
+from paxos_des.node.runtime.logs import as_slot, log_and_index
+from paxos_des.node.runtime.mistakes import (
+    SHORT_US,
+    refuse_argument,
+    refuse_no_name,
+    refuse_no_request,
+    refuse_result,
+    refuse_shared_state,
+    refuse_wrong_time,
+)
+from paxos_des.node.runtime.own_methods import own_methods
+from paxos_des.node.runtime.platform import Platform
+from paxos_des.node.runtime.roster import Roster, peers_of
+from paxos_des.node.runtime.stored_values import WatchedValues
+from paxos_des.node.runtime.timers import Timer, TimerNames
+from paxos_des.node.values import copy_of, fields_of, recorded
+from paxos_des.node.values.classes import SIMPLE, is_of_package
+from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT, IS_CONSTANT_MESSAGE
+
+INDEX_END = 1_000_000
+AT_ONCE_MAX = 1_000
+
+NodeFactory = Callable[[], Node | type[Node]]
+
+
+class Runtime:
+    """Runs one life of a node, and is its `host`.
+
+    `create` returns the node, or only its class. Of a class, the runtime makes the node, and calls
+    `__init__` when it starts. For all nodes, it refuses what is legal but most likely wrong: see
+    `mistakes`.
+    """
+
+    __slots__ = (
+        "_at_once", "_has_run", "_opens_requests", "has_made_node", "has_started", "inbox",
+        "is_ours", "leader", "loop_timers", "name", "node", "on_end", "platform", "roster",
+        "timer_names", "watched",
+    )  # fmt: skip
+
+    def __init__(self, create: NodeFactory, platform: Platform, roster: Roster) -> None:
+        self.name, self.platform, self.roster = platform.name, platform, roster
+        self.has_started = self.has_made_node = self._has_run = False
+        self._opens_requests = False  # the node gets a `Request`, not the message of the client
+        self.loop_timers: tuple[Timer, ...] = ()  # they resume a timer loop, without `on_timer`
+        self.inbox: Inbox | None = None  # if the node has `run` in place of handlers
+        self.leader: NodeId | None = None
+        self.on_end: Callable[[], object] | None = None  # called when this life is discarded
+        self.timer_names = TimerNames()
+        self.watched = WatchedValues()
+        self._at_once = (0, 0)  # at which time how many timers of 0 s were set
+        self.node = (
+            copy_context().run(self._create, create) if roster.params else self._create(create)
+        )
+        roster.runtimes[self.name] = self
+
+    def _create(self, create: NodeFactory) -> Node:
+        roster = self.roster
+        if roster.params:
+            GIVEN_PARAMS.set(roster.params)
+        node = create()
+        # Whether this package defines the class of the node, and so there are no mistakes to find.
+        self.is_ours = is_of_package(type(node) if isinstance(node, Node) else node)
+        if not isinstance(node, Node):
+            self.has_made_node = self._has_run = self._opens_requests = True
+            node = node.__new__(node)
+        elif not self.is_ours:
+            self._has_run, self._opens_requests, _ = own_methods(type(node))  # type: ignore[arg-type]
+        node.name, node.host = self.name, self
+        if self.has_made_node or not hasattr(node, "nodes"):
+            node.nodes = roster.names
+        if self.has_made_node or not hasattr(node, "peers"):
+            node.peers = peers_of(self.name, roster.names)
+        if node.invariants:
+            roster.add_invariants(node.invariants)
+        return node
+
+    # What the platform calls.
+
+    def restore(self, writes: Iterable[Write]) -> None:
+        """Give the node what its disk has kept, before it restarts."""
+        storage = self.node.storage
+        storage.restore(writes)
+        for item in storage:
+            self.watched.watch_item(item, storage)
+
+    def start(self, *, is_restart: bool = False) -> None:
+        node = self.node
+        if not (is_restart or self.is_ours):
+            refuse_shared_state(type(node))
+        if self.has_made_node:
+            node.__init__()  # type: ignore[misc] # with a name, a host and what was stored
+        run = getattr(node, "run", None) if self._has_run else None
+        self.has_started = True
+        if run is None:
+            self.call(node.on_restart if is_restart else node.on_start)
+        else:
+            self.inbox = Inbox(node, run())
+            self.call(self.inbox.resume, None)
+        if node.timer_loops:
+            self._find_loop_timers()
+
+    def _find_loop_timers(self) -> None:
+        """Find the timers of all loops, except those that `on_timer` passes to `wake_loop`. In a
+        subclass of a role, it does so for the role's loops.
+        """
+        node, is_users = self.node, not self.is_ours
+        if is_users and own_methods(type(node)).wakes_loops:  # type: ignore[arg-type] # it is hashable
+            return
+        for _, steps in node.timer_loops:
+            if not (is_users and str(getattr(steps, "__module__", "")).startswith("paxos_des.")):
+                self.loop_timers += (self.timer_names.timer_of(next(steps(node))),)
+
+    def on_message(self, sender: NodeId, message: Any) -> None:
+        roster = self.roster
+        if roster.copied_types and type(message) in roster.copied_types:
+            message = copy_of(message)
+        if self._opens_requests and type(message) is messages.Request:
+            command = message.command
+            message = Request(command.client, command.sequence, command.operation)
+            if self.inbox is None:
+                self.call(self.node.on_request, message)
+                return
+        if self.inbox is not None:
+            self.inbox.put(sender, message)
+        elif (result := self.node.on_message(sender, message)) is not None:  # type: ignore[func-returns-value]
+            refuse_result(self.node.on_message, result)
+        if self.watched or roster.is_watched:
+            self.after_event()
+
+    def on_timer(self, timer: Timer) -> None:
+        if self.inbox is not None and timer == TIMEOUT:
+            self.call(self.inbox.resume, (None, None))
+            return
+        if timer in self.loop_timers:  # the platform has no process that waits for it
+            self.call(self.platform.wake, timer)
+            return
+        name = self.timer_names.name_of(timer) if self.timer_names else timer
+        if (result := self.node.on_timer(name)) is not None:  # type: ignore[func-returns-value]
+            refuse_result(self.node.on_timer, result)
+        if self.watched or self.roster.is_watched:
+            self.after_event()
+
+    def call(self, handler: Callable[..., object], *arguments: Any) -> None:
+        """Call any other handler of the node."""
+        if (result := handler(*arguments)) is not None:
+            refuse_result(handler, result)
+        if self.watched or self.roster.is_watched:
+            self.after_event()
+
+    def after_event(self) -> None:
+        """Look at what the node has done: at its storage, and at the invariants."""
+        if self.watched:
+            self.watched.require_unchanged(self.node.storage)
+        if self.roster.invariants and self.name in self.roster.names:
+            self.roster.check_invariants(self.platform)
+        if self.roster.after_event is not None and self.name in self.roster.names:
+            self.roster.after_event()
+
+    def break_cycles(self) -> None:
+        """Break reference cycles, so that this life is freed without a garbage collection."""
+        if self.on_end is not None:
+            self.on_end()
+        if not (self.has_made_node or self.roster.is_watched):  # else a test may have kept it
+            vars(self.node).clear()
+        self.roster.runtimes.pop(self.name, None)
+
+    # What the node calls.
+
+    def send(self, to: Any, message: Any, waits: object = True) -> None:  # noqa: FBT002 - as in `Node.send`
+        """Send a message; if it `waits`, as soon as all that was written before is durable."""
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        kind = type(message)
+        if kind not in CONSTANT_STRUCTS and not IS_CONSTANT_MESSAGE[kind](message):
+            message = self._copy_to_send(message)
+        # A protocol that creates its nodes also has messages to clients, and an order of its own.
+        if type(to) is str and (not self.has_made_node or to in self.roster.names):
+            to = (to,)
+        elif self.has_made_node or type(to) is not tuple:
+            to = self.roster.targets(to)
+            if not to:
+                return
+        if self.roster.links is not None:
+            self.roster.require_links(self.name, to)
+        platform = self.platform
+        if platform.outbox is None and waits is True:
+            transmit = platform.transmit  # CPython 3.11 calls a variable faster than an attribute
+            transmit(self.name, to, message)
+        else:
+            self._post(to, message, waits)
+
+    def _copy_to_send(self, message: Any) -> Any:
+        kind: Any = type(message)
+        if fields_of(kind)[0] is None:
+            refuse_argument("send", "a dataclass or a named tuple", message)
+        self.roster.copied_types.add(kind)
+        return copy_of(message, kind.__name__)
+
+    def _post(self, targets: tuple[NodeId, ...], message: Any, waits: object) -> None:
+        platform = self.platform
+        outbox, transmit = platform.outbox, platform.transmit
+        if waits is not True and not self._note_waits(waits) and outbox and outbox.is_pending:
+            platform.transmit_early(targets, message)
+            return
+        if outbox is not None:
+            if outbox.is_pending:
+                outbox.hold(transmit, self.name, targets, message)
+                return
+            outbox.sent_us = platform.true_time_us()
+        transmit(self.name, targets, message)
+
+    def _note_waits(self, waits: object) -> bool:
+        if waits not in (True, False):
+            refuse_argument("waits", "True or False", waits)
+        self.roster.has_early_output |= not waits
+        return bool(waits)
+
+    def reply(self, request: Request, result: Any, *, waits: object = True) -> None:
+        refuse_no_request("reply", request)
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        result = recorded(copy_of(result, "reply"))
+        self._post((request.client,), messages.Reply(request.number, result=result), waits)
+
+    def redirect(self, request: Request, node: str, *, waits: object = True) -> None:
+        refuse_no_request("redirect", request)
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        self.roster.require_known("redirect", node)
+        self._post((request.client,), messages.Redirect(request.number, node), waits)
+
+    def write(self, write: Write) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        for item, key, value, _ in write:
+            is_constant = type(value) in CONSTANT_STRUCTS or IS_CONSTANT[type(value)](value)
+            if self.watched or not (is_constant and type(item) is str and type(key) in SIMPLE):
+                write = self.watched.copy_write(write, self.node.storage)
+                break
+        if self.roster.on_write is not None and self.name in self.roster.names:
+            for change in write:
+                self.roster.on_write(self.name, change[0])
+        self.platform.write(write)
+
+    def set_timer(self, timer: Any, low_us: int, high_us: int, *, is_steady: bool) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        # A `Timer` in microseconds has a time of the scenario, which may be 0 or very long.
+        if not (0 < low_us <= high_us and low_us <= SHORT_US) and (
+            type(timer) is not Timer
+            or not 0 <= low_us <= high_us
+            or sys._getframe(1).f_code is Node.set_timer.__code__
+        ):
+            refuse_wrong_time(timer, low_us, high_us, self.roster.horizon_us)
+            self.roster.has_long_timer |= low_us > SHORT_US
+            if high_us == 0:
+                self._count_timer_at_once()
+        if type(timer) is not Timer:
+            timer = self.timer_names.timer_of(timer)
+        self.platform.set_timer(timer, low_us, high_us, is_steady=is_steady)
+
+    def _count_timer_at_once(self) -> None:
+        """Refuse timers of 0 s that set each other again: they would stop time."""
+        now_us = self.platform.true_time_us()
+        self._at_once = (now_us, self._at_once[1] + 1 if self._at_once[0] == now_us else 1)
+        if self._at_once[1] > AT_ONCE_MAX:
+            message = f"set_timer: expected a time above 0 s after {AT_ONCE_MAX:,} timers of 0 s"
+            raise ValueError(message)
+
+    def set_random_timer(self, timer: Any, delay: Any) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        self.platform.set_random_timer(self.timer_names.timer_of(timer), delay)
+
+    def cancel_timer(self, timer: Any) -> None:
+        self.platform.cancel_timer(
+            timer if type(timer) is Timer else self.timer_names.timer_of(timer)
+        )
+
+    def trace(self, kind: type, fields: tuple[Any, ...], *, waits: bool) -> None:
+        platform = self.platform
+        if waits and platform.outbox is not None and platform.outbox.is_pending:
+            platform.outbox.hold(platform.record, kind, fields)
+        else:
+            platform.record(kind, fields)
+
+    def emit(self, event: Any) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        platform, event = self.platform, copy_of(event, "emit")
+        if platform.outbox is not None and platform.outbox.is_pending:
+            platform.outbox.hold(platform.record_emitted, event)
+        else:
+            platform.record_emitted(event)
+
+    def learned(self, index: Any, value: Any) -> None:
+        if self.roster.on_action is not None:
+            self.roster.on_action()
+        if type(index) is not int or not 0 <= index < INDEX_END or value is None:
+            index = self._slot_of_logs(index, value)
+        platform, known = self.platform, self.roster.last_learned.get(index)
+        if known is not None and known[0] is value:
+            value = known[1]
+        else:
+            copied = copy_of(value, "learned")
+            value = recorded(copied)
+            self.roster.last_learned[index] = copied, value
+        if platform.outbox is not None and platform.outbox.is_pending:
+            platform.outbox.hold(self._record_learned, index, value)
+        else:
+            self._record_learned(index, value)
+
+    def _slot_of_logs(self, index: Any, value: Any) -> Any:
+        """Return a slot that is a text or a tuple, and refuse all else."""
+        expected = f"an index from 0 to {INDEX_END - 1:,} and a value"
+        if not self.roster.may_have_logs:
+            refuse_argument("learned", f"{expected}: Paxos has one log", (index, value))
+        slot = as_slot(index)
+        _, number = log_and_index(slot)
+        if (
+            not isinstance(slot, str | tuple)
+            or value is None
+            or (type(number) is int and number < 0)
+        ):
+            advice = "a log, and an index, can be a text or a tuple of texts and integers"
+            refuse_argument("learned", f"{expected}: {advice}", (index, value))
+        self.roster.has_logs = True
+        return slot
+
+    def _record_learned(self, index: Any, value: Any) -> None:
+        self.roster.learned[self.name].setdefault(index, value)
+        self.platform.record(LearnEvent, (index, value))
+
+    def believes(self, leader: str | None) -> None:
+        if leader is not None:
+            self.roster.require_known("believes", leader)
+        if leader != self.leader:
+            self.leader = leader
+            self.platform.record(PrimaryEvent, (leader,))
+
+    def now_us(self) -> int:
+        return self.platform.now_us()
+
+    def wall_us(self) -> int:
+        return self.platform.wall_us()
+
+    def random_seed(self) -> int | str:
+        return self.platform.random_seed()
+
+    def reached(self, name: str) -> None:
+        refuse_no_name("reached", name)
+        roster, name = self.roster, str.__str__(name)  # the value of an enum
+        roster.reached[name] = roster.reached.get(name, 0) + 1
+        roster.first_reached_us.setdefault(name, self.platform.true_time_us())
+
+    def chance(self, name: str, probability: float) -> bool:
+        refuse_no_name("chance", name)
+        is_number = type(probability) is float or (
+            isinstance(probability, Real) and type(probability) is not bool
+        )
+        if not (is_number and 0 <= probability <= 1):
+            refuse_argument("chance", "a probability from 0 to 1", probability)
+        return self.platform.chance(str.__str__(name), float(probability))
+
+    def wake(self, timer: object) -> None:
+        self.platform.wake(self.timer_names.timer_of(timer))
+
+    def start_process(self, steps: object, name: str | None) -> str:
+        return self.platform.start_process(steps, name)
+
+    def interrupt_process(self, name: str, cause: object) -> None:
+        self.platform.interrupt_process(name, cause)

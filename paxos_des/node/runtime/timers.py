@@ -1,0 +1,43 @@
+"""The names of timers."""
+
+from typing import Any
+
+import msgspec
+
+from paxos_des.node.runtime.commands import Slot
+from paxos_des.node.values import copy_of, to_json, value_key
+
+
+class Timer(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
+    """A timer's name; setting it again replaces it."""
+
+    name: str
+    slot: Slot | None = None
+
+
+class TimerNames(dict[Timer | bytes, Any]):
+    """Lets a node name its timers by any data. Equal values name the same timer.
+
+    It holds the name of each timer and, unless that is a text, the timer by the name's key.
+    """
+
+    __slots__ = ()
+
+    def timer_of(self, name: object) -> Timer:
+        if isinstance(name, Timer):
+            return name
+        if isinstance(name, str):
+            timer = Timer(name)
+        else:
+            name = copy_of(name, "set_timer")
+            kind = f" ({type(name).__name__})".encode()
+            key = value_key(name) + kind
+            if key not in self:
+                short = Timer((msgspec.json.encode(to_json(name)) + kind).decode())
+                self[key] = Timer(f"{short.name} {len(self)}") if short in self else short
+            timer = self[key]
+        self[timer] = name
+        return timer
+
+    def name_of(self, timer: Timer) -> object:
+        return copy_of(self.get(timer, timer))

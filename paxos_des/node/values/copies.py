@@ -1,0 +1,151 @@
+"""The rule for copies: nodes share nothing that can change, and a type is kept or refused."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections import OrderedDict, defaultdict, deque
+from collections.abc import Iterable
+from copy import copy, deepcopy
+from enum import Enum
+from functools import cached_property
+from operator import is_
+from typing import Any
+
+import msgspec
+
+from paxos_des.errors import short_repr
+from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of, is_of_package
+
+_ALLOWED = (
+    "None, a bool, an int, a float, a str, bytes, a tuple, list, dict or set of these, a "
+    "dataclass or a named tuple"
+)
+
+CONSTANT_STRUCTS: set[type] = set()
+"""The frozen structs of this package that `IS_CONSTANT` has met. The package puts nothing into
+them that can change."""
+
+_CONSTANTS: dict[int, object] = {}
+"""By `id`, parts of values that cannot change: an entry of a log is sent many times, and examined
+once. They are kept alive here, so that no other object gets the same `id`."""
+_CONSTANTS_MAX = 2**12
+_LONG = 64
+_LAST_LONG: list[tuple[object, ...]] = [()]
+"""The last long tuple that cannot change. The next one is often the same log, with more entries."""
+
+
+def _are_constant(parts: Iterable[object]) -> bool:
+    for part in parts:
+        kind = type(part)
+        if kind not in SCALARS and id(part) not in _CONSTANTS:
+            if not IS_CONSTANT[kind](part):
+                return False
+            if kind is not tuple:  # those are often long, and made for one message
+                if len(_CONSTANTS) >= _CONSTANTS_MAX:
+                    _CONSTANTS.clear()
+                _CONSTANTS[id(part)] = part
+    return True
+
+
+def _is_long_constant(parts: tuple[object, ...]) -> bool:
+    known = _LAST_LONG[0]
+    if not _are_constant(parts[len(known) :] if all(map(is_, parts, known)) else parts):
+        return False
+    _LAST_LONG[0] = parts
+    return True
+
+
+def _write_test(kind: Any) -> str:
+    if issubclass(kind, msgspec.Struct) and is_of_package(kind) and kind.__struct_config__.frozen:
+        CONSTANT_STRUCTS.add(kind)
+    if kind in CONSTANT_STRUCTS or kind in SCALARS or issubclass(kind, Enum):
+        return "True"
+    if kind is tuple:
+        return f"are_constant(it) if len(it) < {_LONG} else is_long_constant(it)"
+    if kind is frozenset:
+        return "are_constant(it)"
+    names, is_frozen = fields_of(kind)
+    attributes = (one for base in kind.__mro__ for one in vars(base).values())
+    if not is_frozen or any(isinstance(one, cached_property) for one in attributes):
+        return "False"
+    tests = [
+        f"(type(part := it.{name}) in scalars or are_constant("
+        f"part if type(part) is tuple and len(part) < {_LONG} else (part,)))"
+        for name in names or ()
+    ]
+    has_only_fields = "__dataclass_fields__" in vars(kind) and not hasattr(kind, "__post_init__")
+    if kind.__dictoffset__ and not has_only_fields:
+        tests.append("are_constant(vars(it).values())")
+    return " and ".join(tests) or "True"
+
+
+_IN_TESTS = {
+    "scalars": SCALARS, "are_constant": _are_constant, "is_long_constant": _is_long_constant,
+}  # fmt: skip
+IS_CONSTANT = FunctionsByClass(_write_test, **_IN_TESTS)
+"""For a class: the function that returns whether no part of an object can change."""
+IS_CONSTANT_MESSAGE = FunctionsByClass(
+    lambda kind: "False" if fields_of(kind)[0] is None else _write_test(kind), **_IN_TESTS
+)
+"""The same, but false for all that cannot be a message."""
+
+
+def copy_of(value: Any, where: str = "") -> Any:
+    """Return a value of the same class that later changes of the given one do not affect: itself,
+    if it cannot change. What is not data is a TypeError, with a message that starts with `where`.
+    """
+    kind: Any = type(value)
+    if kind in SCALARS or id(value) in _CONSTANTS or IS_CONSTANT[kind](value):
+        return value
+    return _copy_of_parts(value, where)
+
+
+def _copy_of_parts(value: Any, where: str) -> Any:
+    kind: Any = getattr(type(value), "COPIED_AS", type(value))  # see `StoredMap`
+    if kind is dict:
+        return {copy_of(key, where): copy_of(part, where) for key, part in value.items()}
+    if kind in (list, tuple, set, frozenset):
+        return kind([copy_of(part, where) for part in value])
+    names, _ = fields_of(kind)
+    copied = _copy_of_container(value, where) if names is None else _copy_of_object(value, where)
+    for name, part in getattr(value, "__dict__", {}).items():
+        if name not in (names or ()):  # no trace shows it, so it need not be data
+            vars(copied)[name] = deepcopy(part, {id(value): copied})
+    return copied
+
+
+def _copy_of_object(value: Any, where: str) -> Any:
+    kind: Any = type(value)
+    names = fields_of(kind)[0] or ()
+    parts = {name: copy_of(getattr(value, name), f"{where}.{name}") for name in names}
+    if isinstance(value, tuple):
+        return kind._make(parts.values())
+    is_struct = isinstance(value, msgspec.Struct)
+    copied = copy(value) if is_struct else object.__new__(kind)
+    set_field = msgspec.structs.force_setattr if is_struct else object.__setattr__
+    for name, part in parts.items():
+        set_field(copied, name, part)
+    return copied
+
+
+def _copy_of_container(value: Any, where: str) -> Any:
+    """Copy a deque, or an object of a subclass of dict, list or set. The subclass's own methods are
+    not called: they may need other arguments, or count what is added.
+    """
+    kind: Any = type(value)
+    if kind is deque:
+        return deque(copy_of(list(value), where), value.maxlen)
+    base: Any = getattr(kind, "COPY_BASE", None) or next(
+        (one for one in (OrderedDict, dict, list, set) if isinstance(value, one)), None
+    )
+    if base is None or any(vars(one).get("__slots__") for one in kind.__mro__ if one is not base):
+        message = f"{where}: expected {_ALLOWED}, got {short_repr(value)}"
+        raise TypeError(message)
+    copied = base.__new__(kind)
+    if isinstance(value, dict):
+        for key, part in base.items(value):
+            base.__setitem__(copied, copy_of(key, where), copy_of(part, where))
+    else:
+        base.__init__(copied, copy_of(list(value), where))
+    if isinstance(value, defaultdict):
+        copied.default_factory = value.default_factory
+    return copied

@@ -1,0 +1,114 @@
+"""Turns a `recorded` value into data again, for code of a user that looks at it."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta
+from decimal import Context, Decimal
+from enum import Enum
+from functools import lru_cache
+from inspect import getclosurevars, isfunction, ismodule
+from typing import Any
+from uuid import UUID
+
+import msgspec
+
+from paxos_des.node.values.classes import fields_of
+from paxos_des.node.values.equality import TYPE, name_of_class
+
+
+class _Items(tuple[Any, ...]):
+    """A tuple that also equals a list: a record does not say which of them it was."""
+
+    __slots__ = ()
+    COPIED_AS = tuple
+    __hash__ = tuple.__hash__
+
+    def __eq__(self, other: object) -> bool:
+        return super().__eq__(tuple(other) if isinstance(other, list) else other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+
+def _decimal(text: str) -> Decimal:
+    above, _, below = text.partition("/")
+    return Context(prec=4 * len(text)).divide(Decimal(above), Decimal(below or 1))
+
+
+def _duration(text: str) -> timedelta:
+    days, _, clock = text.rpartition(", ")
+    hours, minutes, seconds = map(float, clock.split(":"))
+    return timedelta(int(days.partition(" ")[0] or 0), seconds, hours=hours, minutes=minutes)
+
+
+_PARSERS: dict[str, Callable[[str], object]] = {
+    "int": int, "float": float, "bytes": bytes.fromhex, "Decimal": _decimal, "UUID": UUID,
+    "date": date.fromisoformat, "datetime": datetime.fromisoformat, "time": time.fromisoformat,
+    "timedelta": _duration,
+}  # fmt: skip
+
+
+def restored(value: Any, reader: object) -> Any:
+    """Return new data that equals what was recorded, with tuples for lists and frozen sets for
+    sets. `reader` is the function that gets it. What has no known class stays a dict.
+    """
+    if isinstance(value, (list, tuple)):
+        return _Items(restored(part, reader) for part in value)
+    if not isinstance(value, dict):
+        return value
+    table = {key: restored(part, reader) for key, part in value.items()}
+    with suppress(TypeError, ValueError, KeyError, ArithmeticError):  # a file may hold anything
+        match table:
+            case {"$type": "set" | "dict" as name, "items": items}:
+                return frozenset(items) if name == "set" else dict(items)
+            case {"$type": str(name), "value": str(text)} if name in _PARSERS:
+                return _PARSERS[name](text)
+            case {"$type": str(name)}:
+                fields = {key: part for key, part in table.items() if key != TYPE}
+                if kind := _class_named(name, frozenset(fields), reader):
+                    return _object_of(kind, fields)
+    return table
+
+
+def _object_of(kind: Any, fields: dict[str, Any]) -> object:
+    if issubclass(kind, Enum):
+        member = fields["member"]
+        return kind[member] if isinstance(member, str) else kind(member)
+    if issubclass(kind, (tuple, msgspec.Struct)):
+        return kind(**fields)
+    made = object.__new__(kind)  # a dataclass may compute fields, or take other arguments
+    for name, part in fields.items():
+        object.__setattr__(made, name, part)
+    return made
+
+
+@lru_cache(maxsize=256)
+def _class_named(name: str, fields: frozenset[str], reader: object) -> type | None:
+    """Return a class with this name and these fields. Of several, it is one that the reader names,
+    or else one of its module, or else the newest.
+    """
+    found: dict[int, Any] = {}
+    waiting: list[Any] = [object]
+    while waiting:
+        below: list[Any] = type.__subclasses__(waiting.pop())
+        new = {id(one): one for one in below if id(one) not in found}
+        found |= new
+        waiting += new.values()
+    fitting = [
+        kind
+        for kind in found.values()
+        if name_of_class(kind) == name
+        and fields == ({"member"} if issubclass(kind, Enum) else set(fields_of(kind)[0] or ()))
+    ]
+    near = []
+    if isfunction(reader):
+        near = [*getclosurevars(reader).nonlocals.values(), *reader.__globals__.values()]
+        near += [one for module in filter(ismodule, near) for one in vars(module).values()]
+    module = getattr(reader, "__module__", None)
+    return max(
+        reversed(fitting),
+        key=lambda kind: (any(kind is one for one in near), kind.__module__ == module),
+        default=None,
+    )

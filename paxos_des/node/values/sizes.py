@@ -1,0 +1,66 @@
+"""How many bytes a message has on a link. The rule needs no encoder, so a size is the same in every
+process and with every version of Python.
+"""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections import deque
+from enum import Enum
+from functools import lru_cache
+from inspect import ismethod
+from numbers import Integral
+from typing import Any
+
+from paxos_des.errors import (
+    ScenarioError,
+    describe_exception,
+    mismatch,
+    raise_if_from_outside,
+    short_repr,
+)
+from paxos_des.node.values.classes import fields_of
+
+NUMBER_BYTES = 8
+FRAME_BYTES = 4
+"""What a collection or a class with fields takes beyond its parts."""
+WIRE_SIZE_MAX = 10**15
+
+
+def wire_size_of(value: Any) -> int:  # noqa: PLR0911 - one for each kind of data
+    """Return the `wire_size` of a message or of a part of it; without one, the sum of its parts."""
+    kind: Any = type(value)
+    if kind is int:
+        return max(NUMBER_BYTES, (int.bit_length(value) + 7) // 8)
+    if _declares_size(kind):
+        return _declared_size(value)
+    if value is None or kind is bool or isinstance(value, Enum):
+        return 1
+    if isinstance(value, (str, bytes)):
+        return len(value.encode(errors="surrogatepass") if isinstance(value, str) else value)
+    if (names := fields_of(kind)[0]) is not None:
+        return FRAME_BYTES + sum(wire_size_of(getattr(value, name)) for name in names)
+    if isinstance(value, dict):
+        return FRAME_BYTES + sum(map(wire_size_of, (*value, *value.values())))
+    if isinstance(value, (tuple, list, deque, set, frozenset)):
+        return FRAME_BYTES + sum(map(wire_size_of, value))
+    return NUMBER_BYTES
+
+
+@lru_cache(maxsize=1024)
+def _declares_size(kind: type) -> bool:
+    return hasattr(kind, "wire_size") or "wire_size" in (fields_of(kind)[0] or ())
+
+
+def _declared_size(value: Any) -> int:
+    """Return a `wire_size`. A wrong one is wrong input: a message may leave outside any handler."""
+    where, expected = f"{type(value).__name__}.wire_size", "a number of bytes, an integer from 0"
+    try:
+        size = value.wire_size
+        size = size() if ismethod(size) else size
+    except Exception as error:  # noqa: BLE001 - a user's property
+        raise_if_from_outside(error)
+        raise ScenarioError(mismatch(where, expected, describe_exception(error)[1])) from None
+    is_whole = isinstance(size, Integral) or (isinstance(size, float) and size.is_integer())
+    if not is_whole or isinstance(size, bool) or not 0 <= int(size) <= WIRE_SIZE_MAX:
+        raise ScenarioError(mismatch(where, expected, short_repr(size)))
+    return int(size)

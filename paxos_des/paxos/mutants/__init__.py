@@ -1,0 +1,32 @@
+"""Mutants: the correct protocol with one published bug each.
+
+Importing this package registers every mutant as a protocol with its name. To add one, decorate its
+class with `register_mutant` in a module in here.
+"""
+
+from importlib import import_module
+from pkgutil import walk_packages
+
+from paxos_des.errors import InputError, short_repr
+from paxos_des.names import did_you_mean
+from paxos_des.paxos.mutants.mutant import GROUPS, MUTANTS, Mutant, register_mutant
+from paxos_des.support.first_release import compat
+
+__all__ = ["MUTANTS", "Mutant", "mutant_named", "register_mutant"]
+
+
+def mutant_named(name: str) -> Mutant:
+    """Return a mutant by name. An unknown name is an InputError."""
+    name = name if name in MUTANTS else compat("old_keys").new_mutant(name)
+    if name not in MUTANTS:
+        hint = did_you_mean(name, MUTANTS)
+        message = f"unknown mutant {short_repr(name)}{hint}; `paxos-des mutants` lists them"
+        raise InputError(message)
+    return MUTANTS[name]
+
+
+for _module in walk_packages(__path__, f"{__name__}."):
+    import_module(_module.name)
+_in_order = sorted(MUTANTS.values(), key=lambda mutant: (GROUPS.index(mutant.group), mutant.name))
+MUTANTS.clear()
+MUTANTS.update({mutant.name: mutant for mutant in _in_order})

@@ -1,0 +1,372 @@
+"""A protocol as one object: everything that the framework asks of the protocol that it runs.
+
+The defaults serve plain `Node` classes. A protocol that knows more overrides them, as Multi-Paxos
+does in `paxos/multi_paxos.py`. `scenario.definition` is the object of a scenario's protocol.
+"""
+
+# ruff: noqa: ARG002 - a default does not need all that an override may need
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Self
+
+from paxos_des.checks.check import Check, CheckContext, VoterSet
+from paxos_des.checks.obstacles import SETTINGS_READ
+from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
+from paxos_des.errors import ScenarioError
+from paxos_des.names import NodeId, client_name, invariant_name
+from paxos_des.node import Node
+from paxos_des.node.runtime.own_methods import eventually_of, must_reach_of
+from paxos_des.scenario.protocol.history import LeaderHistory
+from paxos_des.scenario.protocol.message_types import message_types_beside
+from paxos_des.scenario.protocol.nodes_needed import check_declaration, needed_count, voter_sets_of
+from paxos_des.scenario.protocol.progress import LearningProgress, UnlearnedIndexes
+from paxos_des.scenario.protocol.reductions import Reductions
+from paxos_des.scenario.protocol.scenario_space import Keys, Space, space_of_nodes
+from paxos_des.scenario.protocol.topology import Names, Topology
+from paxos_des.scenario.protocol.trace_types import TraceTypes
+from paxos_des.sim.trace import Conversion, Trace
+
+if TYPE_CHECKING:
+    from paxos_des.cluster.cluster import Cluster
+    from paxos_des.cluster.result import Stats
+    from paxos_des.scenario.scenario import Scenario
+    from paxos_des.sim.choices import ChoiceSource
+    from paxos_des.sweep.leadership import Nodes
+    from paxos_des.sweep.metrics import FurtherColumns
+
+KeyNeed = tuple[tuple[str, ...], str, bool | Callable[["Cluster"], bool]]
+"""Some keys, why they may have no effect, and whether they have one all the same. If only a run can
+tell, the last is a function of its cluster at the end."""
+
+
+@dataclass(frozen=True)
+class ProtocolSettings:
+    """The scenario keys that a protocol adds. A subclass declares them as `CommonKeys` does."""
+
+
+class FaultMix(NamedTuple):
+    """Which faults the nemesis favours."""
+
+    swarms: bool = True
+    """Each run has only some kinds of fault (Groce et al., *Swarm Testing*, ISSTA 2012)."""
+    crashes_after_send: bool = True
+    """Half of all crashes come when a message has just left, and the node restarts at once. Bugs
+    show if a node loses what it has told others, and is asked again."""
+    pauses_everyone: bool = True
+    """Half of all pauses stop all nodes. Several timers then fire before older messages arrive."""
+
+
+class ClientHabits(NamedTuple):
+    """What clients can rely on, besides what the scenario says."""
+
+    asks_any: bool = True
+    """A client spreads its requests over the nodes, as it knows of no leader at first."""
+    gets_answers: bool = True
+
+
+@dataclass(frozen=True)
+class ProtocolDefinition:
+    """A protocol: its nodes, settings, clients, tolerated faults, checks and views."""
+
+    name: str
+    kinds: Mapping[str, type[Node]] = field(default_factory=dict, kw_only=True, hash=False)
+    """The class of each group of nodes whose number the key `nodes` gives."""
+    failed_fsync: Literal["crash", "ignore"] = field(default="crash", kw_only=True)
+    """What a node does after a failed fsync."""
+    corrupt_disk: Literal["refuse", "truncate"] = field(default="refuse", kw_only=True)
+    """Whether a node refuses to restart if a record is damaged that was acknowledged, or truncates
+    its log there."""
+    view: str = field(default="paxos_des.report.view:PLAIN_VIEW", kw_only=True)
+    """Where its `report.view.View` is. Only pages and diagrams import that."""
+    conversion: Conversion = field(default="all", kw_only=True)
+    """How its messages and stored values are written to the trace."""
+
+    preset: ClassVar[str] = "own"
+    """The scenario of a command that names none."""
+    is_asynchronous: ClassVar[bool] = False
+    """Whether it is known to be safe with any timeouts, delays and losses. If not, shrinking keeps
+    them within what the scenario allows."""
+    settings_type: ClassVar[type[ProtocolSettings]] = ProtocolSettings
+    failed_keys: ClassVar[tuple[str, ...]] = ()
+    """The keys that count the nodes of `failed_at_start`."""
+    fault_mix: ClassVar[FaultMix] = FaultMix()
+    trace_types: ClassVar[TraceTypes] = TraceTypes()
+    sweep_columns: ClassVar[Mapping[str, str]] = {}
+    """The columns that `meter` adds, and what each holds."""
+    counted_messages: ClassVar[tuple[str, ...]] = ()
+    """Types of message that the statistics list even if none was sent."""
+
+    def replace(self, name: str, **changes: Any) -> Self:  # noqa: ANN401 - of any type
+        """Return this protocol with another name, and with other values for some attributes."""
+        return replace(self, name=name, **changes)
+
+    @property
+    def home(self) -> str:
+        """The module that defines it, if no module registers it for good."""
+        return type(self).__module__
+
+    def with_roles(self, name: str, kinds: Mapping[str, type[Node]]) -> Self | None:
+        """Return a variant in which these classes replace roles; None if they are no roles."""
+        return None
+
+    @property
+    def control(self) -> str | None:
+        """The correct protocol of which this one is a variant, if there is one."""
+        return None
+
+    # Nodes and links.
+
+    @property
+    def classes(self) -> tuple[type[Node], ...]:
+        """The classes of its nodes, which may declare invariants, operations and a model."""
+        return tuple(self.kinds.values())
+
+    @property
+    def has_programs(self) -> bool:
+        """Whether one of its classes is a `Program`, even one without packages."""
+        return any(hasattr(kind, "_hosted_packages") for kind in self.classes)
+
+    @property
+    def hosted_packages(self) -> tuple[str, ...]:
+        """The packages that its `Program` classes run."""
+        found: list[tuple[str, ...]] = [
+            getattr(kind, "_hosted_packages", tuple)() for kind in self.classes
+        ]
+        return tuple(sorted({name for names in found for name in names}))
+
+    @property
+    def message_types(self) -> tuple[type, ...]:
+        """The types of its messages, as far as they are known before a run."""
+        return message_types_beside(self.classes)
+
+    def groups(self, scenario: "Scenario") -> dict[str, Names]:
+        """Return the nodes with which a run starts, by group, without the clients."""
+        return {
+            group: tuple(f"{group}-{index}" for index in range(count))
+            for group, count in scenario.nodes.groups
+        }
+
+    def topology(self, scenario: "Scenario") -> Topology:
+        """Return all nodes and their links."""
+        peers = tuple(name for names in scenario.groups.values() for name in names)
+        return Topology(peers, peers, tuple(map(client_name, range(scenario.clients))))
+
+    def validate(self, scenario: "Scenario") -> None:
+        """Raise a ScenarioError that begins with a key if the protocol cannot run a scenario."""
+        for group, kind in self.kinds.items():
+            is_essential = group in self.groups_asked or len(self.kinds) == 1
+            check_declaration(kind, len(scenario.groups[group]), int(is_essential))
+
+    def make_node(self, cluster: "Cluster", name: NodeId) -> Node | type[Node]:
+        """Return a node that is no client, or its class. It is called again for each restart."""
+        return self.kinds[name.rpartition("-")[0]]
+
+    def unused_classes(self, scenario: "Scenario") -> tuple[str, ...]:
+        """Return a sentence for each of its classes that no node of a scenario uses."""
+        return ()
+
+    def key_needs(self, scenario: "Scenario") -> list[KeyNeed]:
+        """Return what its own keys need to have an effect."""
+        return []
+
+    # Clients.
+
+    @property
+    def groups_asked(self) -> tuple[str, ...]:
+        """The groups that clients ask: those that handle requests, or else all processes."""
+        kinds = self.kinds.items()
+        found = tuple(group for group, kind in kinds if kind.on_request is not Node.on_request)
+        return found or tuple(group for group, kind in kinds if hasattr(kind, "run"))
+
+    @property
+    def operations(self) -> list[Any] | Callable[..., object]:
+        """What clients ask for: the lists of all classes, or the function that draws it."""
+        listed: list[Any] = []
+        for kind in self.classes:
+            if callable(kind.operations):
+                return kind.operations
+            listed += kind.operations
+        return listed
+
+    @property
+    def client_habits(self) -> ClientHabits:
+        return ClientHabits()
+
+    def make_client(
+        self, scenario: "Scenario", name: NodeId, choices: "ChoiceSource"
+    ) -> Node | None:
+        """Return a client of another kind than the usual one, or None."""
+        return None
+
+    def further_requests(self, scenario: "Scenario") -> int:
+        """Return how many requests such clients send in addition to `requests`."""
+        return 0
+
+    # Faults.
+
+    def voter_sets(self, scenario: "Scenario") -> tuple[VoterSet, ...]:
+        """Return which nodes may be down together: in each group, all but `nodes_needed`."""
+        groups = scenario.groups.items()
+        return tuple(
+            one for group, names in groups for one in voter_sets_of(self.kinds.get(group), names)
+        )
+
+    def is_core(self, scenario: "Scenario", names: Collection[NodeId]) -> bool:
+        """Return whether these nodes have to make progress if all others are gone for good."""
+        groups = scenario.groups
+        return (
+            any(name in names for name in scenario.names_asked or scenario.leader_names)
+            and all(
+                one.can_progress([name for name in one.members if name in names])
+                for one in self.voter_sets(scenario)
+            )
+            and all(
+                sum(name in names for name in groups[group])
+                >= needed_count(kind, len(groups[group]))
+                for group, kind in self.kinds.items()
+            )
+        )
+
+    def failed_at_start(self, scenario: "Scenario") -> Names:
+        """Return the nodes that its settings fail, in addition to `failed_nodes`."""
+        return ()
+
+    def first_primary(self, scenario: "Scenario") -> NodeId | None:
+        """Return the node that starts as the primary; None if only a run can tell."""
+        return None
+
+    def tolerated_drift(self, scenario: "Scenario") -> float | None:
+        """Return by how much the rate of a clock may differ from 1; None if by any amount."""
+        return None
+
+    # Checks and results.
+
+    @property
+    def invariant_names(self) -> tuple[str, ...]:
+        found = [invariant_name(one) for kind in self.classes for one in kind.invariants]
+        return tuple(dict.fromkeys(found))
+
+    @property
+    def eventually(self) -> tuple[Callable[..., object], ...]:
+        """The functions that its classes list in `eventually`."""
+        return tuple(dict.fromkeys(one for kind in self.classes for one in eventually_of(kind)))
+
+    @property
+    def eventually_names(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(map(invariant_name, self.eventually)))
+
+    @property
+    def must_reach(self) -> tuple[str, ...]:
+        """The marks that its classes list in `must_reach`."""
+        return tuple(dict.fromkeys(one for kind in self.classes for one in must_reach_of(kind)))
+
+    def invariants_among(self, names: list[str]) -> list[str]:
+        """Return which checks of a saved trace are invariants, and no `further_checks`."""
+        return names
+
+    def usual_checks(self, scenario: "Scenario") -> tuple[str, ...]:
+        """Return the names of the checks of its suite that run by default."""
+        missing = set() if scenario.requests or scenario.scripted_requests else {"something-chosen"}
+        missing |= {"liveness"} if scenario.liveness_deadline_us is None else set()
+        return tuple(name for name in COMMON_CHECKS if name not in missing)
+
+    def further_checks(self, scenario: "Scenario") -> tuple[Check, ...]:
+        """Return new instances of checks that judge runs, but no saved traces."""
+        return ()
+
+    def check_context(self, scenario: "Scenario") -> CheckContext:
+        """Return what the checks of a run need to know about its scenario."""
+        models = (kind.model for kind in self.classes if kind.model is not None)
+        return CheckContext(
+            voters=self.voter_sets(scenario),
+            liveness_deadline_us=scenario.liveness_deadline_us,
+            replica=next(models, scenario.state_machine),
+            may_recover=scenario.has_disks,
+            may_apply=False,
+            needs_answer=bool(self.hosted_packages and scenario.total_requests),
+            settings={name: getattr(scenario, name) for name in SETTINGS_READ},
+        )
+
+    def make_suite(
+        self, scenario: "Scenario", context: CheckContext, selection: Selection
+    ) -> Suite:
+        return Suite(context, selection)
+
+    def progress(
+        self, scenario: "Scenario", trace: Trace, on_change: Callable[[], object]
+    ) -> LearningProgress:
+        """Return what tells `stop_when = "learned"` which nodes lack a value."""
+        return UnlearnedIndexes(scenario.leader_names, trace, on_change)
+
+    def awaited(self, scenario: "Scenario") -> str:
+        """Return the noun in "the run ended when every … was learned"."""
+        return "request"
+
+    def histories(self, cluster: "Cluster") -> dict[NodeId, LeaderHistory]:
+        """Return what each node has learned: by default, in any of its lives."""
+        roster, histories = cluster.roster, {}
+        for name in roster.names:
+            learned = roster.learned[name]
+            if roster.has_logs:
+                learned = {slot: value for slot, value in learned.items() if type(slot) is int}
+            histories[name] = LeaderHistory(learned)
+        return histories
+
+    def effective_values(self, learned: list[Any]) -> list[Any]:
+        """Return those of a node's learned values that take effect."""
+        return learned
+
+    def leased_reads(self, scenario: "Scenario", without_slot: int) -> int:
+        """Return how many of the answers that name no slot were reads under a lease."""
+        return 0
+
+    def summary_rows(self, scenario: "Scenario", stats: "Stats") -> dict[str, str]:
+        """Return rows that `paxos-des run` prints, by heading. They may replace `messages`."""
+        return {}
+
+    def meter(self, cluster: "Cluster", nodes: "Nodes") -> "FurtherColumns":
+        """Observe a run of a sweep. Return the function that gives further columns of its row."""
+        return lambda _, __: {}
+
+    # Searching.
+
+    def scenario_space(self, fixed: Keys) -> Space:
+        """Return what `testing.scenarios` draws from, given the values of the fixed attributes."""
+        return space_of_nodes(self.kinds, fixed)
+
+    def steps_per_request(self, scenario: "Scenario") -> int:
+        """Return how many events a request may need if a scheduler picks their order."""
+        return 3 * len(scenario.roles.pairs())
+
+    def require_schedulable(self, scenario: "Scenario") -> None:
+        """Raise a ScenarioError if the protocol needs its timers to fire on time."""
+        name = (
+            " and ".join(kind.__name__ for kind in self.classes) if "=" in self.name else self.name
+        )
+        message = (
+            f"cannot control the scheduling of {name}: timers would fire in any order, and most "
+            "elections would never end"
+        )
+        raise ScenarioError(message)
+
+    @property
+    def reductions(self) -> Reductions:
+        return Reductions()
+
+    def observe_states(
+        self,
+        cluster: "Cluster",
+        on_state: Callable[[int, int], object],
+        is_known: Callable[[], bool],
+    ) -> None:
+        """Report the hash of each abstract state that a run reaches, and how promising it is.
+        Coverage-guided fuzzing continues from new states. While `is_known`, the run repeats an
+        earlier one, and its states may be left out.
+        """
+
+    def observe_steps(self, cluster: "Cluster", note: Callable[[NodeId, Any], object]) -> None:
+        """Report the steps of nodes that tell one behaviour from another: by default, the name of
+        each item that a node stores.
+        """
+        cluster.roster.on_write = note

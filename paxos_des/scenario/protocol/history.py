@@ -1,0 +1,86 @@
+"""The history of a node: the values that it has learned, by slot.
+
+A *history hash* replaces values that are truncated: c₀ is 64 zeros, and cᵢ₊₁ is the SHA-256, in
+hex, of cᵢ as text followed by the compact JSON of the value in slot i. So equal hashes at equal
+lengths mean equal histories.
+"""
+
+from collections.abc import Mapping
+from functools import cached_property
+from hashlib import sha256
+from typing import Literal, Self, cast
+
+import msgspec
+
+from paxos_des.node.runtime.commands import Slot, Value
+from paxos_des.node.values import same_value, value_key
+from paxos_des.support.first_release import old_attributes
+
+EMPTY_HISTORY_HASH = "0" * 64
+_encode = msgspec.json.Encoder(order="deterministic").encode
+
+
+def extend_history_hash(chain: str, value: Value) -> str:
+    """Return the hash of a history that is one value longer."""
+    return sha256(chain.encode() + _encode(value)).hexdigest()
+
+
+FORGOTTEN: Literal["forgotten"] = "forgotten"
+"""Stands for a learned value that was truncated, because a snapshot contains its effect."""
+Content = Value | Literal["forgotten"] | None
+
+
+@old_attributes(chain="hash")
+class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
+    """The values that a leader has learned, by slot. None stands for a slot that it has not
+    learned, and `FORGOTTEN` for one that it has truncated.
+
+    Two histories are equal if they contain the same values, truncated or not.
+    """
+
+    forgotten: tuple[int, str]
+    """The length of the truncated prefix, and its history hash."""
+
+    def __new__(
+        cls, learned: Mapping[Slot, Value], forgotten: tuple[int, str] = (0, EMPTY_HISTORY_HASH)
+    ) -> Self:
+        start = forgotten[0]
+        end = max(learned, default=start - 1) + 1
+        truncated: tuple[Content, ...] = (FORGOTTEN,) * start
+        history = super().__new__(cls, (*truncated, *map(learned.get, range(start, end))))
+        history.forgotten = forgotten
+        return history
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, LeaderHistory):
+            return False
+        if self.forgotten == other.forgotten:
+            return len(self) == len(other) and all(map(same_value, self, other))
+        return self._content == other._content
+
+    def __ne__(self, other: object) -> bool:  # that of tuples does not ask `__eq__`
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(self._content)
+
+    def __repr__(self) -> str:
+        return f"LeaderHistory(length={self.length}, chain={self.hash[:12]}…)"
+
+    @cached_property
+    def length(self) -> int:
+        """Number of slots that are learned without a gap, from slot 0 on."""
+        return self.index(None) if None in self else len(self)
+
+    @cached_property
+    def hash(self) -> str:
+        """The history hash of those slots: see `extend_history_hash`."""
+        start, chain = self.forgotten
+        for value in self[start : self.length]:
+            chain = extend_history_hash(chain, cast("Value", value))
+        return chain
+
+    @property
+    def _content(self) -> tuple[int, str, bytes]:
+        """What is compared. It does not depend on how much is truncated."""
+        return self.length, self.hash, value_key(self[self.length :])

@@ -1,0 +1,39 @@
+"""Finds the types of a protocol's messages before it has sent any."""
+
+import sys
+from collections.abc import Iterable
+from dataclasses import is_dataclass
+
+import msgspec
+
+from paxos_des.node.values.classes import is_of_package
+
+
+def message_types_beside(classes: Iterable[type]) -> tuple[type, ...]:
+    """Return the possible types of message that the modules of some classes define or import."""
+    names = dict.fromkeys(base.__module__ for kind in classes for base in kind.__mro__)
+    found = (
+        one for name in names for one in getattr(sys.modules.get(name), "__dict__", {}).values()
+    )
+    kinds = (one for one in found if isinstance(one, type) and not is_of_package(one))
+    return tuple(filter(_can_be_sent, kinds))
+
+
+def is_message_type(name: str) -> bool:
+    """Whether any module or function has defined a possible type of message with this name."""
+    seen: set[int] = set()
+    unseen: list[type] = [object]
+    while unseen:
+        kind = unseen.pop()
+        if kind.__name__ == name and _can_be_sent(kind):
+            return True
+        if id(kind) not in seen:
+            seen.add(id(kind))
+            unseen += type.__subclasses__(kind)
+    return False
+
+
+def _can_be_sent(kind: object) -> bool:
+    return isinstance(kind, type) and (
+        issubclass(kind, tuple | msgspec.Struct) or is_dataclass(kind)
+    )

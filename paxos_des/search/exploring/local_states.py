@@ -1,0 +1,211 @@
+"""Numbers the states of single nodes, and works out each pair of a state and an input once.
+
+To get a node in some state, a new node handles the inputs that first led there. That is faster
+than a deep copy.
+"""
+
+from collections.abc import Callable, Hashable, Iterator
+from functools import cache
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.errors import InputError
+from paxos_des.names import NodeId
+from paxos_des.node import Node, Write
+from paxos_des.node.runtime.client import Client
+from paxos_des.node.runtime.node_copies import Walk
+from paxos_des.node.runtime.roster import Roster
+from paxos_des.node.values import value_key
+from paxos_des.search.exploring.probe import Probe
+from paxos_des.search.exploring.scope import Scope
+from paxos_des.search.exploring.shared_state import SharedState
+
+T = TypeVar("T")
+
+
+class Numbering(list[T], Generic[T]):
+    """Things in the order in which they were met, one for each key."""
+
+    def __init__(self) -> None:
+        self._numbers: dict[Hashable, int] = {}
+
+    def number(self, key: Hashable, thing: T) -> int:
+        number = self._numbers.setdefault(key, len(self))
+        if number == len(self):
+            self.append(thing)
+        return number
+
+
+class Input(NamedTuple):
+    """A message or, without a sender, a timer."""
+
+    node: NodeId
+    sender: NodeId
+    content: Any
+
+
+class Life(NamedTuple):
+    """How a node gets into a state."""
+
+    node: NodeId
+    disk: tuple[Write, ...] | None  # with which it has restarted
+    inputs: tuple[int, ...] = ()
+
+
+class Effect(NamedTuple):
+    """What an event does. States, messages and facts are numbers."""
+
+    states: tuple[int, ...]  # through which the node goes: several if it crashes after a handler
+    sent: tuple[int, ...] = ()
+    facts: tuple[int, ...] = ()
+    writes: int = 0
+    has_answer: bool = False
+    error: tuple[str, str] | None = None
+
+
+Starts = dict[tuple[int, ...], Effect]
+"""The ways to start. A key has, for each crash during the start, how many writes became durable."""
+
+
+class LocalStates:
+    """The states of the nodes of a cluster. `tick` is called before a node runs."""
+
+    def __init__(self, scope: Scope, cluster: Cluster, tick: Callable[[], object]) -> None:
+        self.lives: Numbering[Life] = Numbering()
+        self.inputs: Numbering[Input] = Numbering()
+        self.facts: Numbering[tuple[NodeId, Any, Any]] = Numbering()  # who has learned what, where
+        self.timers: dict[int, list[int]] = {}  # by state
+        self.effect, self.crash = cache(self._effect), cache(self._crash)
+        self._cluster, self._scope, self._tick = cluster, scope, tick
+        self._operations = scope.operations(scope.seed)
+        self._roster = self.new_roster()
+        self._contents: dict[int, Hashable] = {}  # the key of each input's content
+        self.shared = SharedState(scope.scenario)
+
+    def new_roster(self) -> Roster:
+        roster = self._cluster.roster
+        new = Roster(roster.names, roster.horizon_us, roster.params)
+        new.links, new.may_have_logs = roster.links, roster.may_have_logs
+        return new
+
+    def unseen(self) -> Iterator[str]:
+        """Name what the nodes have done that the search does not follow."""
+        yield from self.shared.unseen
+        if self._roster.has_early_output and self._scope.budget.crashes:
+            yield "crashes that lose writes of an earlier handler, which waits=False can reveal"
+
+    def probe(self, life: Life) -> Probe:
+        """Return a new node in a state."""
+        self._tick()
+        disk = list(life.disk or ())
+        probe = Probe(life.node, lambda: self._create(life.node), self._roster, disk)
+        runtime = probe.runtime
+        if life.disk is not None:
+            runtime.restore(life.disk)
+        probe.handle(runtime.start, is_restart=life.disk is not None)
+        for number in life.inputs:
+            _, sender, content = self.inputs[number]
+            if sender:
+                probe.handle(runtime.on_message, sender, content)
+            else:
+                probe.timers.pop(content, None)
+                probe.handle(runtime.on_timer, content)
+        self.shared.require_unchanged()
+        return probe
+
+    def _create(self, name: NodeId) -> Node | type[Node]:
+        node = self._cluster.machines[name].create()
+        if isinstance(node, Client) and name in self._operations:
+            node.operation_of = self._operations[name].__getitem__
+            node.first_leader = tuple(map(node.first_leader, range(node.count))).__getitem__
+        return node
+
+    def last_effect(self, life: Life) -> Effect:
+        """Return the effect of the last input of a life, or of its start."""
+        probe, node = self.probe(life), life.node
+        for number in life.inputs[-1:]:
+            content = self.inputs[number].content
+            if key_of_data(content) != self._contents[number]:
+                message = f"cannot explore {node}: it changes a frozen {type(content).__name__}"
+                raise InputError(message)
+        if probe.error is not None:
+            return Effect((), error=probe.error)
+        stored = _key_of_disk(probe.disk) if self._scope.budget.crashes else None
+        state = self.lives.number((node, probe.key(self.shared.objects), stored), life)
+        if state not in self.timers:
+            self.timers[state] = [
+                self._input(node, "", one) for one in sorted(probe.timers, key=repr)
+            ]
+        sent = tuple(self._input(to, node, message) for to, message in probe.sent)
+        facts = tuple(
+            self.facts.number((node, slot, value_key(value)), (node, slot, value))
+            for slot, value in probe.learned
+        )
+        return Effect((state,), sent, facts, len(probe.cuts), probe.has_answer)
+
+    def _input(self, node: NodeId, sender: NodeId, content: object) -> int:
+        key = key_of_data(content)
+        number = self.inputs.number((node, sender, key), Input(node, sender, content))
+        self._contents[number] = key
+        return number
+
+    def _longer(self, state: int, number: int) -> Life:
+        node, disk, inputs = self.lives[state]
+        return Life(node, disk, (*inputs, number))
+
+    def _effect(self, state: int, number: int) -> Effect:
+        return self.last_effect(self._longer(state, number))
+
+    def starts(self, life: Life, crashes: int) -> Starts:
+        """Return the effects of the start of a life, with at most so many crashes in it."""
+        whole = self.last_effect(life)
+        found: Starts = {(): whole}
+        for durable in range(whole.writes if crashes else 0):
+            for torn, effect in self._tear(life, whole, durable, crashes).items():
+                found[durable, *torn] = effect
+        return found
+
+    def _crash(
+        self, state: int, crashes: int, number: int | None = None, durable: int = 0
+    ) -> Starts:
+        """Return the effects of one of the crashes that are left, and a restart. With an input, the
+        node handles that first, and only so many of its writes become durable.
+        """
+        if number is None:
+            probe = self.probe(self.lives[state])
+            return self.starts(Life(probe.name, tuple(probe.disk)), crashes - 1)
+        return self._tear(self._longer(state, number), self.effect(state, number), durable, crashes)
+
+    def _tear(self, life: Life, whole: Effect, durable: int, crashes: int) -> Starts:
+        probe = self.probe(life)
+        sent, facts = probe.cuts[durable]
+        next_life = Life(probe.name, tuple(probe.disk[: durable - whole.writes]))
+        return {
+            torn: restart._replace(
+                states=whole.states + restart.states,
+                sent=whole.sent[:sent] + restart.sent,
+                facts=whole.facts[:facts] + restart.facts,
+            )
+            for torn, restart in self.starts(next_life, crashes - 1).items()
+        }
+
+    def ignores(self, state: int, number: int) -> bool:
+        """Whether an input changes nothing. After a write, a crash could still show it."""
+        effect = self.effect(state, number)
+        may_tear = effect.writes > 1 and self._scope.budget.crashes
+        return effect.states == (state,) and not (effect.sent or effect.facts or may_tear)
+
+
+def _key_of_disk(disk: list[Write]) -> Hashable:
+    storage = Node().storage
+    storage.restore(disk)
+    return key_of_data(tuple(map(tuple, storage.content())))
+
+
+def key_of_data(data: object) -> Hashable:
+    """Return the key of a message or of what is stored, with attributes that are no fields."""
+    try:
+        return Walk().key(data, type(data).__name__)
+    except TypeError as error:
+        message = f"cannot explore {error}"
+        raise InputError(message) from None

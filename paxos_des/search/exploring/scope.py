@@ -1,0 +1,153 @@
+"""The part of a scenario that a search covers, and the part that it does not."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from functools import cached_property
+from inspect import signature
+from typing import Any, NamedTuple
+
+from paxos_des.cluster.cluster import prepare
+from paxos_des.cluster.scheduled_run import (
+    allowed_actions,
+    scheduled_choices,
+    without_timed_faults,
+)
+from paxos_des.cluster.workload import workload_of
+from paxos_des.errors import InputError, mismatch
+from paxos_des.names import NodeId
+from paxos_des.node import Node
+from paxos_des.node.values import state_key
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.user_code import homes_of
+
+REQUESTS_MAX, REQUESTS = 4, 2
+"""A scenario with more requests than the first number gets the second."""
+OPERATION_SEEDS = 20
+TIMEOUTS_OF_RETRY = 2
+"""A client repeats a request that has been open from one timeout to the next."""
+
+
+class Budget(NamedTuple):
+    """How many events of each kind a schedule may have, at all nodes together."""
+
+    crashes: int = 0
+    timeouts: int = 0
+    duplicates: int = 0
+
+
+@dataclass(frozen=True)
+class Scope:
+    """A scenario without timed faults, and the budget of its schedules."""
+
+    scenario: Scenario
+    budget: Budget
+    crashing: tuple[NodeId, ...]  # the nodes that may crash
+    unseen: tuple[str, ...] = ()  # limits that the other fields do not show
+
+    @classmethod
+    def of(cls, scenario: Scenario, budget: Budget, requests: int | None, crashing: str) -> "Scope":
+        for name, count in budget._asdict().items():
+            if type(count) is not int or count < 0:
+                raise InputError(mismatch(name, "an integer from 0", repr(count)))
+        if scenario.definition.is_asynchronous:  # it knows which of its settings need clocks
+            scenario.definition.require_schedulable(scenario)
+        if requests is None:
+            requests = scenario.requests if scenario.requests <= REQUESTS_MAX else REQUESTS
+        # Clients need no timer to wait before a request: its message can take any time.
+        keys: dict[str, Any] = {"arrivals": "closed", "think_min": "0us", "think_max": "0us"}
+        keys["arrival_rate"] = Scenario.arrival_rate
+        if budget.crashes:
+            keys["disks"] = "on"
+        if budget.duplicates and not allowed_actions(scenario).duplicating:
+            keys["duplicate"] = 0.01
+        has_faults = scenario.faults or scenario.nemesis or scenario.random_failures
+        unseen = ["the faults of the scenario"] if has_faults else []
+        if scenario.failed_names and scenario.failed_at_us:
+            unseen.append("nodes that fail at failed_at")
+        elif scenario.failed_names and scenario.failed_order == "random":
+            unseen.append("other failed nodes")
+        scenario = without_timed_faults(scenario).replace(
+            requests=requests, stop_when="horizon", **keys
+        )
+        running = [one for one in scenario.roles.servers if one not in scenario.failed_names]
+        names = tuple(one for one in running if fnmatchcase(one, crashing))
+        if not names:
+            expected = "a pattern that matches a running node"
+            raise InputError(mismatch("crashing", expected, repr(crashing)))
+        return cls(scenario, budget, names, tuple(unseen))
+
+    @cached_property
+    def seed(self) -> int:
+        """That of the clients' operations. Equal operations could hide a disagreement."""
+
+        def variety(seed: int) -> int:
+            return len({state_key(one) for its in self.operations(seed).values() for one in its})
+
+        return max(range(OPERATION_SEEDS), key=variety)
+
+    def operations(self, seed: int) -> dict[NodeId, tuple[Any, ...]]:
+        choices = scheduled_choices(self.scenario, seed)
+        loads = {
+            one: workload_of(self.scenario, one, choices) for one in self.scenario.client_names
+        }
+        return {name: tuple(map(one.operation_of, range(one.count))) for name, one in loads.items()}
+
+    @property
+    def checks(self) -> tuple[str, ...]:
+        invariants = self.scenario.definition.invariant_names
+        return ("agreement", "stable-history", "no-exceptions", *invariants)
+
+    def __str__(self) -> str:
+        scenario, (crashes, timeouts, duplicates) = self.scenario, self.budget
+        parts = [pluralize(len(names), group) for group, names in scenario.groups.items()]
+        parts += [f"{name} failed" for name in scenario.failed_names]
+        parts.append(pluralize(scenario.requests, "request"))
+        if isinstance(slots := scenario.to_dict().get("max_slots"), int):
+            parts.append(pluralize(slots, "slot"))
+        return (
+            f"{', '.join(parts)}; at most {crashes} {'crash' if crashes == 1 else 'crashes'}, "
+            f"{pluralize(timeouts, 'timeout')} and {pluralize(duplicates, 'duplicate')}; "
+            "any loss, delay and partition"
+        )
+
+    @property
+    def not_covered(self) -> tuple[str, ...]:
+        spared = [one for one in self.scenario.roles.servers if one not in self.crashing]
+        operations = [one for its in self.operations(self.seed).values() for one in its]
+        asking = "requests that go to another node first"
+        if self.budget.timeouts < TIMEOUTS_OF_RETRY:
+            asking += f", and their retries, which need {TIMEOUTS_OF_RETRY} timeouts"
+        return (
+            "more nodes, requests, crashes, timeouts or duplicates",
+            *([f"other operations than {', '.join(map(repr, operations))}"] if operations else []),
+            *([asking] if operations else []),
+            f"crashes of {', '.join(('clients', *spared))}",
+            "damaged disks, and invariants while a node is down",
+            *self._limits_of_protocol(),
+            *self.unseen,
+            *(
+                f"{name}, which needs a deadline"
+                for name in self.scenario.definition.eventually_names
+            ),
+            *(f"whether {name} is reached" for name in self.scenario.definition.must_reach),
+            "all other checks, such as linearizability and liveness",
+        )
+
+    def _limits_of_protocol(self) -> Iterator[str]:
+        scenario, kinds = self.scenario, self.scenario.definition.classes
+        invariants = [one for kind in kinds for one in kind.invariants]
+        if invariants and self.budget.crashes:
+            yield "invariants after a handler that runs before an earlier write is durable"
+        if any(len(signature(one).parameters) > 1 for one in invariants):
+            yield "invariants after an event that changes nothing"
+        links = sum(len(one.places) for one in prepare(scenario).plan.classes)
+        if self.budget.duplicates and len(allowed_actions(scenario).duplicating) < links:
+            yield "duplicates on links that have none in the scenario"
+        if any(kind.on_resume is not Node.on_resume for kind in kinds):
+            yield "pauses and failures that end, which call on_resume"
+        if any(kind.on_nothing is not None for kind in kinds):
+            yield "the adversarial pump, which calls on_nothing"
+        if homes_of(scenario.protocol):
+            yield "other orders of the members of a set, and the identity of equal constants"
+            yield "state outside your code, as in files and installed packages"

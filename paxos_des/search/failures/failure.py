@@ -1,0 +1,480 @@
+"""Failures: small files that contain a bug's scenario and schedule, and replay it on any machine.
+
+    {"format": "paxos-des-failure", "version": 2, "scenario": {…}, "protocol": "own-value",
+     "violation": {"check": "agreement", "what": "…", "at_us": 11000},
+     "schedule": [{"key": {…}, "answer": …, "number": 1, "says": "lose the Accept of …"}, …],
+     "digest": "…", "found": {"seed": 4711, "strategy": "pct"}, "core": […], "original": "…"}
+
+`original` is the failure before shrinking: the same JSON, compressed with zlib, in Base64.
+
+A replay has no seed. Everything has its default (median delays, no loss, no faults), except for the
+overrides in `schedule`. Version 3 allows overrides of the kind `system`, and a `default_seed`,
+which draws the default times. Only the violated check is run, so that the replay ends where the
+original run ended, even if checks are added later.
+
+Failure files may come from strangers. The only other file that is opened is the protocol's code,
+under the rule of `trust`, and the size of what they ask for is limited.
+"""
+
+import re
+import zlib
+from base64 import b64decode, b64encode
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Annotated, Any
+
+import msgspec
+from msgspec import Meta
+
+from paxos_des.checks.check import Violation
+from paxos_des.cluster.check_selection import current_checks, is_final_check, known_checks
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.narrator import Observe, Words, narrate
+from paxos_des.cluster.overrides import check_choice
+from paxos_des.cluster.run import Run, require_simulated, simulate
+from paxos_des.errors import FailureError, ScenarioError, is_runaway, short_repr
+from paxos_des.names import did_you_mean
+from paxos_des.scenario.protocols import protocol_named
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_code import hosting_record
+from paxos_des.search.failures.saved_scenario import scenario_with_code
+from paxos_des.search.failures.size_limits import check_lists, check_size, limit_trace
+from paxos_des.sim.choices import ANSWER_MAX, Choice
+from paxos_des.sim.delays import Constant
+from paxos_des.sim.trace import Recording
+from paxos_des.support.files import (
+    BYTES_MAX,
+    FAILURE_FORMAT,
+    FAILURE_VERSION,
+    convert_json,
+    format_json,
+    read_document,
+    reject_file,
+    short_path,
+    write_text,
+)
+from paxos_des.support.first_release import compat, is_old_scenario, old_attributes
+
+
+@old_attributes("judged_by_all", what="message", at_us="time_us")
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failure:
+    """A schedule under which a check is violated.
+
+    Attributes
+    ----------
+    check, message, time_us
+        The violated check, its message, and the simulated time of the violation.
+    schedule, numbers
+        The overrides that cause the violation, and the number of the choice of each: see
+        `ChoiceKey`.
+    digest
+        The digest of the run, which ends with the violation.
+    found
+        How the failure was found (`seed`, `strategy`, …), for people to read. A replay reads only
+        what it notes about timers and missing answers.
+    core
+        The events that are enough to cause the violation, in order; None if it was not computed.
+    original
+        The failure as it was found, if this one was shrunk from it. It may have another cause.
+    """
+
+    scenario: Scenario
+    check: str
+    message: str
+    time_us: int
+    schedule: tuple[Choice, ...]
+    digest: str
+    found: dict[str, Any] = field(default_factory=dict)
+    core: tuple[dict[str, Any], ...] | None = None
+    numbers: tuple[int, ...] = ()
+    original: "Failure | None" = field(default=None, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "scenario", self.scenario.with_fault_kinds)
+        if len(self.numbers) != len(self.schedule):
+            object.__setattr__(self, "numbers", (0,) * len(self.schedule))
+
+    @classmethod
+    def of(
+        cls,
+        scenario: Scenario,
+        schedule: tuple[Choice, ...],
+        check: str,
+        found: dict[str, Any] | None = None,
+    ) -> "Failure | None":
+        """Run a schedule, and return the failure; None if the check is not violated.
+
+        Overrides that the run did not use are left out. If the check has a deadline, the failure's
+        scenario gets a `default_seed`: see `with_default_seed`.
+        """
+        (check,) = current_checks(scenario, (check,))
+        run = replay(scenario, schedule, check)
+        violation = run.first_violation
+        if violation is None or violation.check != check:
+            return None
+        unused = set(run.unused_overrides)
+        used = [
+            (override, number)
+            for override, number in zip(schedule, run.override_numbers, strict=True)
+            if override not in unused
+        ]
+        assert run.digest is not None, "a replay has a digest"
+        found = (found or {}) | hosting_record(scenario.definition.hosted_packages)
+        if run._is_mistimed and not allows_any_timing(scenario):
+            found |= _ANY_TIMES
+        failure = cls(
+            scenario=scenario,
+            check=check,
+            message=violation.message,
+            time_us=violation.time_us,
+            schedule=tuple(override for override, _ in used),
+            digest=run.digest,
+            found=found,
+            numbers=tuple(number for _, number in used),
+        )
+        return with_default_seed(failure) if is_final_check(scenario, check) else failure
+
+    def replay(self, record: Recording = "digest") -> Run:
+        """Run the schedule again with the violated check.
+
+        If the protocol has changed, some overrides may fit no choice any more. Then they are used
+        for the choices with the same numbers: see `ChoiceKey`. No override moves a timer out of the
+        range that the node asks for now, unless one did so when the failure was found.
+        """
+        run = self.simulate(self.scenario, self.schedule, record=record)
+        unused = set(run.unused_overrides)
+        if run.first_violation is not None or not unused:
+            return run
+        schedule = tuple(
+            _numbered(one, number) if one in unused and number else one
+            for one, number in zip(self.schedule, self.numbers, strict=True)
+        )
+        numbered = self.simulate(self.scenario, schedule, record=record)
+        is_better = len(numbered.unused_overrides) < len(unused)
+        return numbered if is_better or numbered.first_violation is not None else run
+
+    def simulate(
+        self,
+        scenario: Scenario,
+        schedule: tuple[Choice, ...],
+        *,
+        seed: int | None = None,
+        checks: Collection[str] | None = None,
+        record: Recording = "digest",
+    ) -> Run:
+        """Simulate a variant of the failure, as `replay` does; by default with its check alone."""
+        checks = (self.check,) if checks is None else checks
+        start = partial(
+            simulate, scenario, seed=seed, schedule=schedule, record=record, checks=checks
+        )
+        run = start(extend=limit_trace)
+        if run._is_mistimed and not self._has_any_times():
+            run = start(extend=_keep_ranges)
+        return require_simulated(run)
+
+    def _has_any_times(self) -> bool:
+        """Return whether the failure may move timers out of their ranges. Earlier versions did not
+        note that in `found`.
+        """
+        if allows_any_timing(self.scenario) or _ANY_TIMES.items() <= self.found.items():
+            return True
+        run = replay(self.scenario, self.schedule, self.check)
+        return self.found.get("strategy") == "explore" or (
+            run._is_mistimed and run.digest == self.digest
+        )
+
+    @property
+    def scenario_changes(self) -> dict[str, tuple[Any, Any]]:
+        """The keys of the scenario that shrinking has changed, with their old and new values."""
+        old, new = (self.original or self).scenario.to_dict(), self.scenario.to_dict()
+        new = {key: one for key, one in self.scenario.to_full_dict().items() if key in old} | new
+        return {
+            key: (old.get(key), new.get(key)) for key in old | new if old.get(key) != new.get(key)
+        }
+
+    def timeline(self, path: str | Path) -> None:
+        """Write a web page that explains the failure: see `Run.timeline`."""
+        self.replay().timeline(path)
+
+    def _repr_html_(self) -> str:
+        return self.replay()._repr_html_()
+
+    def save(self, path: str | Path) -> None:
+        """Write the failure to a file, completely or not at all. A FailureError says why it cannot
+        be written, or is too large for a failure file.
+        """
+        path = Path(path)
+        check_size(self.scenario, short_path(path))
+        write_text(path, format_json(self.to_dict()))
+
+    def words(self) -> Words:
+        """Return what each override, and each fault of the scenario, does in a replay. If the
+        schedule no longer fits the code, or the run has no end, return what they ask for.
+        """
+
+        def repeat(observe: Observe) -> bool:
+            run = simulate(
+                self.scenario, schedule=self.schedule, checks=(self.check,), extend=limit_trace,
+                observe=observe,
+            )  # fmt: skip
+            return not run.unused_overrides
+
+        with quiet_nodes():
+            return narrate(
+                self.scenario, self.schedule, None if is_runaway(self.message) else repeat
+            )
+
+    def to_dict(self, *, has_words: bool = True) -> dict[str, Any]:
+        """Return the content of the failure file. The words of its schedule take one replay."""
+        says = self.words().overrides if has_words else ("",) * len(self.schedule)
+        core = {} if self.core is None else {"core": list(self.core)}
+        original = None if self.original is None else _packed(self.original)
+        is_new = self.scenario.default_seed is not None
+        is_new |= any(one.key.kind == "system" for one in self.schedule)
+        return {
+            "format": FAILURE_FORMAT,
+            "version": FAILURE_VERSION if is_new else 1 if original is None else 2,
+            "scenario": self.scenario.to_dict(),
+            "protocol": self.scenario.protocol,
+            "violation": {"check": self.check, "what": self.message, "at_us": self.time_us},
+            "schedule": [
+                {**one.to_dict(), "number": number, "says": said}
+                for one, number, said in zip(self.schedule, self.numbers, says, strict=True)
+            ],
+            "digest": self.digest,
+            "found": self.found,
+            **core,
+            **({} if original is None else {"original": original}),
+        }
+
+    @classmethod
+    def load(cls, path: str | Path, *, trust: bool = False) -> "Failure":
+        """Read a failure from a file. An InputError says what is wrong with it.
+
+        Its protocol is imported if it is part of your project, or installed. With `trust`, any code
+        that the file names is imported, also from the file's folder and those above.
+        """
+        path = Path(path)
+        document = read_document(path)
+        return cls.from_dict(document, short_path(path), folder=path.resolve().parent, trust=trust)
+
+    @classmethod
+    def from_dict(
+        cls,
+        document: Mapping[str, Any],
+        where: str,
+        *,
+        folder: Path | None = None,
+        trust: bool = False,
+    ) -> "Failure":
+        """Return the failure that a file in `folder` contains; `where` is for messages. An
+        InputError says what is not valid, or asks for too much. For `trust`, see `load`.
+        """
+        found: _Document = convert_json(document, _Document, where, FailureError)
+        if is_old_scenario(found.scenario):
+            document = compat("old_failures").translate_failure(document, where)
+            found = convert_json(document, _Document, where, FailureError)
+        scenario, violation = _parse_scenario(found, where, folder, trust=trust), found.violation
+        known = known_checks(scenario)
+        if violation.check not in known:
+            hint = did_you_mean(violation.check[:100], known)
+            unknown = f"unknown check {short_repr(violation.check)}{hint}"
+            reject_file(f"{where}, violation", f"{unknown}; expected one of {', '.join(known)}")
+        return cls(
+            scenario=scenario,
+            check=violation.check,
+            message=violation.what,
+            time_us=violation.at_us,
+            schedule=_parse_schedule(found.schedule, scenario, f"{where}, schedule"),
+            digest=found.digest,
+            found=found.found,
+            core=found.core,
+            numbers=tuple(item.get("number", 0) for item in found.schedule),
+            original=_unpacked(found.original, scenario, f"{where}, original"),
+        )
+
+
+_ANY_TIMES = {"timers": "at any time"}
+"""In `found`, it says that an override has moved a timer out of its range."""
+NO_ANSWER = "no answer to"
+"""In `found`, what had no answer with the bug, either: see `answers`."""
+NOTES = (*_ANY_TIMES, NO_ANSWER)
+"""The keys of `found` that a replay reads."""
+
+
+def _keep_ranges(cluster: Cluster) -> None:
+    limit_trace(cluster)
+    cluster.choices.keeps_ranges = True
+
+
+def allows_any_timing(scenario: Scenario) -> bool:
+    """Return whether the protocol is known to pass with timers and delays of any length. None does
+    in a failure of progress, which has a `default_seed`.
+    """
+    return (
+        scenario.definition.is_asynchronous
+        and scenario.definition.tolerated_drift(scenario) is None
+        and scenario.default_seed is None
+    )
+
+
+def with_default_seed(failure: Failure) -> Failure:
+    """Return the same run in a scenario with a `default_seed`, with overrides for all its times.
+
+    A run leaves its schedule when the code changes, or an override is removed. With the median and
+    the earliest times, all timers would then fire together, and no election might ever end.
+    """
+    if failure.scenario.default_seed is not None:
+        return failure
+    seed = failure.found.get("seed")  # with it, many times may be the same without an override
+    seed = seed if type(seed) is int and 0 <= seed < ANSWER_MAX else 0
+    scenario, other = (failure.scenario.replace(default_seed=one) for one in (seed, seed + 1))
+    decisions = failure.replay("nothing").decisions
+    needed = {*failure.schedule, *replay(other, decisions, failure.check, "nothing").schedule}
+    schedule = tuple(one for one in decisions if one in needed or _has_range(one, scenario))
+    return Failure.of(scenario, schedule, failure.check, failure.found) or failure
+
+
+def _has_range(choice: Choice, scenario: Scenario) -> bool:
+    """Return whether another `default_seed` may change a chance, a delay or an fsync."""
+    if choice.key.kind == "chance":
+        return True
+    if choice.key.kind in ("delay", "duplicate-delay"):
+        return not isinstance(scenario.link_model(*choice.key.place).delay, Constant)
+    return choice.key.kind == "fsync" and not isinstance(scenario.fsync, Constant)
+
+
+class _Violation(msgspec.Struct):
+    check: str
+    what: Annotated[str, Meta(max_length=10_000)]
+    at_us: Annotated[int, Meta(ge=0, le=2**53)]
+
+
+class _Document(msgspec.Struct):
+    """The content of a failure file."""
+
+    scenario: dict[str, Any]
+    protocol: str
+    violation: _Violation
+    schedule: list[dict[str, Any]]
+    digest: Annotated[str, Meta(pattern="^[0-9a-f]{64}$")]
+    found: dict[str, Any]
+    core: tuple[dict[str, Any], ...] | None = None
+    original: str | None = None
+
+
+def _packed(failure: Failure) -> str | None:
+    """Return a failure as a text without its protocol; None if a failure file cannot hold it."""
+    try:
+        check_size(failure.scenario, "original", failure.schedule)
+    except FailureError:
+        return None
+    document = replace(failure, original=None).to_dict(has_words=False)
+    del document["protocol"], document["scenario"]["protocol"]
+    for override in document["schedule"]:
+        del override["says"]
+    content = msgspec.json.encode(document)
+    return b64encode(zlib.compress(content)).decode() if len(content) <= BYTES_MAX else None
+
+
+def _unpacked(text: str | None, visible: Scenario, where: str) -> Failure | None:
+    """Return a packed failure. It has the protocol and the params that readers of the file can see,
+    and may have changed to fix the bug.
+    """
+    if text is None:
+        return None
+    try:
+        expander = zlib.decompressobj()
+        content = expander.decompress(b64decode(text), BYTES_MAX + 1)
+        document = msgspec.json.decode(content if expander.eof else b"")
+        document["protocol"] = document["scenario"]["protocol"] = visible.protocol
+        if visible.params or "params" in document["scenario"]:
+            document["scenario"]["params"] = visible.to_dict().get("params", {})
+    except (zlib.error, ValueError, TypeError, KeyError, RecursionError):
+        reject_file(where, "expected a compressed failure, got damaged text")
+    return Failure.from_dict(document | {"original": None}, where)
+
+
+def _numbered(override: Choice, number: int) -> Choice:
+    """Return an override that names its choice by a number."""
+    return Choice(msgspec.structs.replace(override.key, number=number), override.answer)
+
+
+def is_same_bug(violation: Violation | None, failure: "Failure") -> bool:
+    """Return whether a violation is that of a failure: of the same check and, if it is an
+    exception, of the same kind and from the same function.
+    """
+    if violation is None or violation.check != failure.check:
+        return False
+    return exception_of(violation.message) == exception_of(failure.message)
+
+
+def exception_of(message: str) -> tuple[str, ...]:
+    """Return the kind of the exception in a violation's message, and the function that raised it;
+    empty if there is none.
+    """
+    found = _EXCEPTION.fullmatch(message)
+    return () if found is None else (found[1] or "", found[3])
+
+
+def cause_of(message: str) -> tuple[str, ...]:
+    """Return `exception_of` with the line, which tells bugs apart while the code is the same."""
+    found = _EXCEPTION.fullmatch(message)
+    return () if found is None else found.groups("")
+
+
+_EXCEPTION = re.compile(
+    r"(?:[\w-]+, \w+: (?:([A-Z]\w*(?:Error|Exception)): )?)?.*\(\S+, line (\d+), in (\w+)\)"
+)
+
+
+def replay(
+    scenario: Scenario,
+    schedule: tuple[Choice, ...],
+    check: str,
+    record: Recording = "digest",
+) -> Run:
+    """Simulate a schedule without random choices, with a single check. A run that is longer than
+    `ENTRIES_MAX` or `ENCODED_MAX` is a FailureError, and one with a gap a NotSimulatedError.
+    """
+    run = simulate(scenario, schedule=schedule, record=record, checks=(check,), extend=limit_trace)
+    return require_simulated(run)
+
+
+def _parse_scenario(
+    document: _Document, where: str, folder: Path | None, *, trust: bool
+) -> Scenario:
+    keys, protocol = document.scenario, document.protocol
+    check_lists(keys, f"{where}, scenario")
+    scenario = scenario_with_code(keys, f"{where}, scenario", folder, trust=trust)
+    if protocol != scenario.protocol:
+        expected = f"expected {scenario.protocol!r}, as in the scenario"
+        reject_file(f"{where}, protocol", f"{expected}, got {short_repr(protocol)}")
+    try:
+        protocol_named(protocol)
+    except ScenarioError as error:
+        reject_file(where, str(error))
+    check_size(scenario, f"{where}, scenario")
+    return scenario
+
+
+def _parse_schedule(
+    items: list[dict[str, Any]], scenario: Scenario, where: str
+) -> tuple[Choice, ...]:
+    """Return the overrides. Each must have a different key, and a node or link of the scenario."""
+    schedule = tuple(
+        Choice.from_dict(item, f"{where}, item {number}") for number, item in enumerate(items)
+    )
+    numbers: dict[Any, int] = {}
+    for number, override in enumerate(schedule):
+        here = f"{where}, item {number}"
+        first = numbers.setdefault(override.key.unordered(), number)
+        if first != number:
+            reject_file(here, f"expected a key of its own, got the key of item {first}")
+        check_choice(override, scenario, here)
+    check_size(scenario, where, schedule)
+    return schedule

@@ -1,0 +1,142 @@
+"""A Python process that repeats runs, without the state and the hash seed of this one."""
+
+import json
+import os
+import sys
+from contextlib import suppress
+from itertools import combinations
+from pathlib import Path
+from subprocess import DEVNULL, PIPE, Popen
+from typing import Any
+
+import msgspec
+
+from paxos_des.cluster.run import Run, simulate
+from paxos_des.errors import InputError
+from paxos_des.scenario.own_protocol import folders_searched, search_in
+from paxos_des.scenario.protocols import defining_module, import_plugins, protocol_named
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice
+
+_START = """
+import json, sys
+sys.path[:], *protocol = json.loads(sys.argv[1])
+from paxos_des.search.failures.fresh_process import answer_requests
+answer_requests(*protocol)
+"""
+
+
+class RunRequest(msgspec.Struct, frozen=True):
+    """A run that another process repeats: see `simulate`."""
+
+    scenario: dict[str, Any]
+    seed: int | None
+    schedule: list[dict[str, Any]]
+    checks: tuple[str, ...]
+    trace: str | None = None
+
+    @classmethod
+    def of(
+        cls,
+        scenario: Scenario,
+        *,
+        seed: int | None = None,
+        schedule: tuple[Choice, ...] = (),
+        checks: tuple[str, ...],
+    ) -> "RunRequest":
+        overrides = [override.to_dict() for override in schedule]
+        return cls(scenario.to_dict(), seed, overrides, checks)
+
+    def run(self) -> Run:
+        scenario = Scenario.from_dict(self.scenario, where="scenario")
+        return simulate(
+            scenario,
+            seed=self.seed,
+            schedule=self.schedule,
+            checks=self.checks,
+            record="digest" if self.trace is None else "trace",
+        )
+
+
+class Repeated(msgspec.Struct, frozen=True):
+    """The digest of a run that another process repeated, and the check that it violated, if any."""
+
+    digest: str
+    check: str | None
+
+
+class FreshProcess:
+    """A Python process with a hash seed of its own, which repeats runs of one protocol. It starts
+    when it is asked, at the latest.
+    """
+
+    def __init__(self, protocol: str, hash_seed: int | None = None) -> None:
+        self._protocol = protocol
+        self._hash_seed = _other_hash_seed() if hash_seed is None else hash_seed
+        self._process: Popen[bytes] | None = None
+
+    def start(self) -> None:
+        """Start the process, which imports the protocol. It takes some tenths of a second."""
+        module = defining_module(self._protocol)
+        start = json.dumps([sys.path, module, self._protocol, folders_searched()])
+        self._process = Popen(  # noqa: S603 - it is this Python
+            [sys.executable, "-c", _START, start],
+            stdin=PIPE,
+            stdout=PIPE,
+            stderr=DEVNULL,
+            env={**os.environ, "PYTHONHASHSEED": str(self._hash_seed)},
+        )
+
+    def repeat(self, request: RunRequest) -> Repeated | None:
+        """Repeat a run there. None if that is impossible, as the protocol is not in a file."""
+        if self._process is None:
+            self.start()
+        process: Any = self._process
+        try:
+            process.stdin.write(msgspec.json.encode(request) + b"\n")
+            process.stdin.flush()
+            return msgspec.json.decode(process.stdout.readline(), type=Repeated | None)
+        except (BrokenPipeError, msgspec.DecodeError):  # it has ended
+            return None
+
+    def close(self) -> None:
+        if self._process is not None:
+            self._process.kill()
+            self._process.communicate()
+
+
+def _other_hash_seed() -> int:
+    """Return a hash seed with which most sets of node names have another order than here.
+
+    With the seeds 0 and 39, sets of two node names have opposite orders.
+    """
+    pairs = combinations(("node-0", "node-1", "node-2"), 2)
+    here = [next(iter({one, other})) == one for one, other in pairs]
+    like_0 = sum(one == other for one, other in zip(here, _ORDERS_WITH_0, strict=True))
+    return 39 if 2 * like_0 >= len(here) else 0
+
+
+_ORDERS_WITH_0 = (False, True, True)
+
+
+def answer_requests(module: str, protocol: str, folders: list[str]) -> None:
+    """Import a protocol, and repeat runs for another process, until it ends."""
+    answers = os.fdopen(os.dup(1), "wb")
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # what a protocol prints is no answer
+    for folder in reversed(folders):
+        search_in(Path(folder))
+    with suppress(InputError):  # then, no run can be repeated
+        import_plugins(module, "protocol")
+        protocol_named(protocol)
+    for line in sys.stdin.buffer:
+        try:
+            request = msgspec.json.decode(line, type=RunRequest)
+            run = request.run()
+            if request.trace is not None:
+                run.trace.save(request.trace)
+            violation = run.first_violation
+            found = Repeated(run.digest or "", None if violation is None else violation.check)
+        except Exception:  # noqa: BLE001 - the other process says what to do about it
+            found = None
+        answers.write(msgspec.json.encode(found) + b"\n")
+        answers.flush()

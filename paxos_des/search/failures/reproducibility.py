@@ -1,0 +1,111 @@
+"""Tells whether runs are reproducible, by repeating them in another process.
+
+A protocol may depend on more than its seed: on what it keeps in a module from one run to the next,
+or on the order of a set, which depends on the hash seed of the process. Then a failure cannot be
+replayed, and "ok" says nothing.
+"""
+
+import re
+from contextlib import ExitStack, suppress
+from itertools import zip_longest
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import msgspec
+
+from paxos_des.errors import InputError, short_repr
+from paxos_des.names import NodeId
+from paxos_des.scenario.user_code import user_modules
+from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
+from paxos_des.sim.describe import format_duration
+
+_VALUE_MAX = 80
+"""Characters of a value that are shown."""
+_ADDRESS = re.compile("0x[0-9a-f]{6,}")
+
+
+class Difference(msgspec.Struct, frozen=True):
+    """Why a run is not reproducible: the likely cause, the first event that differs, and which of
+    its fields does, with its value in two runs.
+    """
+
+    cause: str
+    event: int
+    time_us: int
+    node: NodeId
+    what: str
+
+    def __str__(self) -> str:
+        where = f"event {self.event:,}, at {format_duration(self.time_us)} on {self.node}"
+        return f"{where}, differs: {self.what}. Likely cause: {self.cause}"
+
+
+def why_not_reproducible(request: RunRequest, process: FreshProcess) -> str | None:
+    """Run a request here and in another process. Return what differs, or None if nothing does.
+
+    Protocols that are part of this package are not repeated: their tests do it.
+    """
+    if not user_modules(request.scenario["protocol"]):
+        return None
+    repeated = process.repeat(request)
+    return None if repeated is None or repeated.digest == request.run().digest else explain(request)
+
+
+def explain(request: RunRequest) -> str:
+    """Return why a run that differs from one process to another does so, as far as it is known."""
+    with suppress(InputError):
+        if found := find_difference(request):
+            return str(found)
+    return "it depends on what this process has run before"
+
+
+def find_difference(request: RunRequest) -> Difference | None:
+    """Repeat a run in several processes, and return the first difference; None if there is none. If
+    they cannot repeat it, as the protocol is not in a file, it is an InputError.
+    """
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(TemporaryDirectory()))
+        protocol = request.scenario["protocol"]
+        first, same = FreshProcess(protocol, 0), FreshProcess(protocol, 0)
+        other = FreshProcess(protocol, 39)
+        for process in (first, same, other):
+            stack.callback(process.close)
+        runs = (first, "first"), (same, "same"), (other, "other"), (first, "again")
+        for process, name in runs:
+            traced = msgspec.structs.replace(request, trace=str(folder / name))
+            if process.repeat(traced) is None:
+                message = f"another process cannot run {short_repr(protocol)}"
+                raise InputError(message)
+        for name, cause in (
+            ("same", "the clock, random numbers, or the address of an object"),
+            ("other", "the order of a set: sort it first"),
+            ("again", "state that a module or a class keeps from one run to the next"),
+        ):
+            found = _first_difference(folder / "first", folder / name, cause)
+            if found is not None:
+                return found
+    return None
+
+
+def _first_difference(one: Path, other: Path, cause: str) -> Difference | None:
+    with one.open("rb") as lines, other.open("rb") as others:
+        next(lines)
+        next(others)
+        for number, (line, another) in enumerate(zip_longest(lines, others, fillvalue=b"")):
+            if line != another:
+                events = [msgspec.json.decode(text or b"{}") for text in (line, another)]
+                what = _what_differs(*events)
+                if _ADDRESS.search(what):
+                    cause = "the address of an object in a text"
+                event = events[0] or events[1]
+                return Difference(cause, number, event["time_us"], event["node"], what)
+    return None
+
+
+def _what_differs(one: dict[str, Any], other: dict[str, Any]) -> str:
+    """Return the first field that differs between two events: "to is …, or …"."""
+    name = next(name for name in {**one, **other} if one.get(name) != other.get(name))
+    values = (msgspec.json.encode(event.get(name)).decode() for event in (one, other))
+    shown = (f"{text[:_VALUE_MAX]}{'…' * (len(text) > _VALUE_MAX)}" for text in values)
+    return f"{one.get('event', 'no event')}, {name} is {' or '.join(shown)}"

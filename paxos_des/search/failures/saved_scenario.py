@@ -1,0 +1,110 @@
+"""Reads the scenario in a failure or a trace. Unlike a scenario file, it may name no other file."""
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from paxos_des.errors import short_repr
+from paxos_des.node import Node, Request
+from paxos_des.node.values.classes import is_of_package
+from paxos_des.scenario.own_protocol import ONLY_GROUP, class_names, file_named, search_in
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.trust import admit_code
+from paxos_des.support.files import reject_file
+
+
+def scenario_with_code(
+    keys: Mapping[str, Any], where: str, folder: Path | None, *, trust: bool
+) -> Scenario:
+    """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
+    admit_code(_checked_protocol(keys, where), where, folder, trust=trust)
+    scenario = Scenario.from_dict(keys, where=where)
+    if "default_random" in keys or all(map(is_of_package, scenario.definition.classes)):
+        return scenario  # the nodes of this package do not use `Node.random`
+    return scenario.replace(default_random="same")  # as it was before the key existed
+
+
+def protocol_for(folder: Path, protocol: str) -> str:
+    """Return a name of a protocol with which a failure in this folder finds the same code.
+
+    Readers search from the failure's folder upwards. So a path that does not lead there is replaced
+    by one from the nearest common folder, which also works in a copy of the project.
+    """
+    names = class_names(protocol)
+    moved = {group: _class_for(folder, name) for group, name in names.items()}
+    if moved == names:
+        return protocol
+    if moved.keys() == {ONLY_GROUP}:
+        return moved[ONLY_GROUP]
+    return ",".join(f"{group}={name}" for group, name in moved.items())
+
+
+def _class_for(folder: Path, name: str) -> str:
+    place, _, kind = name.rpartition(":")
+    if not place.endswith(".py"):
+        return name
+    file, starts = file_named(place).resolve(), (folder, *folder.parents)
+
+    def found_from(path: str, starts: tuple[Path, ...]) -> Path | None:
+        return next(map(Path.resolve, filter(os.path.isfile, (one / path for one in starts))), None)
+
+    if found_from(place, starts) == file:
+        return name
+    common = next((one for one in starts[:-1] if file.is_relative_to(one)), None)
+    if common is not None:
+        path = file.relative_to(common).as_posix()
+        if found_from(path, starts) == found_from(path, (Path.cwd(), *starts)) == file:
+            search_in(common)
+            return f"{path}:{kind}"
+    return f"{file}:{kind}"
+
+
+class NotImported(Node):
+    """Takes the place of a class whose trace is checked without its code."""
+
+    def on_request(self, request: Request) -> None:
+        """Exist, so that the scenario may have clients."""
+
+
+def scenario_without_code(keys: Mapping[str, Any], where: str) -> Scenario:
+    """Return a scenario that is good for checking a trace, but not for a run. Nothing is
+    imported.
+    """
+    groups = class_names(_checked_protocol(keys, where))
+    if not groups:
+        return Scenario.from_dict(keys, where=where)
+    # Only the code can validate these keys, and no check needs them.
+    left = {key: keys[key] for key in keys if key not in ("protocol", "params", "faults")}
+    if "nodes" in keys:  # else, the classes are roles of the default protocol
+        left["protocol"] = dict.fromkeys(groups, NotImported)
+    return Scenario.from_dict(left, where=where)
+
+
+def _checked_protocol(keys: Mapping[str, Any], where: str) -> str:
+    """Return the name of the protocol, after rejecting all else that would open a file."""
+    for key, value in keys.items():
+        if "." in key:  # it would add to a table that has been checked without it
+            reject_file(where, f"expected keys without a dot, got {short_repr(key)}")
+        _reject_measurement_files(key, value, where)
+    matrix = keys.get("latency_matrix", keys.get("round_trips"))  # its name in version 0.1.0
+    if isinstance(matrix, str) and matrix != "none":
+        message = f"expected 'none' or a table, got {short_repr(matrix)}"
+        reject_file(f"{where}, latency_matrix", message)
+    protocol = keys.get("protocol", "")
+    if not isinstance(protocol, str):
+        reject_file(f"{where}, protocol", f"expected a name, got {short_repr(protocol)}")
+    return protocol
+
+
+def _reject_measurement_files(key: str, value: object, where: str) -> None:
+    left = [(key, value)]
+    while left:
+        key, value = left.pop()
+        if isinstance(value, list | tuple):
+            left += [(key, item) for item in value]
+        elif isinstance(value, Mapping):
+            if value.get("kind") == "samples" and "file" in value:
+                message = f"expected the measured values, got the file {short_repr(value['file'])}"
+                reject_file(f"{where}, {str(key)[:60]}", message)
+            left += value.items()

@@ -1,0 +1,91 @@
+"""The commands that are printed for a failure. Pasted into a shell in the same folder, they work.
+
+No command is read from a failure file, which may come from a stranger: each is built from validated
+values, and each word is quoted.
+"""
+
+import json
+import os
+import re
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from shlex import quote
+
+from paxos_des.scenario.keys import parse_setting
+from paxos_des.scenario.protocols import defining_module, module_to_import
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.failure import Failure
+from paxos_des.search.failures.trust import needs_trust
+
+
+def shell_command(*words: str) -> str:
+    """Return a line that calls `paxos-des` with these arguments."""
+    return " ".join(("paxos-des", *map(_quoted, words)))
+
+
+def _quoted(word: str) -> str:
+    if word.isprintable():
+        return quote(word)
+    escaped = re.sub(rb"[^\w ./:=-]", lambda byte: rb"\x%02x" % ord(byte[0]), os.fsencode(word))
+    return f"$'{escaped.decode()}'"
+
+
+def path_word(path: str | Path) -> str:
+    """Return a path as an argument that is not taken for an option."""
+    return f"./{path}" if str(path).startswith("-") else str(path)
+
+
+def plugin_options(protocol: str) -> list[str]:
+    """Return the options with which a command imports the module of a protocol."""
+    module = module_to_import(protocol)
+    return [] if module is None else ["--plugin", module]
+
+
+def file_command(name: str, file: str | Path, protocol: str, *options: str) -> str:
+    """Return a command that opens a failure of this protocol."""
+    folder = Path(os.path.realpath(file)).parent if os.path.isfile(file) else None  # noqa: PTH113 - never raises
+    trust = ["--trust"] if needs_trust(protocol, folder) else []
+    return shell_command(name, path_word(file), *plugin_options(protocol), *trust, *options)
+
+
+def as_found(failure: Failure) -> Failure | None:
+    """Return the `original` of a failure, unless that was shrunk, too."""
+    original = failure.original
+    return None if original is None or original.core is not None else original
+
+
+def replay_as_found(failure: Failure, file: str | Path) -> str:
+    """Return the command that replays a failure's file as it was found, as far as it has that."""
+    options = [] if as_found(failure) is None else ["--as-found"]
+    return file_command("replay", file, failure.scenario.protocol, *options)
+
+
+def is_importable(protocol: str) -> bool:
+    """Return whether a command can name a protocol: not if a function or a notebook defines it."""
+    if ":" in protocol:
+        return "__main__:" not in protocol and "<locals>" not in protocol
+    return defining_module(protocol) != "__main__"
+
+
+def scenario_words(scenario: Scenario, kept: Iterable[str] = ()) -> list[str]:
+    """Return the arguments that describe a scenario, as changes of a preset. The keys `kept` are
+    set even if the preset has their values.
+    """
+    protocol = scenario.protocol
+    name = scenario.name if scenario.name in Scenario.names() else scenario.definition.preset
+    preset = Scenario.named(name)
+    words = [name] if preset.protocol == protocol else [name, "--protocol", protocol]
+    usual, kept = preset.replace(protocol=protocol).to_dict(), set(kept) - {"protocol"}
+    for key, value in scenario.to_dict().items():
+        if value != usual.get(key) or key in kept:
+            is_plain = isinstance(value, str) and parse_setting(f"{key}={value}")[1] == value
+            words += ["--set", f"{key}={value if is_plain else _toml(value)}"]
+    return [*words, *plugin_options(protocol)]
+
+
+def _toml(value: object) -> str:
+    if isinstance(value, Mapping):
+        return "{" + ",".join(f"{_toml(key)}={_toml(one)}" for key, one in value.items()) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + ",".join(map(_toml, value)) + "]"
+    return json.dumps(value, ensure_ascii=False)

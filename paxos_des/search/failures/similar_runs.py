@@ -1,0 +1,166 @@
+"""Runs that are similar to that of a failure: they find its bug again after the code changed."""
+
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import count, product
+from math import inf
+
+import msgspec
+
+from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.run import Run
+from paxos_des.search.failures.failure import Failure, is_same_bug
+from paxos_des.search.failures.possible_runs import is_possible
+from paxos_des.search.failures.size_limits import fault_of
+from paxos_des.sim.choices import Choice, Random, canonical_json
+
+Schedule = tuple[Choice, ...]
+
+EVENTS_PER_START = 300
+"""Starting a run takes as long as so many events."""
+SEARCH_S = 10.0
+"""The CPU time after which a search ends in any case: events of a hosted library can be slow."""
+
+
+def with_current_code(failure: Failure, events: int) -> Failure | None:
+    """Return a failure as it is with today's code, if need be that of a similar run: see
+    `find_again`.
+    """
+    run = failure.replay()
+    if not is_same_bug(run.first_violation, failure):
+        return find_again(failure, events)
+    if run.digest == failure.digest:
+        return failure
+    return Failure.of(failure.scenario, run.unverified_schedule(), failure.check, failure.found)
+
+
+def find_again(failure: Failure, events: int) -> Failure | None:
+    """Search for a failure in similar runs, until they have had so many events; None if none has
+    it.
+    """
+    ends_at_s = time.process_time() + SEARCH_S
+    for number in count():
+        if events <= 0 or time.process_time() >= ends_at_s:
+            break
+        schedule, seed = _similar_run(failure, number)
+        run = failure.simulate(failure.scenario, schedule, seed=seed, record="nothing")
+        if similar := _failure_of(run, failure):
+            return similar
+        events -= run.stats.events + EVENTS_PER_START
+    return None
+
+
+def similar_failure(variant: Failure) -> Failure | None:
+    """Return the failure of a schedule that was changed; None if it does not have the bug."""
+    return _failure_of(variant.replay("nothing"), variant)
+
+
+def _failure_of(run: Run, failure: Failure) -> Failure | None:
+    """Return the failure of a similar run, if it has the bug.
+
+    Among many runs, a correct protocol may miss a tight deadline by bad luck. So one counts only if
+    it also misses twice the deadline.
+    """
+    if not is_same_bug(run.first_violation, failure):
+        return None
+    scenario, deadline_us = failure.scenario, failure.scenario.liveness_deadline_us
+    similar = Failure.of(scenario, run.unverified_schedule(), failure.check, failure.found)
+    if similar is None or not is_possible(similar) or _is_left_early(run, failure):
+        return None
+    if failure.check in deadline_checks(scenario) and deadline_us is not None:
+        patient = similar.scenario.replace(
+            liveness_deadline_us=2 * deadline_us, horizon_us=scenario.horizon_us + deadline_us
+        )
+        if similar.simulate(patient, similar.schedule, record="nothing").first_violation is None:
+            return None
+    return similar
+
+
+def _is_left_early(run: Run, failure: Failure) -> bool:
+    """Return whether a fault `leave` that shrinking has moved now comes before any answer. A
+    protocol may need all its nodes to get started.
+    """
+    left_us = _first_leave_us(failure)
+    return left_us < _first_leave_us(failure.original or failure) and not any(
+        one.type == "ok" and one.at_us <= left_us for one in run.client_history
+    )
+
+
+def _first_leave_us(failure: Failure) -> float:
+    faults = filter(None, (*failure.scenario.faults, *map(fault_of, failure.schedule)))
+    return min((one.at_us for one in faults if one.kind == "leave"), default=inf)
+
+
+def with_other_names(failure: Failure, run: Run) -> Iterator[Failure]:
+    """Yield the failure with other types of message in its overrides, as if types were renamed.
+
+    A type is replaced if an override for it is unused, and the run has no such message on that
+    link. The new one occurs on that link, and no override of the failure names it.
+    """
+    unused = [one for one in run.unused_overrides if _type_of(one)]
+    if not unused:
+        return
+    decisions = run._simulate("nothing", "decisions").choices.remembered  # even if it differs
+    sent = {(one.key.place, _type_of(one)) for one in decisions}
+    found = failure.original or failure
+    named = {None, *map(_type_of, (*failure.schedule, *found.schedule))}
+    new: dict[str | None, set[str | None]] = {}
+    for one in unused:
+        if (one.key.place, _type_of(one)) not in sent:
+            on_link = {kind for place, kind in sent if place == one.key.place}
+            new.setdefault(_type_of(one), set()).update(on_link - named)
+    # Each type may also keep its name.
+    for names in product(*([old, *sorted(map(str, kinds))] for old, kinds in new.items())):
+        renamed = {old: name for old, name in zip(new, names, strict=True) if name != old}
+        if renamed:
+            schedule = (_with_type(one, renamed.get(_type_of(one))) for one in failure.schedule)
+            yield replace(failure, schedule=tuple(schedule))
+
+
+def _type_of(choice: Choice) -> str | None:
+    """Return the type of the message that a choice is about; None if it is about something else."""
+    kind = msgspec.json.decode(choice.key.what).get("type") if choice.key.place[1:] else None
+    return kind if isinstance(kind, str) else None
+
+
+def _with_type(override: Choice, kind: str | None) -> Choice:
+    if kind is None:
+        return override
+    what = canonical_json(msgspec.json.decode(override.key.what) | {"type": kind})
+    return Choice(msgspec.structs.replace(override.key, what=what), override.answer)
+
+
+def _similar_run(failure: Failure, number: int) -> tuple[Schedule, int | None]:
+    """Return the schedule and the seed of a run that is similar to that of a failure.
+
+    Either the times differ, by up to 2 or 10 %, and all else has its default. Or all overrides, or
+    only the faults, are as they were, and all else is random. In a failure of progress, no time is
+    moved: a fault could then last beyond its healing, or beyond the end of the run.
+    """
+    schedule = failure.schedule
+    match number % 4 if failure.scenario.default_seed is None else 2 + number % 2:
+        case 2:
+            return schedule, number
+        case 3:
+            return tuple(one for one in schedule if one.key.kind in ("fault", "failed")), number
+        case way:
+            random = Random(number, "similar runs")
+            return tuple(shift_times(one, (50, 10)[way], random) for one in schedule), None
+
+
+def shift_times(override: Choice, share: int, random: Random) -> Choice:
+    """Return an override with other times: each differs by at most one part in `share`."""
+
+    def shifted(time_us: int) -> int:
+        return time_us + random.randrange(2 * (time_us // share) + 1) - time_us // share
+
+    answer, fault = override.answer, fault_of(override)
+    if override.key.kind in ("delay", "duplicate-delay", "timer", "fsync"):
+        answer = shifted(int(answer))
+    elif fault is not None and override.key.kind == "fault":
+        times = {"at_us": shifted(fault.at_us)}
+        if fault.duration_us is not None:
+            times["duration_us"] = max(1, shifted(fault.duration_us))
+        answer = msgspec.structs.replace(fault, **times).to_text()
+    return Choice(override.key, answer)

@@ -1,0 +1,75 @@
+"""A failure as one word, which can be pasted into a chat: `px1-…`.
+
+It holds the scenario, the check, the schedule and the digest of a failure, in compressed form. The
+dictionary of the compression must never change: no token could be read any more.
+"""
+
+import zlib
+from base64 import urlsafe_b64decode, urlsafe_b64encode
+from dataclasses import replace
+from pathlib import Path
+
+import msgspec
+
+from paxos_des.errors import FailureError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.failure import NOTES, Failure
+
+PREFIX = "px1-"
+TOKEN_MAX = 700
+"""Maximum length of a token. A failure that needs more is shared as a file."""
+_BYTES_MAX = 1_000_000
+
+
+def is_token(name: object) -> bool:
+    return str(name).startswith(PREFIX)
+
+
+def token_of(failure: Failure, length_max: int | None = None) -> str | None:
+    """Return the token of a failure; None if it would be too long."""
+    notes = {key: note for key, note in failure.found.items() if key in NOTES}
+    bare = replace(failure, message="", time_us=0, found=notes, core=None, original=None)
+    document = bare.to_dict(has_words=False)
+    for override in document["schedule"]:
+        del override["says"]
+    _remove_new_defaults(document["scenario"])
+    document["digest"] = bytes.fromhex(failure.digest)  # half as long
+    compressor = zlib.compressobj(9, zdict=_dictionary())
+    compressed = compressor.compress(msgspec.msgpack.encode(document)) + compressor.flush()
+    token = PREFIX + urlsafe_b64encode(compressed).decode().rstrip("=")
+    return token if len(token) <= (length_max or TOKEN_MAX) else None
+
+
+def _remove_new_defaults(keys: dict[str, object]) -> None:
+    """Remove keys that the dictionary cannot shorten, if their absence means the same."""
+    known, defaults = msgspec.msgpack.decode(_dictionary())[0], Scenario().to_dict()
+    for key in defaults.keys() - known.keys() - {"default_random"}:  # see `saved_scenario`
+        if key in keys and keys[key] == defaults[key]:
+            del keys[key]
+
+
+def failure_of(token: str, *, trust: bool = False) -> Failure:
+    """Return the failure that a token stands for. An InputError says that it is damaged, or that
+    another version has made it. For `trust`, see `Failure.load`.
+    """
+    text = token.removeprefix(PREFIX)
+    try:
+        compressed = urlsafe_b64decode(text + "=" * (-len(text) % 4))
+        expander = zlib.decompressobj(zdict=_dictionary())
+        content = expander.decompress(compressed, _BYTES_MAX)
+        document = msgspec.msgpack.decode(content if expander.eof else b"")
+        document["digest"] = document["digest"].hex()
+    except (zlib.error, ValueError, TypeError, KeyError, AttributeError):
+        message = f"{PREFIX}…: the token is damaged, or made by another version of paxos-des"
+        raise FailureError(message) from None
+    failure = Failure.from_dict(document, f"{PREFIX}…", trust=trust)
+    violation = failure.replay("nothing").first_violation
+    if violation is None:
+        return failure
+    return replace(failure, message=violation.message, time_us=violation.time_us)
+
+
+def _dictionary() -> bytes:
+    """Return what most tokens have in common: a scenario and a failure."""
+    content = Path(__file__).with_name("px1-dictionary.json").read_bytes()
+    return msgspec.msgpack.encode(msgspec.json.decode(content))

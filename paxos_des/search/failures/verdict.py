@@ -1,0 +1,225 @@
+"""Replays a failure with the code as it is now, and says whether its bug is still there."""
+
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import dataclass, replace
+from itertools import chain, islice
+
+from paxos_des.checks.check import Verdict, Violation
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import checks_of, deadline_checks, is_final_check
+from paxos_des.cluster.run import Run
+from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outside, short_repr
+from paxos_des.scenario.scenario import pluralize
+from paxos_des.search.failures.answers import calm_runs, unanswered
+from paxos_des.search.failures.failure import Failure, is_same_bug
+from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
+from paxos_des.search.failures.possible_runs import is_possible
+from paxos_des.search.failures.reproducibility import why_not_reproducible
+from paxos_des.search.failures.similar_runs import (
+    find_again,
+    similar_failure,
+    with_current_code,
+    with_other_names,
+)
+from paxos_des.sim.describe import format_duration
+
+SIMILAR_EVENTS = 60_000
+"""Events of similar runs that are tried on replay: less than a second."""
+UNFIT_FACTOR = 4
+"""If an override is not used, so many times as many are tried."""
+RENAMINGS_MAX = 200
+"""If there are more ways in which types of messages may have been renamed, the run is unknown."""
+LONGER_FACTOR, LONGER_EVENTS, LONGER_US = 4, 5_000, 60_000_000
+"""A run that passes is made so many times as long, until it has so many further events. It goes
+beyond the horizon that was found only if it has not decided yet, and at least up to this time."""
+HISTORY_CHECKS = frozenset(CHECKS) - {"no-exceptions"}
+"""Checks of what was promised, learned and answered."""
+
+
+@dataclass(frozen=True, slots=True)
+class Replayed:
+    """The result of replaying a failure.
+
+    Attributes
+    ----------
+    verdict
+        "violated" if the same check is; "ok" if that check passes, no other is violated, clients
+        still get answers, and the run is reproducible; else "unknown".
+    run
+        Checked by the failure's check and, if that passes, by all checks, perhaps with a later
+        horizon. None if it raised an exception.
+    similar
+        The failure of a similar run or of the original one, if the schedule itself no longer
+        violates the check.
+    """
+
+    failure: Failure
+    verdict: Verdict
+    reason: str
+    run: Run | None
+    similar: Failure | None = None
+
+    @property
+    def has_same_digest(self) -> bool:
+        return self.run is not None and self.run.digest == self.failure.digest
+
+
+def replay_failure(failure: Failure) -> Replayed:
+    """Replay a failure with the code as it is now.
+
+    After a change, the same schedule may no longer lead to the bug, although it is still there. So
+    if the check passes, the run goes on for longer, and similar runs are tried. Shrinking may have
+    ended at another bug, so the schedule that was found has to pass as well.
+    """
+    try:
+        return _replay_old_stall(failure) or _replay(failure)
+    except NotSimulatedError as error:
+        return Replayed(failure, "unknown", str(error), None)
+    except InputError:
+        raise
+    except Exception as error:  # noqa: BLE001 - the protocol's own: the checks could not decide
+        raise_if_from_outside(error)
+        reason = f"the run raised {type(error).__name__}: {short_repr(str(error))}"
+        return Replayed(failure, "unknown", reason, None)
+
+
+def _replay_old_stall(failure: Failure) -> Replayed | None:
+    """Judge a missed deadline that was shrunk without a `default_seed` by the run that was found:
+    the small one may fail without the bug. Return None if the usual replay tells the same.
+    """
+    found, scenario = failure.original, failure.scenario
+    if found is None or scenario.default_seed is not None or not _has_deadline(failure):
+        return None
+    run = found.replay()
+    if run.digest == found.digest:
+        return None
+    replayed = _replay(replace(found, scenario=found.scenario.replace(default_seed=0)))
+    if replayed.verdict == "violated" and is_same_bug(failure.replay().first_violation, failure):
+        return None
+    return replace(replayed, failure=failure)
+
+
+def _has_deadline(failure: Failure) -> bool:
+    return is_final_check(failure.scenario, failure.check)
+
+
+def _replay(failure: Failure) -> Replayed:
+    run = failure.replay()
+    if run.first_violation is None:
+        run = _with_all_checks(failure, run)
+    violation = run.first_violation
+    if violation is not None and is_same_bug(violation, failure):
+        return Replayed(failure, "violated", f"{failure.check} is again {_what(violation)}", run)
+    for where, similar in _other_failures(failure, run):
+        if similar is not None and is_possible(similar):
+            reason = f"{failure.check} is violated {where}: {similar.message}"
+            return Replayed(failure, "violated", reason, run, similar)
+    doubt = _other_violation(failure, run) or _why_undecided(failure, run)
+    if doubt is not None:
+        return Replayed(failure, "unknown", doubt, run)
+    reason = f"{failure.check} is no longer violated, also in similar runs, and no other check is"
+    if run.unused_overrides:
+        reason += f"; the run no longer reaches {_unused(failure, run)}"
+    return Replayed(failure, "ok", reason, run)
+
+
+def _with_all_checks(failure: Failure, short: Run) -> Run:
+    """Repeat a run that has passed, and let it go on.
+
+    Shrinking ends a run soon after its violation, and changed code may need longer, to pass or to
+    fail. It also removes the ends of faults, unless the failure is one of progress.
+    """
+    scenario = failure.scenario
+    checks = tuple(
+        check
+        for check in checks_of(scenario)
+        if scenario.default_seed is not None
+        or check in (failure.check, "something-chosen")
+        or not is_final_check(scenario, check)
+    )
+    run = failure.simulate(scenario, short.overrides, checks=checks)
+    events_max = LONGER_FACTOR * run.stats.events + LONGER_EVENTS
+    found_us = (failure.original or failure).scenario.horizon_us
+    while run.first_violation is None and not run.finished and run.stats.events < events_max:
+        is_open = bool(run.unused_overrides) or not _has_passed(run, failure.check)
+        limit_us = max(LONGER_FACTOR * found_us, LONGER_US) if is_open else found_us
+        if scenario.horizon_us >= limit_us:
+            break
+        scenario = scenario.replace(horizon_us=min(LONGER_FACTOR * scenario.horizon_us, limit_us))
+        run = failure.simulate(scenario, short.overrides, checks=checks)
+    return run
+
+
+def _other_failures(failure: Failure, run: Run) -> Iterator[tuple[str, Failure | None]]:
+    """Yield the failures of the schedule that was found and of similar runs, and where each is."""
+    original = failure.original
+    events = SIMILAR_EVENTS * (UNFIT_FACTOR if run.unused_overrides else 1)
+    if original is not None:
+        yield "by the schedule that was found, before shrinking", with_current_code(original, 0)
+    for renamed in islice(with_other_names(failure, run), RENAMINGS_MAX):
+        yield "if the overrides apply to messages of other types", similar_failure(renamed)
+    yield "in a similar run", find_again(failure, events)
+    if original is not None:
+        yield "in a run similar to the one that was found", find_again(original, events // 2)
+
+
+def _other_violation(failure: Failure, run: Run) -> str | None:
+    """Say which other check the schedule violates, or the one that was found; None if none."""
+    violation, found = run.first_violation, failure.original
+    if violation is not None:
+        return f"this bug does not occur, but {violation.check} is {_what(violation)}"
+    if found is None:
+        return None
+    violation = found.replay("nothing").first_violation
+    if violation is None and found.scenario.liveness_deadline_us and not _has_deadline(failure):
+        scenario = found.scenario.replace(default_seed=found.scenario.default_seed or 0)
+        checks = deadline_checks(scenario)
+        stalled = found.simulate(scenario, found.schedule, checks=checks, record="nothing")
+        violation = stalled.first_violation
+    if violation is None or is_same_bug(violation, failure):
+        return None
+    return (
+        f"this bug does not occur, but the schedule that was found violates {violation.check}: "
+        f"{violation.message}"
+    )
+
+
+def _why_undecided(failure: Failure, run: Run) -> str | None:
+    """Return why a check that no run violates has not passed, either; None if it has."""
+    check = failure.check
+    if next(islice(with_other_names(failure, run), RENAMINGS_MAX, None), None) is not None:
+        return (
+            f"{check} is not violated, but the schedule no longer fits the code: the run did not "
+            f"use {_unused(failure, run)}"
+        )
+    if run.verdicts[check] == "unknown":
+        return f"{check} is no longer violated, but it could not decide"
+    request = RunRequest.of(run.scenario, schedule=run.unverified_schedule(), checks=(check,))
+    with closing(FreshProcess(failure.scenario.protocol)) as process:
+        difference = why_not_reproducible(request, process)
+    if difference is not None:
+        return f"{check} is not violated, but the run is not reproducible: {difference}"
+    calm = () if _has_deadline(failure) else calm_runs(failure, (check, "something-chosen"))
+    if not any(_has_passed(one, check) for one in chain((run,), calm)):
+        return f"{check} is no longer violated, but it had nothing to judge"
+    if failure.check != "liveness" and (missing := unanswered(failure)):
+        return (
+            f"{check} is no longer violated, but clients get no answer to {' or '.join(missing)}, "
+            "although no message is lost"
+        )
+    return None
+
+
+def _has_passed(run: Run, check: str) -> bool:
+    # Invariants and exceptions are judged even if no request is answered and nothing is learned.
+    is_empty = run.verdicts.get("something-chosen") == "unknown" and check in HISTORY_CHECKS
+    return run.verdicts[check] == "ok" and not is_empty
+
+
+def _what(violation: Violation) -> str:
+    return f"violated at {format_duration(violation.time_us)}: {violation.message}"
+
+
+def _unused(failure: Failure, run: Run) -> str:
+    return f"{len(run.unused_overrides):,} of {pluralize(len(failure.schedule), 'override')}"

@@ -1,0 +1,560 @@
+"""Fuzzing: tries a schedule for each seed, shrinks failures, and reports each bug once.
+
+A failure is repeated, saved and told as soon as it is found; shrinking follows. So nothing is lost
+if the run is interrupted or killed.
+
+Workers try chunks of seeds in any order. Their results are processed in the order of the seeds. So
+bugs, counts and behaviours do not depend on the number of processes, or on how often the run was
+interrupted and continued. `coverage-guided` learns within rounds of seeds, so its workers get whole
+rounds.
+"""
+
+import sys
+import time
+from collections import Counter, defaultdict, deque
+from collections.abc import Callable, Collection, Generator
+from concurrent.futures import Executor, Future
+from contextlib import ExitStack, closing, suppress
+from dataclasses import dataclass, field
+from math import inf
+from numbers import Real
+from pathlib import Path
+
+import msgspec
+
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import checks_of, current_checks, make_check_suite
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.untested import IdleSettings, warn_of_no_contact, warn_of_unused_classes
+from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
+from paxos_des.scenario.own_protocol import stop_import
+from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.user_code import hash_of, hashes_of
+from paxos_des.search.failures import Failure, check_size
+from paxos_des.search.fuzzing.counts import count_chunks
+from paxos_des.search.fuzzing.journal import Journal
+from paxos_des.search.fuzzing.report import Bug, FuzzProgress, FuzzReport
+from paxos_des.search.fuzzing.strategies import DEFAULT, STRATEGIES
+from paxos_des.search.fuzzing.worker import (
+    Chunk,
+    Finding,
+    FuzzConfig,
+    RemoteWorker,
+    ShrinkReport,
+    Worker,
+    shrink_within_budget,
+)
+from paxos_des.search.shrinking.shrink import signature
+from paxos_des.sim.trace import Trace
+from paxos_des.support.first_release import compat
+from paxos_des.workers.pool import ALONE_S, forks_workers, usable_cores, worker_pool
+from paxos_des.workers.shipment import OtherRunError, UnsendableError
+
+CHUNKS_AHEAD = 4
+"""Chunks per process that are tried while a failure is shrunk."""
+CHUNK_S = 0.2
+"""How long a chunk should take. A failure is told when its chunk has ended."""
+KNOWN_IN_A_ROW_MAX = 4
+"""After so many known signatures in a row, failures are skipped."""
+
+GAP_DIVISOR = 2
+"""After n failures, n / 2 are skipped. So about 30 of the first 100,000 are shrunk."""
+NOT_SHRUNK = "not-shrunk"
+"""The folder for failures as they were found."""
+LAST_SHRINK_S = 1.0
+"""A failure that is found just before `max_seconds` is shrunk for so long."""
+ALL_SEEDS = range(sys.maxsize)
+
+
+def fuzz(  # noqa: PLR0913 - each is an option of its own
+    scenario: Scenario,
+    seeds: range | None = None,
+    *,
+    strategy: str = DEFAULT,
+    checks: Collection[str] = CHECKS,
+    jobs: int | None = 1,
+    executor: Executor | None = None,
+    max_failures: int | None = None,
+    max_seconds: float | None = None,
+    shrink: bool = True,
+    folder: Path | None = None,
+    save: Callable[[Failure, Path], object] = Failure.save,
+    on_progress: Callable[[FuzzProgress], object] = bool,
+    tell: Callable[[str], object] = str,
+    on_interrupt: Callable[[FuzzReport], object] = bool,
+) -> FuzzReport:
+    """Try a schedule for each seed, shrink the failures, and report each bug once.
+
+    Parameters
+    ----------
+    seeds
+        A range with step 1. None: from 0 on, until `max_seconds` have passed.
+    strategy
+        Name of the strategy that chooses the schedules.
+    checks
+        Names of the checks that judge the runs.
+    jobs
+        Number of processes; with 1, everything runs in this process. With more, each process
+        imports the main module, which therefore needs `if __name__ == "__main__":`. None: this
+        process starts alone, and all cores join if the search is long.
+    executor
+        What tries the seeds instead, for example that of a Dask client; `jobs` is then the number
+        of its workers.
+    max_failures
+        Stop after so many distinct failures; None: try all seeds.
+    max_seconds
+        Stop searching and shrinking after so many seconds of real time. At least one seed is tried.
+    shrink
+        False: report and save failures as they are found.
+    folder
+        Where failures and the journal are saved. If the folder has a journal of the same run and
+        the same code, the run continues where it stopped.
+    save
+        Saves a shrunk failure in a file of the folder.
+    on_progress
+        Called after each chunk of seeds, and before a failure is shrunk.
+    tell
+        Called with a sentence when something happens: a failure was found and saved, or shrunk.
+    on_interrupt
+        Called after Ctrl-C with the report of what was done. Then the KeyboardInterrupt is raised.
+
+    Raises
+    ------
+    InputError
+        If an argument is wrong, the folder cannot be used or belongs to another run, the strategy
+        cannot explore the scenario, or a worker process dies.
+    NotSimulatedError
+        If a hosted library uses something that is not simulated, before any bug is found.
+    """
+    stop_import()
+    began_s, seeds = time.monotonic(), _seeds_to_try(seeds, max_seconds)
+    starts_alone = jobs is None and executor is None
+    jobs = usable_cores() if jobs is None else jobs
+    checks, folder = current_checks(scenario, checks), results_folder(folder)
+    strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
+    _check_arguments(scenario, seeds, checks, jobs)
+    warn_of_unused_classes(scenario)
+    config = FuzzConfig(
+        scenario=scenario,
+        strategy=strategy,
+        checks=checks_of(scenario) if tuple(checks) == CHECKS else tuple(checks),
+        first_seed=seeds.start,
+    )
+    with ExitStack() as stack:
+        stack.enter_context(quiet_nodes())
+        worker = stack.enter_context(closing(Worker(config)))
+        idle = IdleSettings([worker.watch])
+        idle.warn(are_runs_over=False)
+        journal, before = None, 0
+        if folder is not None:
+            check_size(scenario, "scenario")  # else a failure would be found that cannot be saved
+            journal = stack.enter_context(closing(Journal(folder, config, seeds.start)))
+            if journal.has_other_code:
+                tell("the code has changed since the last run with this folder: starting again")
+            before = sum(chunk.stop - chunk.start for chunk in journal.chunks)
+        worker.start_process()
+        report = FuzzReport(
+            scenario=scenario, strategy=strategy, checks=config.checks, seeds=seeds,
+            jobs=min(jobs, len(seeds)), before=min(before, len(seeds)),
+            named_checks=() if tuple(checks) in (CHECKS, checks_of(scenario)) else config.checks,
+        )  # fmt: skip
+        fuzzer = _Fuzzer(
+            config=config, worker=worker, journal=journal, folder=folder, save=save,
+            on_progress=on_progress, tell=tell, report=report, executor=executor,
+            starts_alone=starts_alone, shrinks=shrink, max_failures=max_failures,
+            deadline_s=began_s + (max_seconds or inf),
+        )  # fmt: skip
+        report = fuzzer.run()
+    if fuzzer.interrupt is not None:
+        on_interrupt(report)
+        raise fuzzer.interrupt
+    idle.warn()
+    warn_of_no_contact(scenario, report.no_contact)
+    return report
+
+
+def results_folder(folder: Path | None) -> Path | None:
+    """Return a folder, or one inside it if it has results of version 0.1.0."""
+    with suppress(OSError):  # the journal reports it
+        if folder is not None and (journal := folder / "hunt.jsonl").is_file():
+            folder = compat("old_failures").folder_after_hunt(journal)
+    return folder
+
+
+def _with_free_file(report: ShrinkReport, folder: Path) -> ShrinkReport:
+    """Name a file that does not replace the failure of a bug that was fixed: it is a regression
+    test now, and another bug may have the same signature.
+    """
+    while _is_fixed(folder / report.file):
+        report = msgspec.structs.replace(report, number=report.number + 1)
+    return report
+
+
+def _is_fixed(file: Path) -> bool:
+    try:
+        failure = Failure.load(file)
+    except InputError:  # there is none, or it is damaged
+        return False
+    with suppress(InputError, NotSimulatedError), quiet_nodes():
+        return failure.replay("nothing").first_violation is None
+    return True
+
+
+def _seeds_to_try(seeds: range | None, max_seconds: float | None) -> range:
+    if max_seconds is None:
+        if seeds is None:
+            raise InputError(mismatch("seeds", "a range, or max_seconds", "neither"))
+    elif type(max_seconds) is bool or not (isinstance(max_seconds, Real) and 0 < max_seconds < inf):
+        raise InputError(mismatch("max_seconds", "a number above 0", short_repr(max_seconds)))
+    return ALL_SEEDS if seeds is None else seeds
+
+
+def _check_arguments(scenario: Scenario, seeds: range, checks: Collection[str], jobs: int) -> None:
+    if not seeds or seeds.step != 1:
+        raise InputError(mismatch("seeds", "a range with step 1 that is not empty", str(seeds)))
+    if jobs < 1:
+        raise InputError(mismatch("jobs", "an integer from 1", str(jobs)))
+    if not checks:
+        raise InputError(mismatch("checks", "at least one", "none"))
+    make_check_suite(scenario, checks, Trace("nothing"))  # an InputError for an unknown check
+
+
+class ShrinkThrottle:
+    """Decides which failures of one check are shrunk.
+
+    Shrinking takes up to a minute, and a bug may show under every second seed. So all failures are
+    shrunk until several in a row have a known signature; then fewer and fewer are.
+    """
+
+    def __init__(self) -> None:
+        self._count = 0
+        self._next = 1
+        self._known_in_a_row = 0
+
+    def is_next(self) -> bool:
+        """Count a failure, and return whether to shrink it."""
+        self._count += 1
+        return self._count >= self._next
+
+    def on_signature(self, *, is_new: bool) -> None:
+        """Take into account whether a failure, once shrunk, had a new signature."""
+        self._known_in_a_row = 0 if is_new else self._known_in_a_row + 1
+        gap = 0 if self._known_in_a_row < KNOWN_IN_A_ROW_MAX else self._count // GAP_DIVISOR
+        self._next = self._count + 1 + gap
+
+
+@dataclass(kw_only=True)
+class _Fuzzer:
+    """The state of one fuzzing run."""
+
+    config: FuzzConfig
+    worker: Worker
+    journal: Journal | None
+    folder: Path | None
+    save: Callable[[Failure, Path], object]
+    on_progress: Callable[[FuzzProgress], object]
+    tell: Callable[[str], object]
+    report: FuzzReport
+    executor: Executor | None
+    starts_alone: bool
+    shrinks: bool
+    max_failures: int | None
+    deadline_s: float  # on the clock `time.monotonic`
+    bugs: dict[str, Bug] = field(default_factory=dict)
+    throttles: defaultdict[str, ShrinkThrottle] = field(
+        default_factory=lambda: defaultdict(ShrinkThrottle)
+    )
+    chunks: list[Chunk] = field(default_factory=list)  # those that count, without schedules
+    last_seed: int | None = None  # whose failure or gap has ended the search
+    repeated: Counter[str] = field(default_factory=Counter)  # failures, by check
+    interrupt: KeyboardInterrupt | None = None
+
+    def run(self) -> FuzzReport:
+        began_s, report = time.perf_counter(), self.report
+        try:
+            self._search()
+        except KeyboardInterrupt as error:
+            self.interrupt, report.ended = error, "interrupted"
+        report.not_shrunk = count_chunks(report, self.chunks, self._stop) - self.repeated
+        for chunk in self.chunks:
+            self.worker.watch.keep(chunk.doubts)
+        if self.last_seed is not None:
+            report.never_ran = ()
+        if report.seeds == ALL_SEEDS:
+            report.seeds = range(report.schedules)
+        report.bugs = tuple(self.bugs.values())
+        report.seconds = time.perf_counter() - began_s
+        return report
+
+    def _search(self) -> None:
+        with closing(self._chunks()) as chunks:
+            for chunk in chunks:
+                self._process(chunk)
+                if self.last_seed is not None:
+                    break
+                self._notify()
+        self._notify()
+        if self.report.ended not in ("runaway", "gap"):
+            # The last seed, as by then this process has kept most from earlier runs.
+            self.report.difference = self.worker.why_not_reproducible(self._stop - 1)
+
+    @property
+    def _stop(self) -> int:
+        """The first seed that does not count yet."""
+        if self.last_seed is not None:
+            return self.last_seed + 1
+        seeds = self.report.seeds
+        return min(self.chunks[-1].stop, seeds.stop) if self.chunks else seeds.start
+
+    @property
+    def _is_late(self) -> bool:
+        return time.monotonic() >= self.deadline_s
+
+    def _chunks(self) -> Generator[Chunk]:
+        """Yield the results of all seeds in their order: first those from the journal."""
+        seeds = self.report.seeds
+        for chunk in () if self.journal is None else self.journal.chunks:
+            if chunk.start < seeds.stop:
+                yield chunk
+        untried = seeds[self.report.before :]
+        if not untried:
+            return
+        if self.deadline_s < inf:
+            began_s = time.monotonic()
+            if not self._is_late:  # or a short search would never get further than the last one
+                self.worker.catch_up(untried.start)
+                self.deadline_s += time.monotonic() - began_s
+            elif self.chunks:
+                self.report.ended = "max-seconds"
+                return
+            self.worker.ends_at = time.time() + self.deadline_s - time.monotonic()
+        with closing(self._try(untried)) as new:
+            for chunk in new:
+                if self.journal is not None:
+                    self.journal.add(chunk)
+                yield chunk
+                if chunk.stop < seeds.stop and (chunk.is_late or self._is_late):
+                    self.report.ended = "max-seconds"
+                    return
+
+    def _try(self, seeds: range) -> Generator[Chunk]:
+        """Yield the results of some seeds, from this process or from workers."""
+        jobs, spent_s = self.report.jobs, 0.0
+        if self.executor is not None or (jobs > 1 and not self.starts_alone):
+            yield from self._try_in_workers(seeds)
+            return
+        self.report.jobs = 1
+        # An early failure may end the search. Otherwise, wait only to learn how long it takes.
+        alone_s = ALONE_S / 10 if self.max_failures is None else ALONE_S
+        worth_sharing_s = ALONE_S / 3 if forks_workers() else ALONE_S
+        began_s = time.process_time()  # on a busy machine, a search only seems long
+        for chunk in _try_here(self.worker, seeds):
+            spent_s += time.process_time() - began_s
+            yield chunk
+            began_s = time.process_time()
+            rest = range(chunk.stop, seeds.stop)
+            shared = rest[self._left_in_round(rest.start) :]
+            shared_s = spent_s * len(shared) / (chunk.stop - seeds.start)
+            if jobs > 1 and spent_s > alone_s and shared_s > worth_sharing_s:
+                rounds = -(-len(shared) // len(self.worker.round_of(shared.start)))
+                self.report.jobs = min(jobs, 1 + rounds)
+                yield from self._try_in_workers(rest)
+                return
+
+    def _left_in_round(self, seed: int) -> int:
+        """Return how many seeds there are from this one to the start of a round."""
+        return self.worker.round_of(seed).stop - seed if self.worker.place_in_round(seed) else 0
+
+    def _try_in_workers(self, seeds: range) -> Generator[Chunk]:
+        """Yield the results of some seeds in their order; workers try them in any order."""
+        scenario, jobs = self.config.scenario, self.report.jobs
+        begun = seeds[: self._left_in_round(seeds.start) if self.starts_alone else 0]
+        if self.deadline_s < inf:  # a worker would tell its failures too late to shrink them
+            begun = seeds[: self._left_in_round(seeds.start + 1) + 1]
+        remote = RemoteWorker(self.config, self.worker.ends_at)
+        size, unsent, files = 1, seeds[len(begun) :], hashes_of(scenario.protocol)
+        results: deque[Future[Chunk]] = deque()
+        try:
+            with worker_pool(remote, [scenario], jobs, self.executor) as submit:
+                while seeds:
+                    # While this process tries seeds, it is one of the jobs.
+                    while unsent and len(results) < (jobs - 1 if begun else jobs * CHUNKS_AHEAD):
+                        count = size + self._left_in_round(unsent.start + size)
+                        results.append(submit(unsent[:count]))
+                        unsent = unsent[count:]
+                    if begun:
+                        yield from _try_here(self.worker, begun)
+                        seeds, begun = seeds[len(begun) :], range(0)
+                        continue
+                    chunk = results.popleft().result()
+                    size, seeds = _next_size(chunk), range(chunk.stop, seeds.stop)
+                    # The worker has run the code of this process, whatever its own files hold.
+                    files |= {one: hash_of(Path(one)) for one in chunk.files if Path(one).exists()}
+                    yield msgspec.structs.replace(chunk, files=files)
+                    files = {}
+        except OtherRunError:  # a finding, which the report explains
+            self.tell(
+                "a worker does not reproduce the runs of this process: going on without workers"
+            )
+        except UnsendableError:
+            if not self.starts_alone:
+                raise
+        if seeds:
+            self.report.jobs = 1
+            yield from _try_here(self.worker, seeds)
+
+    def _process(self, chunk: Chunk) -> None:
+        """Keep the results of a chunk, and process its failures, until one ends the search."""
+        plain = [msgspec.structs.replace(one, replay=None) for one in chunk.findings]
+        self.chunks.append(msgspec.structs.replace(chunk, findings=plain))
+        for finding in chunk.findings:
+            if finding.seed >= self._stop:
+                break
+            if finding.gap is not None:
+                if not self.bugs:  # a gap is an error, unless a bug came before it
+                    raise NotSimulatedError(finding.gap)
+                self.last_seed, self.report.ended = finding.seed, "gap"
+            if finding.check is None:
+                continue
+            if self.throttles[finding.check].is_next() or finding.is_runaway:
+                self._process_failure(finding, finding.check)
+            if finding.is_runaway:
+                self.last_seed, self.report.ended = finding.seed, "runaway"
+                self.tell(f"seed {finding.seed}: the search ends here: each such run takes seconds")
+            elif self.bugs and len(self.bugs) == self.max_failures:
+                self.last_seed, self.report.ended = finding.seed, "max-failures"
+
+    def _process_failure(self, finding: Finding, check: str) -> None:
+        """Add a failure to the bugs. Shrink it, unless an earlier run has done so."""
+        report = None if self.journal is None else self.journal.shrunk.get(finding.seed)
+        if report and report.check == check and not (report.is_unfinished and self.shrinks):
+            failure = self._load(report)
+            if failure is not None or not self._is_new(report):
+                self._add(report, failure)
+                return
+        if self._is_late and self._has_bug(check):
+            self.report.ended = "max-seconds"
+        elif (whole := self.worker.with_schedule(finding)).replay is not None:
+            self._repeat(whole, check)
+
+    def _has_bug(self, check: str) -> bool:
+        return any(bug.report.check == check for bug in self.bugs.values())
+
+    def _note(self, report: ShrinkReport, failure: Failure | None = None) -> None:
+        """Do what `_add` does, for a result of this run."""
+        if self.journal is not None:
+            self.journal.add(report)
+            self.journal.sync()
+        self._add(report, failure)
+
+    def _add(self, report: ShrinkReport, failure: Failure | None) -> None:
+        """Count a failure that was shrunk. `failure` is required if the signature is new."""
+        self.throttles[report.check].on_signature(is_new=self._is_new(report))
+        self.repeated[report.check] += 1
+        if report.signature is None:
+            self.report.not_reproduced[report.seed] = report.reason
+        elif report.signature in self.bugs:
+            self.bugs[report.signature].count += 1
+        else:
+            assert failure is not None, f"the new signature {report.signature} has no failure"
+            bug = self.bugs[report.signature] = Bug(failure, report)
+            found = bug.as_found
+            bug.is_run_of_seed = found is not None and self.worker.is_run_of_seed(
+                found, report.seed
+            )
+
+    def _repeat(self, finding: Finding, check: str) -> None:
+        """Repeat a failure, save it, tell it, and shrink it, unless its bug is known."""
+        seed, failure = finding.seed, self.worker.repeat(finding)
+        note = self.report.about_seed(seed)
+        if isinstance(failure, str):
+            self.tell(f"seed {seed}: {check} was violated, but not again: {failure}{note}")
+            self._note(ShrinkReport(seed, check, reason=failure))
+            return
+        found = ShrinkReport(
+            seed, check, signature(failure, by_cause=True), before=len(failure.schedule),
+            is_unfinished=True,
+        )  # fmt: skip
+        needs_shrinking = self.shrinks and failure.scenario.definition.is_asynchronous
+        if not (needs_shrinking or self._is_new(found)):  # see `signature`
+            self._note(ShrinkReport(seed, check, found.signature, is_unfinished=not self.shrinks))
+            return
+        at, message = "", failure.message.removesuffix(".") if note else failure.message
+        if self.folder is not None:
+            file = self.folder / NOT_SHRUNK / f"{check}-seed-{seed}.json"
+            file.parent.mkdir(exist_ok=True)
+            failure.save(file)
+            at = f" ({file})"
+        try:
+            self.tell(f"seed {seed}: {check} is violated: {message}{note}{at}")
+            self._shrink(failure, found)
+        except KeyboardInterrupt:
+            if self._is_new(found) and not (needs_shrinking and self._has_bug(check)):
+                if self.folder is not None:
+                    found = _with_free_file(found, self.folder)
+                    failure.save(self.folder / found.file)
+                self._add(found, failure)
+            raise
+
+    def _shrink(self, failure: Failure, found: ShrinkReport) -> None:
+        """Shrink a failure as far as there is time, save it if its bug is new, and count it."""
+        self._notify(is_shrinking=self.shrinks)
+        deadline_s = max(self.deadline_s, time.monotonic() + LAST_SHRINK_S) if self.shrinks else 0
+        report, shrunk = shrink_within_budget(failure, deadline_s)
+        if not self.shrinks:
+            report = found
+        elif report.is_unfinished:
+            self.report.ended = "max-seconds"
+        # Until they are shrunk, two failures of one bug may have different signatures.
+        is_doubtful = self.shrinks and report.is_unfinished and self._has_bug(report.check)
+        if is_doubtful and failure.scenario.definition.is_asynchronous:
+            self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
+        else:
+            if self.folder is not None and self._is_new(report):
+                report = _with_free_file(report, self.folder)
+            self._save_and_tell(report, shrunk.failure)
+            self._note(report, shrunk.failure)
+        if shrunk.was_interrupted:
+            raise KeyboardInterrupt
+
+    def _save_and_tell(self, report: ShrinkReport, failure: Failure) -> None:
+        after = f"the same bug as before, {report.signature}"
+        if self._is_new(report):
+            done = "shrunk to" if self.shrinks else "not shrunk, with"
+            after = f"{done} {pluralize(len(failure.schedule), 'override')}"
+            if self.folder is not None:
+                file = self.folder / report.file
+                self.save(failure, file)
+                after += f" ({file})"
+        self.tell(f"seed {report.seed}: {after}")
+
+    def _is_new(self, report: ShrinkReport) -> bool:
+        return report.signature is not None and report.signature not in self.bugs
+
+    def _load(self, report: ShrinkReport) -> Failure | None:
+        """Return a failure that an earlier run saved; None if its file is gone or damaged."""
+        if self.folder is None or not self._is_new(report):
+            return None
+        try:
+            return Failure.load(self.folder / report.file)
+        except InputError:
+            return None
+
+    def _notify(self, *, is_shrinking: bool = False) -> None:
+        schedules = self._stop - self.report.seeds.start
+        self.on_progress(FuzzProgress(schedules, len(self.bugs), is_shrinking))
+
+
+def _try_here(worker: Worker, seeds: range) -> Generator[Chunk]:
+    """Yield the results of some seeds, which are tried in this process."""
+    size = 1
+    while seeds:
+        chunk = worker.try_seeds(seeds[:size])
+        seeds, size = seeds[size:], _next_size(chunk)
+        yield chunk
+
+
+def _next_size(chunk: Chunk) -> int:
+    """Return how many seeds take `CHUNK_S`. The size grows slowly: the first runs may be short."""
+    count = chunk.stop - chunk.start
+    return max(1, min(4 * count, int(CHUNK_S * count / max(chunk.seconds, 1e-6))))

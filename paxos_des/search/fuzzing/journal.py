@@ -1,0 +1,177 @@
+"""The journal of a fuzzing run: lets an interrupted run continue where it stopped.
+
+The file has JSON lines, and only grows. The first line says what is fuzzed. Every other line is the
+result of a chunk of seeds, in the order of the seeds, or of shrinking one failure. Results depend
+on the first line alone, so a run that continues can use them
+instead of computing them again.
+
+If the process is killed, at most the last line is incomplete; the next run removes it. Lines reach
+the disk within a second. A line about a failure reaches it before the failure is reported.
+"""
+
+import os
+import time
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, NoReturn
+
+import msgspec
+
+from paxos_des.errors import InputError, short_repr
+from paxos_des.scenario.keys import format_keys
+from paxos_des.scenario.user_code import hash_of
+from paxos_des.search.fuzzing.variation import varied_keys
+from paxos_des.search.fuzzing.worker import Chunk, FuzzConfig, ShrinkReport
+from paxos_des.support.files import fsync_directory, lock, reject_os_errors, short_path
+from paxos_des.workers.shipment import hashes_in_memory
+
+JOURNAL = "journal.jsonl"
+SYNC_EVERY_S = 0.5
+
+Line = Chunk | ShrinkReport
+
+
+def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
+    """Return the first line: what is fuzzed. The last seed is not in it, because it may change."""
+    return {
+        "format": "paxos-des-fuzz",
+        "version": 7,
+        **config.scenario.to_dict(),
+        "strategy": config.strategy,
+        "checks": list(config.checks),
+        "first seed": first_seed,
+        "varied": varied_keys(config.scenario, config.strategy),
+        "code": _hash_of_code(config.scenario.protocol),
+    }
+
+
+def _hash_of_code(protocol: str) -> str | None:
+    hashes = hashes_in_memory(protocol)
+    return None if None in hashes.values() else sha256(_encode(hashes)).hexdigest()
+
+
+class Journal:
+    """The journal in a folder. The folder and the file are created if they do not exist. If they
+    cannot be used, or the journal is in use or has other settings, it is an InputError.
+
+    Attributes
+    ----------
+    chunks
+        The results that the file had when it was opened. Each starts where the one before it stops.
+    shrunk
+        By seed: the failures that were shrunk until then.
+    has_other_code
+        Whether the file had results of other code, which were removed.
+    """
+
+    def __init__(self, folder: Path, config: FuzzConfig, first_seed: int) -> None:
+        self._path = folder / JOURNAL
+        self._header = _header_of(config, first_seed)
+        self._fields = config.scenario.fields
+        self.chunks: list[Chunk] = []
+        self.shrunk: dict[int, ShrinkReport] = {}
+        self.has_other_code = False
+        self._synced_s = time.monotonic()
+        with reject_os_errors(f"cannot write {short_path(self._path)}"):
+            folder.mkdir(parents=True, exist_ok=True)
+            if self._path.exists() and not self._path.is_file():
+                self._reject(": expected a regular file, got another kind of file")
+            self._file = self._path.open("ab+", buffering=0)
+        try:
+            if not lock(self._file.fileno()):
+                self._reject(": another process is using this folder")
+            if self._read() == 0:
+                self.add(self._header)
+                self.sync()
+                fsync_directory(folder)
+        except BaseException:
+            self._file.close()
+            raise
+
+    def add(self, line: dict[str, Any] | Line) -> None:
+        """Write a line. It survives this process at once, and a power failure after a second."""
+        text = _encode(line)
+        with reject_os_errors(f"cannot write {short_path(self._path)}"):
+            while text:
+                text = text[os.write(self._file.fileno(), text) :]
+        if time.monotonic() - self._synced_s > SYNC_EVERY_S:
+            self.sync()
+
+    def sync(self) -> None:
+        """Write all lines to the disk."""
+        with reject_os_errors(f"cannot write {short_path(self._path)}"):
+            os.fsync(self._file.fileno())
+        self._synced_s = time.monotonic()
+
+    def close(self) -> None:
+        """Write all lines to the disk, and let other processes use the journal."""
+        with self._file:
+            self.sync()
+
+    def _read(self) -> int:
+        """Read all complete lines, and remove the rest. Return the size of the file in bytes."""
+        size, text = 0, b""
+        with (
+            reject_os_errors(f"cannot write {short_path(self._path)}"),
+            os.fdopen(self._file.fileno(), "rb", closefd=False) as file,  # it has the lock
+        ):
+            file.seek(0)
+            for number, text in enumerate(file, 1):
+                if not text.endswith(b"\n"):
+                    break
+                try:
+                    self._read_line(text, is_first=number == 1)
+                except (msgspec.DecodeError, UnicodeDecodeError) as error:
+                    self._reject(f", line {number}: the journal is damaged ({error})")
+                if self.has_other_code:
+                    size = 0
+                    self.chunks, self.shrunk = [], {}
+                    break
+                size += len(text)
+            # Do not truncate a file of the user that happens to have this name.
+            if size == 0 and not self.has_other_code and not _encode(self._header).startswith(text):
+                self._reject(": expected a journal of this run, got another file")
+            self._file.truncate(size)
+        return size
+
+    def _read_line(self, text: bytes, *, is_first: bool) -> None:
+        """Add a line of the file to the results; raise a DecodeError if it is wrong."""
+        if is_first:
+            self._check_header(msgspec.json.decode(text, type=dict[str, Any]))
+            return
+        line: Line = msgspec.json.decode(text, type=Line)
+        if isinstance(line, ShrinkReport):
+            self.shrunk[line.seed] = line
+            return
+        start = self.chunks[-1].stop if self.chunks else self._header["first seed"]
+        if line.start != start:
+            message = f"expected the results of seed {start}, got those of seed {line.start}"
+            raise msgspec.ValidationError(message)
+        self.chunks.append(line)
+        self.has_other_code = any(
+            found is None or found != hash_of(Path(file)) for file, found in line.files.items()
+        )
+
+    def _check_header(self, header: dict[str, Any]) -> None:
+        if header.get("format") != self._header["format"]:
+            message = "expected the first line of a journal"
+            raise msgspec.ValidationError(message)
+        # A key that an older version did not have had its default value.
+        defaults = format_keys({name: field.default for name, field in self._fields.items()})
+        for name in {**header, **self._header}:
+            written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
+            if name == "code":
+                self.has_other_code = written != wanted or wanted is None
+            elif written in {"version": (4, 5, 6), "varied": (None,)}.get(name, ()):
+                continue  # other code wrote it, so its results are computed again
+            elif written != wanted:
+                values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"
+                self._reject(f" was written with {values}: use another folder")
+
+    def _reject(self, problem: str) -> NoReturn:
+        message = f"{short_path(self._path)}{problem}"
+        raise InputError(message) from None
+
+
+def _encode(line: dict[str, Any] | Line) -> bytes:
+    return msgspec.json.encode(line) + b"\n"

@@ -1,0 +1,224 @@
+"""The report of a fuzzing run: bugs, counts, and what they say about schedules that were not tried.
+
+A schedule is a random draw, its behaviour a species, and a failure a rare event. So statistics can
+answer two questions. How likely does the next schedule fail? See the rule of three. How likely does
+it show a behaviour that no schedule has shown? See Good, *The Population Frequencies of Species*
+(Biometrika, 1953); for testing, Böhme, *STADS: Software Testing as Species Discovery* (TOSEM,
+2018).
+"""
+
+from collections import Counter
+from dataclasses import dataclass, field
+from math import exp, expm1, log, log1p
+from typing import Literal, NamedTuple
+
+from paxos_des.checks.check import Verdict
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.shell_commands import (
+    file_command,
+    is_importable,
+    scenario_words,
+    shell_command,
+)
+from paxos_des.search.failures.tokens import token_of
+from paxos_des.search.fuzzing.strategies.pct import is_schedulable, pct_bound
+from paxos_des.search.fuzzing.untried import untried_faults
+from paxos_des.search.fuzzing.variation import varied_keys
+from paxos_des.search.fuzzing.worker import ShrinkReport
+
+CONFIDENCE = 0.95
+ARGUMENT_MAX = 100_000
+"""Characters of one argument that a shell can pass on."""
+
+
+class FuzzProgress(NamedTuple):
+    """How many schedules were tried, how many distinct bugs they have shown, and whether the run
+    waits for a failure to be shrunk.
+    """
+
+    schedules: int
+    failures: int
+    is_shrinking: bool
+
+
+class PctGuarantee(NamedTuple):
+    """What PCT guarantees for bugs of one depth, which is the number of ordering constraints:
+    limits of the probability that a schedule finds such a bug, and that all schedules missed it.
+    """
+
+    depth: int
+    found_min: float
+    missed_max: float
+
+
+@dataclass(slots=True)
+class Bug:
+    """Failures of one check that have the same signature once they are shrunk: the first of them,
+    and how many there were among those that were shrunk.
+    """
+
+    failure: Failure
+    report: ShrinkReport
+    count: int = 1
+    is_run_of_seed: bool = False  # whether `simulate` repeats it with `report.seed`
+
+    @property
+    def as_found(self) -> Failure | None:
+        """The failure before shrinking; None if it was too large for the file of an earlier run."""
+        is_unchanged = len(self.failure.schedule) == self.report.before
+        return self.failure.original or (self.failure if is_unchanged else None)
+
+
+@dataclass(kw_only=True)
+class FuzzReport:
+    """The result of a fuzzing run.
+
+    Its seeds are those of the strategy. Only with `random-delays` do they always give the same runs
+    in `simulate`. To repeat a bug, use `bug.as_found.replay()` or `command`.
+    """
+
+    scenario: Scenario
+    strategy: str
+    checks: tuple[str, ...]
+    seeds: range  # that were requested, or else tried; `schedules` of them were tried
+    jobs: int
+    before: int  # schedules that an earlier run with the same journal had tried
+    schedules: int = 0
+    violated: int = 0
+    unknown: int = 0
+    undecided: dict[str, list[int]] = field(default_factory=dict)
+    """By check: the seeds under which its verdict was "unknown"."""
+    unanswered: int = 0  # schedules in which some request had no answer at the end
+    named_checks: tuple[str, ...] = ()  # empty if the checks are the default ones
+    skipped: Counter[str] = field(default_factory=Counter)
+    """By check: number of schedules in which its verdict was "not checked"."""
+    tolerated: Counter[str] = field(default_factory=Counter)
+    """How often a `Program` has tolerated each exception, by its class and line."""
+    logged: Counter[str] = field(default_factory=Counter)
+    """How often a `Program` has logged or printed each exception, by its class and line."""
+    no_contact: str | None = None
+    """A sentence with the likely cause if no node has reached another in any schedule."""
+    untried_sends: set[str] = field(default_factory=set)  # a part of `not_tried`
+    reached: Counter[str] = field(default_factory=Counter)
+    """By mark: number of schedules that have reached it. See `Node.reached`."""
+    errors: list[tuple[int, str]] = field(default_factory=list)
+    """Seeds under which an assertion failed, each with its message. They count as unknown too."""
+    behaviours: int = 0  # distinct ones
+    once: int = 0  # those that were seen once
+    steps: int = 0  # events in the longest run
+    bugs: tuple[Bug, ...] = ()  # in the order in which they were found
+    not_shrunk: Counter[str] = field(default_factory=Counter)
+    """By check: number of failures that were skipped, because earlier ones were all known bugs, or
+    because the search has ended."""
+    not_reproduced: dict[int, str] = field(default_factory=dict)
+    """By seed: why its failure did not occur again on replay."""
+    difference: str | None = None
+    """Why a schedule that passed is not reproducible; None if all that were repeated are."""
+    seconds: float = 0.0
+    never_ran: tuple[str, ...] = ()
+    """Functions of the user's protocol that no schedule called; empty after `max_failures`."""
+    gap: str | None = None
+    """The `Run.gap` of the last schedule, if that has ended the search after a bug was found."""
+    ended: Literal["max-failures", "max-seconds", "interrupted", "runaway", "gap"] | None = None
+    """What has ended the search or its shrinking early, if anything."""
+
+    @property
+    def varied(self) -> list[str]:
+        """The keys of the scenario that differ between schedules."""
+        return varied_keys(self.scenario, self.strategy)
+
+    @property
+    def never_reached(self) -> list[str]:
+        """The marks in `Node.must_reach` that no schedule has reached."""
+        return [name for name in self.scenario.definition.must_reach if not self.reached[name]]
+
+    @property
+    def not_tried(self) -> list[str]:
+        """Sentences about faults that no schedule had, and how to try them."""
+        return [*untried_faults(self.scenario, self.strategy), *sorted(self.untried_sends)]
+
+    def command(self, bug: Bug) -> str | None:
+        """Return a shell command that repeats a bug as it was found. It is None if no command can
+        import the protocol, or if the line would be too long.
+        """
+        protocol, varied = self.scenario.protocol, set(self.varied)
+        if not is_importable(protocol):
+            return None
+        # A command varies the keys that it does not set.
+        fixed = set(varied_keys(self.scenario.with_given_keys(()), self.strategy)) - varied
+        words = scenario_words(self.scenario, fixed)
+        if bug.is_run_of_seed or varied.isdisjoint(word.partition("=")[0] for word in words):
+            return shell_command("run", *words, *self.run_options(bug))
+        token = None if bug.as_found is None else token_of(bug.as_found, ARGUMENT_MAX)
+        return token and file_command("replay", token, protocol)
+
+    def run_options(self, bug: Bug) -> list[str]:
+        """Return the options with which `paxos-des run` repeats a bug, besides the scenario."""
+        checks = (word for check in self.named_checks for word in ("--check", check))
+        strategy = () if bug.is_run_of_seed else self.strategy_options
+        return [*checks, "--seed", str(bug.report.seed), *strategy]
+
+    @property
+    def strategy_options(self) -> tuple[str, ...]:
+        """The options with which `paxos-des run --seed` gives the runs of this search."""
+        first = ("--first-seed", str(self.seeds.start)) if self.learns and self.seeds.start else ()
+        return ("--strategy", self.strategy, *first)
+
+    def about_seed(self, seed: int) -> str:
+        """Return what to add to a sentence that names a seed, so that nobody runs another one."""
+        if self.strategy == "random-delays":
+            return ""
+        return f"; `run --seed {seed}` may differ without {' '.join(self.strategy_options)}"
+
+    @property
+    def verdict(self) -> Verdict:
+        """One verdict for all schedules.
+
+        It is "violated" if a failure could be replayed. It is "unknown" if none could, a schedule
+        is not reproducible, an assertion failed, all verdicts are unknown, a check that was
+        selected by name was never checked, a required mark was never reached, or the search was
+        interrupted. Else, it is "ok".
+        """
+        if self.bugs:
+            return "violated"
+        is_skipped = any(self.skipped[check] == self.schedules for check in self.named_checks)
+        is_open = is_skipped or self.never_reached or self.ended == "interrupted"
+        is_unknown = self.violated or self.difference or self.errors or is_open
+        return "unknown" if is_unknown or self.unknown == self.schedules else "ok"
+
+    @property
+    def learns(self) -> bool:
+        """Whether the strategy learns; then its schedules are not independent."""
+        return self.strategy == "coverage-guided"
+
+    @property
+    def failure_bound(self) -> float:
+        """Upper bound on the probability that a schedule fails, at 95 % confidence.
+
+        If none has failed and n have passed, it is 1 - 0.05^(1 / n), which is about 3 / n (the
+        rule of three). Otherwise, and with `no_contact`, it is 1: then nothing is estimated.
+        """
+        passed = 0 if self.violated or self.no_contact else self.schedules - self.unknown
+        return -expm1(log(1 - CONFIDENCE) / passed) if passed else 1.0
+
+    @property
+    def unseen_chance(self) -> float:
+        """Estimated probability that the next schedule shows a behaviour not seen before.
+
+        This is the Good-Turing estimate: the share of schedules whose behaviour was seen once.
+        """
+        return self.once / self.schedules if self.schedules else 1.0
+
+    @property
+    def depths(self) -> tuple[PctGuarantee, ...]:
+        """The guarantees of PCT from depth 1 on; empty for other strategies and timed runs."""
+        if self.strategy != "pct" or not self.steps or not is_schedulable(self.scenario):
+            return ()
+        if self.no_contact:
+            return ()
+        bounds = pct_bound(len(self.scenario.node_names), self.steps)
+        return tuple(
+            PctGuarantee(depth, each, exp((self.schedules - self.unknown) * log1p(-each)))
+            for depth, each in enumerate(bounds, 1)
+        )

@@ -1,0 +1,215 @@
+"""The strategy `coverage-guided`: continues runs from where they reached a new state.
+
+Coverage is a set of abstract states of the protocol; see its `observe_states`. The choices up to
+the first time that a state was reached are a *prefix*, which is kept in the corpus. A new run
+replays a prefix as it is, mutated, or spliced with another one; then `OverlappingRounds` continues.
+Short prefixes come first, those that were replayed less often, and those that end where there are
+votes for more values, or where only one leader has learned a value.
+
+This finds bugs that need three competing ballots. But controlled scheduling has no clocks and no
+injected faults, so every other seed has random delays. They find most bugs, and run the
+variants of `variation`. If timers have to fire on time, `branching` makes the guided runs.
+
+If the scenario has a nemesis, `step_faults` gets half of the work. Work is counted in events and
+not in seconds, so that the schedules are the same on any machine.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from paxos_des.cluster.scheduled_run import ScheduledRun, limit_requests, run_scheduled
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.fuzzing.strategies.branching import Branching
+from paxos_des.search.fuzzing.strategies.overlapping_rounds import OverlappingRounds
+from paxos_des.search.fuzzing.strategies.pct import is_schedulable
+from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.variation import Variation, step_kinds
+from paxos_des.sim.choices import Random
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.scheduler import Action
+
+ACTIONS: tuple[Action, ...] = ("happen", "lose", "double")
+CANDIDATES = 24
+"""So many prefixes are drawn, and the best of them is replayed."""
+START_STEPS = 20
+"""Starting a run takes as long as so many steps."""
+PREFIXES_MAX = 4096
+"""Size of the corpus; the oldest prefixes are removed."""
+
+ROUND_WORK = 2**16
+"""Seeds of a round, times requests, times nodes. A round then takes a few seconds."""
+ROUND_MIN, ROUND_MAX = 32, 4096
+SEEDS_PER_VARIANT_MIN = 4
+TURN = 8
+"""So many seeds in a row have faults at steps, or have not."""
+FIRST_TURNS, TURNS_IN_A_ROW = 2, 3
+"""The first turns of a round have none, and at most so many in a row have."""
+START_EVENTS = 50
+"""Starting a run counts as so many events."""
+
+MUTATIONS = ("splice", "change", "cut", "extend", "extend", "extend", "extend", "extend")
+"""What is done with a prefix. In each case, another scheduler continues at its end."""
+
+Choices = list[int]
+"""One number per event: three times its place among the enabled events, plus the action's."""
+
+
+class PrefixScheduler:
+    """Replays a prefix, then lets another scheduler continue; records all choices."""
+
+    def __init__(self, prefix: Sequence[int], continuation: OverlappingRounds) -> None:
+        self._prefix = prefix
+        self._continuation = continuation
+        self.recorded: Choices = []
+
+    def next_event(
+        self, events: list[EnabledEvent], may: frozenset[Action]
+    ) -> tuple[Action, int] | None:
+        step = len(self.recorded)
+        if step < len(self._prefix):
+            place, which = divmod(self._prefix[step], len(ACTIONS))
+            place %= len(events)
+            action = ACTIONS[which]
+            if action not in may or events[place].kind != "deliver":
+                action = "happen"
+            self._continuation.happened[events[place].number] = events[place]
+        else:
+            choice = self._continuation.next_event(events, may)
+            if choice is None:
+                return None
+            action, place = choice
+        self.recorded.append(place * len(ACTIONS) + ACTIONS.index(action))
+        return action, place
+
+
+@dataclass(slots=True)
+class Prefix:
+    """Choices that lead to a state, how contended it is, and how often they were replayed."""
+
+    choices: Choices
+    contention: int
+    replays: int = 0
+
+    def price(self) -> float:
+        """Return the steps of its replays, with the next one, in relation to its contention."""
+        return (self.replays + 1) * (START_STEPS + len(self.choices)) / self.contention
+
+
+class Corpus:
+    """The states that were reached, as 64-bit digests, and the prefixes that lead to them."""
+
+    def __init__(self) -> None:
+        self.states: set[int] = set()
+        self.prefixes: list[Prefix] = []
+        self.latest: Choices = []  # of the prefix that was chosen last
+
+    def add_run(self, states: dict[int, tuple[int, int]], recorded: Choices) -> None:
+        """Keep a prefix for each new state of a run. `states` has the number of events before each
+        was reached, and its contention.
+        """
+        for state, (length, contention) in states.items():
+            if state not in self.states:
+                self.states.add(state)
+                self.prefixes.append(Prefix(recorded[:length], contention))
+        del self.prefixes[:-PREFIXES_MAX]
+
+    def choose(self, random: Random) -> Choices:
+        """Return the cheapest of some prefixes that are drawn, and count its replay."""
+        best = min(random.choices(self.prefixes, CANDIDATES), key=Prefix.price)
+        best.replays += 1
+        self.latest = best.choices
+        return best.choices
+
+
+def mutate(corpus: Corpus, random: Random) -> Choices:
+    """Return the prefix of the next run: empty, from the corpus, or made from two of them."""
+    if random.chance(8) or not corpus.prefixes:
+        return []
+    prefix = corpus.choose(random)
+    if not prefix:
+        return []
+    match random.choice(MUTATIONS):
+        case "splice":
+            other = corpus.choose(random)
+            start = prefix[: random.randrange(len(prefix) + 1)]
+            return start + other[random.randrange(len(other) + 1) :]
+        case "change":
+            place = random.randrange(len(prefix))
+            changed = random.randrange(64) * len(ACTIONS)
+            return [*prefix[:place], changed, *prefix[place + 1 :]]
+        case "cut":
+            return prefix[: random.randrange(len(prefix) + 1)]
+        case _:
+            return prefix
+
+
+class CoverageGuided:
+    """Mixes random runs, runs that continue from a new state, and runs with faults at steps."""
+
+    def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
+        self._checks = checks
+        may_schedule = is_schedulable(scenario) and not scenario.has_script  # it would be left out
+        self._scenario = limit_requests(scenario) if may_schedule else None
+        work = (scenario.total_requests or Scenario.requests) * len(scenario.node_names)
+        self.round_size = min(max(ROUND_WORK // work, ROUND_MIN), ROUND_MAX)
+        self._variation = Variation(scenario, max(SEEDS_PER_VARIANT_MIN, self.round_size // 128))
+        self._step_faults = StepFaults(scenario, checks) if step_kinds(scenario) else None
+        if self._step_faults is not None:
+            self.round_size *= 2  # the other runs learn from half of the seeds
+        self.start_round()
+
+    def start_round(self) -> None:
+        """Discard what was learned. Rounds are independent, so any process can try any of them."""
+        self.corpus = Corpus()
+        self._branching = Branching(self._checks)
+        self._random_runs = self._runs = 0
+        self._owed = 0  # events that runs with faults at steps are behind the others
+        self._turns_at_steps = 0  # in a row
+        if self._step_faults is not None:
+            self._step_faults.start_round()
+
+    def _attempt_random(self, seed: int) -> Attempt:
+        scenario = self._variation.scenario_of(seed, self._random_runs)
+        self._random_runs += 1
+        if self._scenario is None:
+            return self._branching.attempt(scenario, seed)
+        return RandomDelays(scenario, self._checks).attempt(seed)
+
+    def attempt(self, seed: int) -> Attempt | ScheduledRun:
+        if self._step_faults is None:
+            return self._attempt_by_state(seed)
+        if self._runs % TURN == 0:
+            has_turn = self._runs >= FIRST_TURNS * TURN and self._owed > 0
+            self._turns_at_steps = (self._turns_at_steps + 1) % (TURNS_IN_A_ROW + 1) * has_turn
+        self._runs += 1
+        run = (self._step_faults.attempt if self._turns_at_steps else self._attempt_by_state)(seed)
+        self._owed += (START_EVENTS + run.steps) * (-1 if self._turns_at_steps else 1)
+        return run
+
+    def _attempt_by_state(self, seed: int) -> Attempt | ScheduledRun:
+        own_seed, is_guided = divmod(seed, 2)
+        if self._scenario is None:
+            if is_guided and self._branching.routes:
+                return self._branching.continue_rare(Random(seed, "branching"))
+            return self._attempt_random(seed)
+        if not is_guided:
+            return self._attempt_random(own_seed)
+        random = Random(own_seed, "coverage-guided")
+        prefix = mutate(self.corpus, random)
+        scheduler = PrefixScheduler(prefix, OverlappingRounds(random.getrandbits64()))
+        states: dict[int, tuple[int, int]] = {}
+
+        def on_state(state: int, contention: int) -> None:
+            states.setdefault(state, (len(scheduler.recorded), contention))
+
+        known = len(prefix) if prefix == self.corpus.latest[: len(prefix)] else 0
+        observe = partial(
+            self._scenario.definition.observe_states,
+            on_state=on_state,
+            is_known=lambda: len(scheduler.recorded) <= known,
+        )
+        run = run_scheduled(self._scenario, scheduler, self._checks, seed=own_seed, extend=observe)
+        self.corpus.add_run(states, scheduler.recorded)
+        return run

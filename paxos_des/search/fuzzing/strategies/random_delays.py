@@ -1,0 +1,77 @@
+"""The strategy `random-delays`: runs each seed in the timed network."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from paxos_des.checks.check import Verdict, Violation
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import require_simulated, simulate
+from paxos_des.cluster.signature import TraceSignature
+from paxos_des.node.runtime.roster import Roster
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """The result of one schedule, with the attributes of a `ScheduledRun`."""
+
+    verdict: Verdict
+    violation: Violation | None
+    behaviour: int
+    steps: int
+    scenario: Scenario
+    schedule: Callable[[], tuple[Choice, ...]]
+    unanswered: int = 0  # requests
+    verdicts: Mapping[str, Verdict] = field(default_factory=dict)
+    tolerated: Mapping[str, int] = field(default_factory=dict)  # see `Run`
+    reached: Mapping[str, int] = field(default_factory=dict)  # likewise
+    logged: Mapping[str, int] = field(default_factory=dict)  # likewise
+    no_contact: str | None = None  # likewise
+    tcp_senders: Mapping[type, object] = field(default_factory=dict)  # see `Roster`
+    has_files: bool = False  # likewise
+
+
+@dataclass(frozen=True, slots=True)
+class RandomDelays:
+    """Random delays, losses, duplicates and faults, as in `run --seed`."""
+
+    scenario: Scenario
+    checks: tuple[str, ...]
+    overrides: tuple[Choice, ...] = ()
+
+    def attempt(self, seed: int, steer: Callable[[Cluster], object] = id) -> Attempt:
+        """Run a seed. `steer` may change how the choices of the cluster are drawn."""
+        behaviour = TraceSignature()
+        rosters: list[Roster] = []
+
+        def extend(cluster: Cluster) -> None:
+            behaviour.observe(cluster)
+            rosters.append(cluster.roster)
+            steer(cluster)
+
+        run = simulate(
+            self.scenario,
+            seed=seed,
+            schedule=self.overrides or None,
+            record="nothing",
+            checks=self.checks,
+            extend=extend,
+        )
+        require_simulated(run)  # other seeds would pass without this part of the library
+        return Attempt(
+            run.verdict,
+            run.first_violation,
+            behaviour.digest(),
+            run.stats.events,
+            self.scenario,
+            run.unverified_schedule,
+            run.stats.unanswered,
+            run.verdicts,
+            run.tolerated,
+            run.reached,
+            run.logged,
+            run.no_contact,
+            rosters[0].tcp_senders,
+            rosters.pop().has_files,
+        )

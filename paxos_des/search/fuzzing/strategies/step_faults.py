@@ -1,0 +1,195 @@
+"""Runs in which faults begin at steps of nodes, not at random times: see `director`.
+
+A run is first tried without the nemesis, so that it can be short. Unless its verdict is ok, it is
+repeated to its end, with the same faults in place of those that the nemesis draws. Only that run
+counts, so a failure is an ordinary schedule.
+
+In a *slow* run, faults last several times as long, and clients wait longer between requests. A
+lease then runs out, or a silent member is removed, while there are still requests to come.
+"""
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from msgspec import structs
+
+from paxos_des.cluster.director import BRIEF_KINDS, Director, StepPlan, StepRule, StepType
+from paxos_des.cluster.nemesis import no_random_faults
+from paxos_des.errors import ScenarioError
+from paxos_des.scenario.faults import RULES, FaultKind
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.fuzzing.strategies.early_sends import aim_at_early_sends
+from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.fuzzing.variation import alternatives, has_deadline, step_kinds, varies_fsync
+from paxos_des.search.shrinking.cuts import without_nemesis
+from paxos_des.sim.choices import Choice, Random
+from paxos_des.sim.delays import Constant, median_us
+
+RULE_COUNTS = (1, 2, 2, 2, 3)
+FAULT_COUNTS = (2, 4, 4, 6, 12, 12)
+APPLIES_ONE_IN = (1, 1, 1, 2, 3)
+AFTER_ONE_IN = 8
+"""So rarely, the message of a step still leaves before links are cut."""
+UNEVEN_ONE_IN = 4
+"""In the other runs, most times are the default. They find as much, with smaller failures."""
+OUTLASTS_ONE_IN = 8
+"""So rarely, a run goes on when all requests are answered."""
+SPAN = 5
+"""Rules apply for so many times the longest duration of the nemesis."""
+SLOW_ONE_IN = 8
+STRETCHES = (2, 4, 8)
+"""In a slow run, faults last up to so many times the longest duration of the nemesis."""
+
+
+class _Pace(NamedTuple):
+    """How often each thing happens in quick or slow runs: in one of so many."""
+
+    any_step: int  # otherwise, rules are only for broadcasts, when a node mostly has a quorum
+    mixed: int  # the rules differ in their kind of fault
+    second_fault: int
+    requests_per_client: tuple[int, ...]
+
+
+QUICK, SLOW = _Pace(4, 4, 8, (2, 4)), _Pace(1, 2, 2, (4, 8))
+
+
+class ShortRun(NamedTuple):
+    """The result of a run without the nemesis, and what repeats its faults with the nemesis."""
+
+    attempt: Attempt
+    scenario: Scenario
+    faults: tuple[Choice, ...]
+
+    @property
+    def overrides(self) -> tuple[Choice, ...]:
+        assert self.scenario.nemesis is not None, self.scenario.name
+        return (*no_random_faults(self.scenario.nemesis), *self.faults)
+
+
+class StepFaults:
+    """Runs seeds with random rules, in a scenario that has `step_kinds`. It learns which steps
+    there are. It changes only those keys that `variation` may change.
+    """
+
+    def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
+        nemesis = scenario.nemesis
+        assert nemesis is not None, scenario.name
+        self._scenario, self._nemesis, self._checks = scenario, nemesis, checks
+        self._kinds = step_kinds(scenario)
+        self._has_deadline = has_deadline(scenario)
+        varied = alternatives(scenario)
+        self._may_vary = set(varied)
+        self._even_times: dict[str, Any] = {}
+        if "delay" in varied:  # the last one is mostly the median
+            self._even_times["delay"] = varied["delay"][-1]
+        if varies_fsync(scenario):
+            self._even_times["fsync"] = Constant(median_us(scenario.fsync))
+        if nemesis.from_us:  # a few requests would be answered before any fault
+            self._may_vary.discard("requests")
+        # Faults that can overlap can also make a longer one.
+        self._may_stretch = "nemesis" in self._may_vary and nemesis.lasts_us[1] >= nemesis.every_us
+        self._variants: dict[tuple[Any, ...], tuple[Scenario, Scenario]] = {}
+        self.steps: dict[StepType, bool] = {}  # see `Director`
+
+    def start_round(self) -> None:
+        self.steps.clear()
+
+    def attempt(self, seed: int) -> Attempt:
+        short = self.try_short(seed)
+        if short.attempt.verdict != "ok":
+            return RandomDelays(short.scenario, self._checks, short.overrides).attempt(seed)
+        # Without a deadline, the run may have ended before its clients could be answered.
+        return short.attempt if self._has_deadline else replace(short.attempt, unanswered=0)
+
+    def try_short(self, seed: int) -> ShortRun:
+        random = Random(seed, "step-faults")
+        pace = SLOW if random.chance(SLOW_ONE_IN) else QUICK
+        stretch = random.choice(STRETCHES) if pace is SLOW else min(STRETCHES)
+        longest_us = self._nemesis.lasts_us[1] * (stretch if self._may_stretch else 1)
+        steps = self.steps if "crash" in self._kinds and pace is QUICK else ()
+        aim = aim_at_early_sends(self._scenario, self._may_vary, steps, random)
+        scenario, calm = self._variant(self._keys(random, pace, longest_us) | aim.keys)
+        plan, directors = self._plan(random, pace, longest_us), list[Director]()
+        plan = plan._replace(rules=aim.rules if aim.is_alone else plan.rules | aim.rules)
+        attempt = RandomDelays(calm, self._checks).attempt(
+            seed, lambda cluster: directors.append(Director(cluster, plan))
+        )
+        directors[0].break_cycles()
+        for step, is_broadcast in directors[0].steps.items():
+            self.steps[step] = is_broadcast or self.steps.get(step, False)
+        return ShortRun(attempt, scenario, directors[0].schedule())
+
+    def _keys(self, random: Random, pace: _Pace, longest_us: int) -> dict[str, Any]:
+        """Return a few requests and no random losses, as far as keys may vary."""
+        given = self._scenario
+        think_us = random.choice((given.think_min_us, given.think_max_us))
+        is_slow = pace is SLOW and not self._has_deadline
+        wanted = {
+            "requests": min(
+                given.requests, random.choice(pace.requests_per_client) * given.clients
+            ),
+            "think_max_us": max(think_us, longest_us // 2) if is_slow else think_us,
+            "first_contact": random.choice(("highest", "own")),
+            "request_timeout_us": max(1, given.request_timeout_us // 2),
+            "drop": 0.0,
+            "duplicate": 0.0,
+            "nemesis": structs.replace(
+                self._nemesis, lasts_us=(self._nemesis.lasts_us[0], longest_us)
+            ),
+        }
+        times = {} if random.chance(UNEVEN_ONE_IN) else self._even_times
+        return {key: value for key, value in wanted.items() if key in self._may_vary} | times
+
+    def _variant(self, keys: dict[str, Any]) -> tuple[Scenario, Scenario]:
+        """Return the scenario with other keys, with and without its nemesis."""
+        name = tuple(keys.items())
+        if name not in self._variants:
+            scenario = self._scenario
+            with suppress(ScenarioError):  # other keys may need the values as they are
+                scenario = scenario.replace(**keys)
+            self._variants[name] = scenario, without_nemesis(scenario)
+        return self._variants[name]
+
+    def _plan(self, random: Random, pace: _Pace, longest_us: int) -> StepPlan:
+        nemesis = self._nemesis
+        (low_us, high_us), from_us = nemesis.lasts_us, nemesis.from_us
+        if "requests" not in self._may_vary and random.chance(2):  # the workload may be long
+            from_us += random.randrange((nemesis.until_us - from_us + 1) // 2)
+        elif pace is SLOW:
+            from_us += random.randrange(min(longest_us, nemesis.until_us - from_us) // 2 + 1)
+        end_us = min(from_us + SPAN * max(high_us, longest_us // 2), nemesis.until_us) + high_us
+        has_requests = self._scenario.total_requests > 0
+        outlasts = pace is SLOW or not has_requests or random.chance(OUTLASTS_ONE_IN)
+        return StepPlan(
+            nemesis,
+            self._rules(random, pace),
+            faults=random.choice(FAULT_COUNTS),
+            from_us=from_us,
+            every_us=1 if "nemesis" in self._may_vary else nemesis.every_us,
+            kept_us=longest_us if pace is SLOW else low_us,
+            longest_us=longest_us,
+            open_until_us=end_us if outlasts else from_us and from_us + high_us,
+            end_us=None if self._has_deadline else end_us,
+            dice=random.getrandbits64(),
+        )
+
+    def _rules(self, random: Random, pace: _Pace) -> dict[StepType, StepRule]:
+        steps = list(self.steps)
+        if not random.chance(pace.any_step):
+            steps = [step for step in steps if self.steps[step]] or steps
+        is_mixed, rule = random.chance(pace.mixed), self._rule(random, pace)
+        rules: dict[StepType, StepRule] = {}
+        for step in random.shuffled(steps)[: random.choice(RULE_COUNTS)]:
+            rules[step] = rule._replace(one_in=random.choice(APPLIES_ONE_IN))
+            rule = self._rule(random, pace) if is_mixed else rule
+        return rules
+
+    def _rule(self, random: Random, pace: _Pace) -> StepRule:
+        kinds = self._kinds + (tuple(dict.fromkeys(self._kinds)) if pace is SLOW else ())
+        kind = random.choice(kinds)
+        second: FaultKind = "partition" if RULES[kind].aim == "node" else "crash"
+        # A second fault would exceed the rate of a nemesis that the user has set.
+        may_follow = self._may_stretch and second in kinds and kind not in BRIEF_KINDS
+        is_followed = may_follow and random.chance(pace.second_fault)
+        return StepRule(kind, 1, random.chance(AFTER_ONE_IN), second if is_followed else None)

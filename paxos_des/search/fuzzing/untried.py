@@ -1,0 +1,89 @@
+"""Which faults a search has not tried, so that its "ok" is not taken for more than it says."""
+
+from collections.abc import Iterator, Mapping
+
+from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.validate import endless_faults
+from paxos_des.search.fuzzing.strategies.pct import is_schedulable
+from paxos_des.search.fuzzing.strategies.random_delays import Attempt
+
+_OF_FILES = frozenset(("power-loss", "fsync-fails"))
+_LEAVES = """--set 'nemesis.leaves=["crash","isolated","mute"]'"""
+
+
+def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
+    """Yield a sentence for each kind, with the way to try it."""
+    yield from _untried_power_losses(scenario)
+    is_own, nemesis = bool(scenario.definition.kinds), scenario.nemesis
+    scheduling = ("pct",) if scenario.has_script else ("pct", "coverage-guided")
+    is_scheduled = strategy in scheduling and is_schedulable(scenario)
+    has_faults = any(one.kind != "request" for one in scenario.faults)
+    if not (has_faults or nemesis or scenario.random_failures or scenario.failed_names):
+        if not (is_scheduled and scenario.has_disks):  # a scheduler crashes such nodes
+            preset = "own" if is_own else "everything"
+            loses = is_scheduled or scenario.drop or any(rule.drop for rule in scenario.links)
+            faults = "crashes, pauses" + (" and partitions" if loses else ", partitions and losses")
+            yield (
+                f"{faults}: the scenario has no fault. Fuzz the preset {preset}, or begin your "
+                f'file with from = "{preset}"'
+            )
+        return
+    if lacks_lasting_faults(scenario):
+        advice = f"Add {_LEAVES}, as the preset lasting does"
+        if nemesis is None:
+            advice = "Add a crash without a duration, or fuzz the preset lasting"
+        elif is_healed_later(scenario):
+            advice = 'Remove the fault heal = "all"'
+        if not spare_nodes(scenario):
+            advice = "The protocol needs all its nodes"
+        yield f"faults during the deadline: no node was down or cut off then. {advice}"
+
+
+def untried_of_programs(attempt: object, scenario: Scenario) -> Iterator[str]:
+    """Yield a sentence for each fault that is off, although a `Program` has used its subject."""
+    if isinstance(attempt, Attempt):
+        yield from _untried_sends(attempt.tcp_senders)
+        if attempt.has_files and (off := sorted(_OF_FILES - scenario.fault_kinds)):
+            own = scenario.nemesis.kinds if scenario.nemesis else ()
+            kinds = ",".join(f'"{kind}"' for kind in (*own, *off))
+            yield (
+                f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
+                f"Add --set 'nemesis.kinds=[{kinds}]'"
+            )
+
+
+def _untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:
+    """Yield a sentence for each `Program` that has used TCP without `splits_sends`."""
+    for kind, splits in tcp_senders.items():
+        advice = f"Set splits_sends = True in {kind.__name__}"
+        if splits is False:
+            yield f"split and joined sends: each send of TCP arrived whole and alone. {advice}"
+        elif splits is not True:
+            joined = "and only sends of one event were joined"
+            yield f"split sends: each send of TCP arrived whole, {joined}. {advice}"
+
+
+def _untried_power_losses(scenario: Scenario) -> Iterator[str]:
+    if not scenario.may_lose_power_of_files:
+        return
+    if not scenario.disk_faults.torn:
+        yield (
+            "torn writes: each loss of power took all that was not synced. "
+            "Add --set disk_faults.torn=0.5"
+        )
+    if not scenario.disk_faults.lost_names:
+        yield (
+            "lost renames: new, changed and removed names of files survived each loss of power, "
+            "even without an fsync of their folder. Add --set disk_faults.lost_names=0.3"
+        )
+
+
+def lacks_lasting_faults(scenario: Scenario) -> bool:
+    """Return whether progress is judged, but only while all nodes are up and connected."""
+    nemesis = scenario.nemesis
+    if scenario.liveness_deadline_us is None or (nemesis and nemesis.bounded == "no"):
+        return False
+    if nemesis and nemesis.leaves and spare_nodes(scenario) and not is_healed_later(scenario):
+        return False
+    return not any(endless_faults(scenario, one) for one in scenario.possible_failed)

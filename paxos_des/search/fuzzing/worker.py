@@ -1,0 +1,394 @@
+"""Tries chunks of seeds, and repeats and shrinks failures."""
+
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, fields
+from functools import cached_property
+from math import inf
+from typing import Annotated, Any
+
+import msgspec
+
+from paxos_des.cluster.guard.endless_handlers import recognising_loops
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.overrides import read_schedule
+from paxos_des.cluster.scheduled_run import ScheduledRun
+from paxos_des.cluster.untested import SettingsWatch
+from paxos_des.errors import NotSimulatedError, is_runaway
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
+from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
+from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, runaway_schedule
+from paxos_des.search.fuzzing.strategies import make_strategy
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.pct import is_schedulable
+from paxos_des.search.fuzzing.strategies.random_delays import Attempt
+from paxos_des.search.fuzzing.untried import untried_of_programs
+from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
+from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
+from paxos_des.sim.choices import Choice
+
+SCHEDULES_SAVED = 64
+"""Number of schedules per check that a worker saves.
+
+After the first 64 failures of a check, one in 64 is saved: the others are most likely the same bug.
+"""
+SAVED_IN_LATER_ROUNDS = 4
+FIRST_ROUND = 128
+"""Seeds of the first rounds. One process tries a whole round: short searches need short ones."""
+
+BYTES_PER_BEHAVIOUR = 8
+MESSAGE_MAX = 200
+"""Characters that are kept of a failed assertion's message."""
+
+EVENTS_MAX = 2_000_000
+"""Budget for shrinking: the events of all its runs.
+
+Mostly, this limit is reached first, so that the result does not depend on the speed of the machine.
+"""
+SHRINK_S = 90.0
+"""How long shrinking a failure may take. `paxos-des shrink` has no limit."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FuzzConfig:
+    """What every worker needs to know."""
+
+    scenario: Scenario
+    strategy: str
+    checks: tuple[str, ...]
+    first_seed: int = 0  # where the first round starts
+
+
+class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A schedule whose verdict is not "ok"."""
+
+    seed: int
+    check: str | None = None  # that is violated; None if the verdict is unknown
+    replay: tuple[dict[str, Any], list[dict[str, Any]]] | None = None
+    """The scenario and the schedule, as in failure files; None if they were not saved."""
+    error: str | None = None  # the message of a failed assertion, after which nothing was judged
+    is_runaway: bool = False  # then the search ends, and so does the chunk
+    undecided: tuple[str, ...] = ()  # the checks whose verdict is unknown
+    gap: str | None = None  # see `Run`; it ends the search and the chunk, too
+
+
+class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="chunk"):
+    """The results of the seeds from `start` up to, but not including, `stop`."""
+
+    start: int
+    stop: int
+    seconds: float
+    steps: int  # events in the longest run
+    behaviours: bytes  # that of each seed, in 8 bytes, little-endian
+    findings: list[Finding] = []
+    unanswered: str = ""  # a digit for each seed: 1 if some request had no answer at the end
+    files: Hashes = {}
+    """The hashes of the user's files on which the results depend, without those of earlier chunks
+    of the same worker."""
+    skipped: dict[str, str] = {}
+    """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
+    reached: dict[str, str] = {}  # likewise by mark, without the last zeros
+    tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
+    logged: dict[int, dict[str, int]] = {}  # likewise
+    no_contact: dict[str, str] = {}  # as `reached`, by the sentence of `Run.no_contact`
+    untried: dict[str, str] = {}  # likewise, by a sentence of `untried_of_programs`
+    never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
+    doubts: list[str] = []  # likewise: see `SettingsWatch`
+    is_late: bool = False  # the time of the search was up, so it may end before its last seed
+
+    def __post_init__(self) -> None:
+        """Reject what this package did not write: msgspec raises a ValidationError."""
+        count = self.stop - self.start
+        if count < 1 or len(self.behaviours) != BYTES_PER_BEHAVIOUR * count:
+            message = f"{len(self.behaviours)} bytes of behaviours for {count} seeds"
+            raise ValueError(message)
+        seeds = [one.seed for one in self.findings]
+        if sorted(set(seeds)) != seeds or not set(seeds) <= set(range(self.start, self.stop)):
+            message = f"expected findings of seeds {self.start} to {self.stop} in order"
+            raise ValueError(message)
+
+
+class ShrinkReport(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="shrunk"):
+    """The result of shrinking a failure. `signature` identifies the bug, and names its file; it is
+    None if the failure did not occur again on replay, for this `reason`. See also `Shrunk`.
+    """
+
+    seed: int
+    check: str
+    signature: Annotated[str, msgspec.Meta(pattern=r"^[^/]+-[0-9a-f]{10}$")] | None = None
+    reason: str = ""
+    before: int = 0
+    is_minimal: bool = False
+    is_unfinished: bool = False  # shrinking was left out or cut short, so a later run does it
+    number: Annotated[int, msgspec.Meta(ge=1)] = 1  # lower ones are files of bugs that were fixed
+
+    @property
+    def file(self) -> str:
+        return f"{self.signature}{'' if self.number == 1 else f'-{self.number}'}.json"
+
+
+class Worker:
+    """Runs the schedules of one strategy. It is an InputError if that does not exist, or cannot
+    explore the scenario. Once `time.time` reaches `ends_at`, a chunk ends with its current seed.
+    """
+
+    def __init__(self, config: FuzzConfig, ends_at: float = inf) -> None:
+        self._config, self.ends_at = config, ends_at
+        self._strategy = make_strategy(config.strategy, config.scenario, config.checks)
+        self._failures: dict[str, int] = {}
+        self._is_users = bool(user_modules(config.scenario.protocol))
+        self._modules = 0
+        self._unused = UnusedFunctions(config.scenario)
+        is_scheduled = config.strategy == "pct" and is_schedulable(config.scenario)
+        self.watch = SettingsWatch(config.scenario, is_scheduled=is_scheduled)
+        self._learner = self._strategy if isinstance(self._strategy, CoverageGuided) else None
+        self._next_seed = config.first_seed
+        self._longest_round = 1 if self._learner is None else self._learner.round_size
+        self._files: Hashes = {}
+        self._fresh_process = FreshProcess(config.scenario.protocol)
+
+    def start_process(self) -> None:
+        """Start the process that repeats the runs of a user's protocol, so that it is ready."""
+        if self._is_users:
+            self._fresh_process.start()
+
+    def close(self) -> None:
+        self._fresh_process.close()
+
+    def try_seeds(self, seeds: range) -> Chunk:
+        """Run the schedules of some seeds. The results do not depend on earlier calls."""
+        self.catch_up(seeds.start)
+        with self._unused.watching(), self.watch.watching(), quiet_nodes():
+            chunk = self._try(seeds, self.ends_at)
+        self._next_seed = chunk.stop
+        return msgspec.structs.replace(
+            chunk,
+            files=self._new_files(),
+            never_ran=self._unused.names,
+            doubts=self.watch.sentences,
+        )
+
+    def catch_up(self, seed: int) -> None:
+        """Learn from the earlier seeds of a round, unless they were the last ones to be tried."""
+        if seed != self._next_seed and (done := self.place_in_round(seed)):
+            with self._unused.watching(), self.watch.watching(), quiet_nodes():
+                self._try(range(seed - done, seed))
+        self._next_seed = seed
+
+    def attempt_again(self, seed: int) -> tuple[Attempt | ScheduledRun, tuple[Choice, ...]]:
+        """Return what a search has tried for a seed, and the schedule that it would save."""
+        with quiet_nodes():
+            if done := self.place_in_round(seed):
+                self._try(range(seed - done, seed))
+            attempt = self._strategy.attempt(seed)
+            has_run_away = attempt.violation is not None and is_runaway(attempt.violation.message)
+            return attempt, runaway_schedule(attempt) if has_run_away else attempt.schedule()
+
+    def is_run_of_seed(self, failure: Failure, seed: int) -> bool:
+        """Return whether a seed gives the run of a failure without the strategy."""
+        given, found = self._config.scenario.with_fault_kinds.to_dict(), failure.scenario.to_dict()
+        if all(found.get(key) == given[key] for key in given) and not is_runaway(failure.message):
+            with suppress(AssertionError):  # of a mutant, in another run than that of the failure
+                return self._request(seed).run().digest == failure.digest
+        return False
+
+    def round_of(self, seed: int) -> range:
+        """Return the round of a seed. Rounds come in pairs, so that two processes end together:
+        two pairs of `FIRST_ROUND` seeds, then each pair twice as long, up to the strategy's limit.
+        """
+        start, size = self._config.first_seed, FIRST_ROUND
+        while size < self._longest_round and seed >= self._config.first_seed + 4 * size:
+            start, size = self._config.first_seed + 4 * size, 2 * size
+        size = min(size, self._longest_round)
+        start = seed - (seed - start) % size
+        return range(start, start + size)
+
+    def place_in_round(self, seed: int) -> int:
+        """Return on how many seeds before it the schedule of a seed depends."""
+        return seed - self.round_of(seed).start
+
+    def _begin_each(self, seeds: range, ends_at: float) -> Iterator[int]:
+        """Prepare the strategy for each seed, and yield it; after `ends_at`, only the first."""
+        for seed in seeds:
+            if self._learner is not None and self.place_in_round(seed) == 0:
+                self._learner.start_round()
+                self._failures.clear()
+            yield seed
+            if time.time() >= ends_at:
+                return
+
+    def _try(self, seeds: range, ends_at: float = inf) -> Chunk:
+        began_s = time.perf_counter()
+        behaviours = bytearray()
+        findings: list[Finding] = []
+        steps, unanswered = 0, set[int]()
+        skipped: dict[str, set[int]] = {}
+        reached: dict[str, set[int]] = {}
+        no_contact: dict[str, set[int]] = {}
+        untried: dict[str, set[int]] = {}
+        tolerated: dict[int, dict[str, int]] = {}
+        logged: dict[int, dict[str, int]] = {}
+        for seed in self._begin_each(seeds, ends_at):
+            try:
+                attempt = self._strategy.attempt(seed)
+            except AssertionError as error:
+                message = " ".join(str(error).split())[:MESSAGE_MAX]
+                findings.append(Finding(seed, error=message))
+                behaviours += bytes(BYTES_PER_BEHAVIOUR)
+                continue
+            except NotSimulatedError as error:
+                findings.append(Finding(seed, gap=str(error)))
+                behaviours += bytes(BYTES_PER_BEHAVIOUR)
+                break
+            behaviours += attempt.behaviour.to_bytes(BYTES_PER_BEHAVIOUR, "little")
+            steps = max(steps, attempt.steps)
+            if isinstance(attempt, Attempt) and attempt.unanswered:
+                unanswered.add(seed)
+            for by_seed, counts in ((tolerated, attempt.tolerated), (logged, attempt.logged)):
+                if counts:
+                    by_seed[seed] = dict(counts)
+            _add_seed(seed, no_contact, filter(None, [attempt.no_contact]))
+            _add_seed(seed, untried, untried_of_programs(attempt, self._config.scenario))
+            _add_seed(seed, skipped, self._skipped(attempt))
+            _add_seed(seed, reached, attempt.reached)
+            if attempt.verdict != "ok":
+                findings.append(self._finding(seed, attempt))
+                if findings[-1].is_runaway:
+                    break
+        seeds = seeds[: len(behaviours) // BYTES_PER_BEHAVIOUR]
+        return Chunk(
+            start=seeds.start,
+            stop=seeds.stop,
+            seconds=round(time.perf_counter() - began_s, 6),
+            steps=steps,
+            behaviours=bytes(behaviours),
+            findings=findings,
+            tolerated=tolerated,
+            logged=logged,
+            no_contact={why: _digits(found, seeds) for why, found in no_contact.items()},
+            untried={what: _digits(found, seeds) for what, found in untried.items()},
+            reached={name: _digits(found, seeds).rstrip("0") for name, found in reached.items()},
+            is_late=time.time() >= ends_at,
+            unanswered=_digits(unanswered, seeds).rstrip("0"),
+            skipped={check: _digits(found, seeds) for check, found in skipped.items()},
+        )
+
+    def _skipped(self, attempt: Attempt | ScheduledRun) -> list[str]:
+        checks, verdicts = self._config.checks, attempt.verdicts
+        return [one for one in checks if verdicts.get(one, "not checked") == "not checked"]
+
+    def _new_files(self) -> Hashes:
+        """Return the hashes of the user's files that were imported since the last call."""
+        if not self._is_users or len(sys.modules) == self._modules:
+            return {}
+        self._modules = len(sys.modules)
+        hashes = hashes_of(self._config.scenario.protocol)
+        new = {file: found for file, found in hashes.items() if file not in self._files}
+        self._files.update(new)
+        return new
+
+    def _finding(self, seed: int, attempt: Attempt | ScheduledRun) -> Finding:
+        if attempt.violation is None:
+            unknown = (check for check, one in attempt.verdicts.items() if one == "unknown")
+            return Finding(seed, undecided=tuple(unknown))
+        check = attempt.violation.check
+        if is_runaway(attempt.violation.message):
+            schedule = [override.to_dict() for override in runaway_schedule(attempt)]
+            return Finding(seed, check, (attempt.scenario.to_dict(), schedule), is_runaway=True)
+        count = self._failures[check] = self._failures.get(check, 0) + 1
+        is_later = self._learner is not None and self._config.first_seed not in self.round_of(seed)
+        saved = SAVED_IN_LATER_ROUNDS if is_later else SCHEDULES_SAVED
+        if count > saved and count % SCHEDULES_SAVED:
+            return Finding(seed, check)
+        return _with_replay(seed, check, attempt)
+
+    def with_schedule(self, finding: Finding) -> Finding:
+        """Return a finding with its schedule, if that was saved or depends on its seed alone."""
+        if finding.replay is not None or self._learner is not None:
+            return finding
+        return _with_replay(finding.seed, finding.check, self._strategy.attempt(finding.seed))
+
+    def repeat(self, finding: Finding) -> Failure | str:
+        """Repeat the run of a finding, and return its failure; or the reason if the check is not
+        violated again. If the protocol is a user's, another process repeats it, too.
+        """
+        assert finding.check is not None, f"seed {finding.seed} does not fail"
+        assert finding.replay is not None, f"the schedule of seed {finding.seed} was not saved"
+        scenario = Scenario.from_dict(finding.replay[0], where="scenario")
+        schedule = read_schedule(finding.replay[1])
+        found = {"seed": finding.seed, "strategy": self._config.strategy}
+        with recognising_loops("same moment" if finding.is_runaway else "same run"):
+            failure = Failure.of(scenario, schedule, finding.check, found)
+        if finding.is_runaway:
+            return failure or "a handler takes about as long as handler_cpu_limit allows"
+        if not self._is_users:
+            return failure or f"an error in the strategy {self._config.strategy}"
+        if failure is not None:
+            request = RunRequest.of(scenario, schedule=failure.schedule, checks=(finding.check,))
+            repeated = self._fresh_process.repeat(request)
+            if repeated is None or repeated.check == finding.check:
+                return failure
+        return explain(self._request(finding.seed))
+
+    def why_not_reproducible(self, seed: int) -> str | None:
+        """Run a seed here and in another process. Return what differs, or None if nothing does."""
+        return why_not_reproducible(self._request(seed), self._fresh_process)
+
+    def _request(self, seed: int) -> RunRequest:
+        return RunRequest.of(self._config.scenario, seed=seed, checks=self._config.checks)
+
+
+def _add_seed(seed: int, seeds_by_name: dict[str, set[int]], names: Iterable[str]) -> None:
+    for name in names:
+        seeds_by_name.setdefault(name, set()).add(seed)
+
+
+def _digits(found: set[int], seeds: range) -> str:
+    return "".join("01"[seed in found] for seed in seeds)
+
+
+def _with_replay(seed: int, check: str | None, attempt: Attempt | ScheduledRun) -> Finding:
+    schedule = [override.to_dict() for override in attempt.schedule()]
+    return Finding(seed, check, (attempt.scenario.to_dict(), schedule))
+
+
+def shrink_within_budget(failure: Failure, deadline_s: float = inf) -> tuple[ShrinkReport, Shrunk]:
+    """Shrink a failure, for at most `SHRINK_S`, and until `time.monotonic` reaches a deadline."""
+    if is_runaway(failure.message):
+        shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S, deadline_s=deadline_s)
+    else:
+        shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S, deadline_s=deadline_s)
+    is_late = not shrunk.is_minimal and time.monotonic() >= deadline_s
+    report = ShrinkReport(
+        failure.found["seed"],
+        failure.check,
+        signature(shrunk.failure),
+        before=len(failure.schedule),
+        is_minimal=shrunk.is_minimal,
+        is_unfinished=is_late or shrunk.was_interrupted,
+    )
+    return report, shrunk
+
+
+class RemoteWorker:
+    """Tries seeds with a `Worker` that it makes in the process where it is first called."""
+
+    def __init__(self, config: FuzzConfig, ends_at: float = inf) -> None:
+        self._ends_at = ends_at
+        self._fields = {one.name: getattr(config, one.name) for one in fields(config)}
+        self._scenario = self._fields.pop("scenario").to_dict()
+        self._given_keys = sorted(config.scenario.given_keys)
+
+    @cached_property
+    def _worker(self) -> Worker:
+        scenario = Scenario.from_dict(self._scenario, where="scenario")
+        config = FuzzConfig(scenario=scenario.with_given_keys(self._given_keys), **self._fields)
+        return Worker(config, self._ends_at)
+
+    def __call__(self, seeds: range) -> Chunk:
+        return self._worker.try_seeds(seeds)

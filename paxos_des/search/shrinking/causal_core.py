@@ -1,0 +1,248 @@
+"""Finds the causal core of a failure: events that are enough to reproduce it, in order.
+
+For example: leader-0 receives a request, sends a Prepare to two nodes, receives a Promise from
+both, and so on.
+
+The failing run is replayed with controlled scheduling, as a script of the events that happened in
+it. Then events are removed: first all that are not in the causal past of the violation, then one
+after the other. After each removal, the rest is run again. Events that can no longer happen are
+skipped, and the search continues with those that did happen (see `event_script`). So each success
+makes the script shorter.
+"""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from itertools import islice, permutations
+from math import inf
+from time import monotonic, process_time
+
+from paxos_des.checks.check import Violation
+from paxos_des.cluster.scheduled_run import scheduled_choices, without_timed_faults
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.errors import is_at_end
+from paxos_des.names import NodeId, client_name, index_of, leader_name
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.failure import cause_of
+from paxos_des.search.shrinking.event_script import (
+    EventName,
+    ScriptedEnvironment,
+    ScriptedScheduler,
+    causal_past,
+)
+from paxos_des.search.shrinking.executed_events import executed_events
+from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.trace import Trace
+
+RUNS_MAX = 1_000
+"""Runs that the search takes by default."""
+PERMUTATIONS_MAX = 6
+"""Number of ways in which leaders are permuted."""
+
+
+Core = tuple[EventName, ...]
+"""The events that are enough for a violation, in order."""
+
+
+def causal_core(
+    failure: Failure,
+    *,
+    runs_max: int = RUNS_MAX,
+    events: Sequence[EventName] | None = None,
+    ends_at_s: float = inf,
+    deadline_s: float = inf,
+) -> Core:
+    """Return the causal core of a failure; only the violated check is run.
+
+    It is empty if the violation does not occur with controlled scheduling: because it needs a
+    clock, a damaged disk or a time limit, or because the schedule does not violate the check.
+
+    The core is 1-minimal: no single event can be removed (Zeller and Hildebrandt, *Simplifying and
+    Isolating Failure-Inducing Input*, IEEE TSE 2002). That is a local minimum. So the search is
+    repeated from scripts without detours, and the smallest core is returned. After `runs_max` runs,
+    or when `process_time` reaches `ends_at_s` or `monotonic` reaches `deadline_s`, it is the best
+    one so far. The search starts with `events`, or with those of the failing run.
+    """
+    scenario = failure.scenario
+    is_late = process_time() >= ends_at_s or monotonic() >= deadline_s
+    if is_late or scenario.definition.tolerated_drift(scenario) is not None:
+        return ()
+    scenario = without_timed_faults(scenario)
+    search = CausalCoreSearch(scenario, failure, runs_max, ends_at_s, deadline_s)
+    past = search.start(executed_events(failure) if events is None else events)
+    if past is None:
+        return ()
+    best, before = search.shrink(past), None
+    while best != before:
+        before = best
+        for shorter in search.without_detours(best):
+            best = min(best, search.shrink(shorter), key=len)
+    return tuple(best)
+
+
+class CausalCoreSearch:
+    """Runs scripts, and removes events from them, in the result of `schedulable`. Clients send the
+    same requests as in the failure's schedule. The search is over after `runs_max` runs.
+    """
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        failure: Failure,
+        runs_max: int,
+        ends_at_s: float = inf,
+        deadline_s: float = inf,
+    ) -> None:
+        self.scenario = scenario
+        self._check, self._cause = failure.check, cause_of(failure.message)
+        self._requests = tuple(
+            one
+            for one in failure.schedule
+            if one.key.kind in ("operation", "random", "failed", "chance")
+        )
+        self.runs_max = runs_max
+        self._ends_at_s, self._deadline_s = ends_at_s, deadline_s
+        self.runs = 0
+
+    @property
+    def is_over(self) -> bool:
+        is_late = process_time() >= self._ends_at_s or monotonic() >= self._deadline_s
+        return is_late or self.runs >= self.runs_max
+
+    def start(self, script: Sequence[EventName]) -> list[EventName] | None:
+        """Return the causal past of a script's violation; None if there is no violation."""
+        result = self._run(script)
+        if result is None:
+            return None
+        env, scheduler, violation = result
+        names, events = env.names(), [event for _, event in env.executed]
+        proofs = {
+            max(0, bisect_right(scheduler.marks, number) - 1) for number in violation.evidence
+        }
+        past = causal_past(events, sorted(proofs | {len(events) - 1}))
+        return self.replay_script([names[place] for place in past]) or names
+
+    def shrink(self, names: list[EventName]) -> list[EventName]:
+        """Remove events until no single event can be removed, or the search is over."""
+        size, before = max(1, len(names) // 32), None
+        while size > 1 or names != before:
+            before = names
+            names = self._remove_runs(names, size)
+            size = max(1, size // 2)
+        return names
+
+    def _remove_runs(self, names: list[EventName], size: int) -> list[EventName]:
+        """Try once to remove each run of `size` adjacent events, the last ones first.
+
+        After a success, the events that did happen replace the script.
+        """
+        done = 0
+        while done < len(names) and not self.is_over:
+            end = len(names) - done
+            start = max(0, end - size)
+            rest = self.replay_script([*names[:start], *names[end:]])
+            if rest is None:
+                done += end - start
+            else:
+                names = rest
+        return names
+
+    def without_detours(self, names: list[EventName]) -> Iterator[list[EventName]]:
+        """Yield the events of failing runs that `scripts_without_detours` makes possible."""
+        result = self._run(names) if any(name.kind == "timer" for name in names) else None
+        if result is None:
+            return
+        events = [event for _, event in result[0].executed]
+        for script in scripts_without_detours(
+            events, result[0].names(), self.scenario.leader_names
+        ):
+            again = self._run(script) if not self.is_over else None
+            if again is not None:
+                yield again[0].names()
+
+    def replay_script(self, script: Sequence[EventName]) -> list[EventName] | None:
+        """Return the events of a script that happen; None if the check is not violated."""
+        result = self._run(script)
+        return None if result is None else result[0].names()
+
+    def _run(
+        self, script: Sequence[EventName]
+    ) -> tuple[ScriptedEnvironment, ScriptedScheduler, Violation] | None:
+        """Run a script; return None if the check is not violated."""
+        self.runs += 1
+        trace = Trace("trace")  # with it, violations have all their evidence
+        scheduler = ScriptedScheduler(script, trace)
+        env = ScriptedEnvironment(scheduler, len(script))
+        choices = scheduled_choices(self.scenario, None, self._requests)
+        choices.keyed_places = frozenset(one.key.place for one in self._requests)
+        simulation = Simulation(self.scenario, choices, trace, (self._check,), env=env)
+        try:
+            simulation.run()
+        except AssertionError:
+            # With fewer events, a broken protocol may fail an assertion of its own. That is not the
+            # violation that we look for.
+            return None
+        simulation.break_cycles()
+        violations = (
+            one
+            for one in simulation.suite.violations
+            if one.check == self._check and cause_of(one.message) == self._cause
+            if not is_at_end(one.message)  # a correct protocol may need the events that are cut
+        )
+        violation = next(violations, None)
+        return None if violation is None else (env, scheduler, violation)
+
+
+def scripts_without_detours(
+    events: Sequence[EnabledEvent], names: Sequence[EventName], leaders: Sequence[NodeId]
+) -> Iterator[list[EventName]]:
+    """Yield scripts without the detours of a run, with the leaders permuted in each way.
+
+    A leader whose first ballot was rejected tries again with a higher one. Often another leader,
+    whose index is higher, would not have been rejected at all. If the two are swapped, everything
+    that leaders did before their last attempt can be removed at once, but not one by one. Each
+    client is permuted with the leader of the same index.
+    """
+    left_out = _earlier_attempts(events, leaders)
+    rest = [name for place, name in enumerate(names) if place not in left_out]
+    indices = sorted({index_of(name.node) for name in rest if name.node in leaders})
+    for permuted in islice(permutations(indices), PERMUTATIONS_MAX):
+        new: dict[NodeId, NodeId] = {}
+        for index, other in zip(indices, permuted, strict=True):
+            new[leader_name(index)] = leader_name(other)
+            new[client_name(index)] = client_name(other)
+        yield [
+            name._replace(node=new.get(name.node, name.node), peer=new.get(name.peer, name.peer))
+            for name in rest
+        ]
+
+
+def _earlier_attempts(events: Sequence[EnabledEvent], leaders: Sequence[NodeId]) -> frozenset[int]:
+    """Return the places of timers, and of all effects of any leader's attempt except its last one.
+
+    The start of the first attempt is not among them, because the last attempt now starts there.
+    """
+    attempts: dict[int, tuple[NodeId, int]] = {}
+    last: dict[NodeId, int] = {}
+    starts: set[int] = set()
+    for place, event in enumerate(events):
+        node, attempt = event.node, attempts.get(event.parent)
+        if attempt is None or event.kind == "timer":
+            starts.add(place)
+            if node in leaders:
+                attempts[event.number] = (node, event.number)
+                last[node] = event.number
+        else:
+            attempts[event.number] = attempt
+            if event.kind == "fsync" and node == attempt[0]:
+                starts.add(place)
+    return frozenset(
+        place
+        for place, event in enumerate(events)
+        if event.kind == "timer"
+        or (
+            place not in starts
+            and (attempt := attempts.get(event.number)) is not None
+            and attempt[1] != last[attempt[0]]
+        )
+    )

@@ -1,0 +1,161 @@
+"""The first passes for a large failure. Each takes few runs, and makes all later runs cheaper."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from itertools import product
+from typing import Any
+
+from msgspec.structs import replace
+
+from paxos_des.cluster.fault_injector import injection
+from paxos_des.errors import InputError
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import fault_of
+from paxos_des.search.shrinking.ddmin import kind_of, without
+from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
+from paxos_des.search.shrinking.scenario_passes import Schedule, as_schedule_faults, with_end
+from paxos_des.sim.choices import Choice
+
+PATIENCE = 30
+"""A pass of random cuts ends when so many of them have together removed less than a tenth."""
+COSTLY = 1_000
+"""With more events, such a pass saves each gain, as the time may be up before it ends."""
+DAMAGING = frozenset(
+    ("wipe", "power-loss", "corrupt", "misdirected-write", "fsync-fails", "clock-jump")
+)
+"""Kinds of fault whose effect stays."""
+
+
+def without_nemesis(scenario: Scenario) -> Scenario:
+    """Return a scenario without its nemesis, but with the disks and clocks that it needed."""
+    return scenario.replace(nemesis=None, **_devices_of(scenario))
+
+
+def with_faults(scenario: Scenario, faults: tuple[Fault, ...]) -> Scenario:
+    """Return a scenario with other `faults`, but with the disks and clocks that it had."""
+    other = scenario.replace(faults=faults)
+    is_same = (other.has_disks, other.has_clocks) == (scenario.has_disks, scenario.has_clocks)
+    return other if is_same else other.replace(**_devices_of(scenario))
+
+
+def _devices_of(scenario: Scenario) -> dict[str, Any]:
+    devices: dict[str, Any] = {"disks": "on"} if scenario.has_disks else {}
+    if scenario.has_clocks and not scenario.clocks:
+        devices["clocks"] = ({"node": "*", "rate": 1},)
+    return devices
+
+
+def may_come_closer(scenario: Scenario) -> bool:
+    """Return whether time may be removed between the faults of a scenario. A correct protocol may
+    need it to recover from one damage before the next.
+    """
+    return sum(one.kind in DAMAGING for one in scenario.faults) <= 1
+
+
+def without_period(fault: Fault, start_us: int, length_us: int) -> Fault | None:
+    """Return a fault as it is if a period takes no time; None if nothing is left of it."""
+
+    def moved(time_us: int) -> int:
+        return min(time_us, max(start_us, time_us - length_us))
+
+    at_us, duration_us = moved(fault.at_us), fault.duration_us
+    if duration_us is not None:
+        duration_us = moved(fault.at_us + duration_us) - at_us
+    return None if duration_us == 0 else replace(fault, at_us=at_us, duration_us=duration_us)
+
+
+def with_changed_faults(
+    scenario: Scenario, schedule: Schedule, change: Callable[[Fault], Fault | None]
+) -> tuple[Scenario, Schedule]:
+    """Change or remove each fault of a scenario and a schedule, but none of a script. It may be an
+    InputError.
+    """
+    faults = tuple(filter(None, (it if it.is_scripted else change(it) for it in scenario.faults)))
+    if faults != scenario.faults:
+        scenario = with_faults(scenario, faults)
+    return scenario, with_changed_overrides(schedule, change)
+
+
+def with_changed_overrides(schedule: Schedule, change: Callable[[Fault], Fault | None]) -> Schedule:
+    """Change or remove each fault that a schedule injects."""
+    left = []
+    for override in schedule:
+        fault = fault_of(override) if override.key.kind == "fault" else None
+        if fault is None:
+            left.append(override)
+        elif (other := change(fault)) is not None:
+            left.append(Choice(override.key, other.to_text()))
+    return tuple(left)
+
+
+def schedule_without_period(schedule: Schedule, start_us: int, length_us: int) -> Schedule:
+    """Return a schedule in which the faults of a period are gone, and later ones come earlier."""
+    return with_changed_overrides(schedule, lambda one: without_period(one, start_us, length_us))
+
+
+def replace_nemesis(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Let the schedule inject what the nemesis did, if need be also its final healing."""
+    nemesis = failing.scenario.nemesis
+    if nemesis is None:
+        return failing
+    scenario, schedule = (
+        without_nemesis(failing.scenario),
+        as_schedule_faults(failing.schedule, "step"),
+    )
+    healing = injection(len(schedule) + 1, Fault(nemesis.until_us, "heal-all").to_text())
+    # Faults of one instant happen in the order of the schedule, and some come after the healing.
+    lasting = tuple(one for one in schedule if (it := fault_of(one)) and it.kind == "leave")
+    healed = (*without(schedule, lasting), healing, *lasting)
+    endless = scenario.replace(stop_when="horizon")  # a run with a nemesis outlasts its requests
+    return oracle.first_failing(product((scenario, endless), (schedule, healed))) or failing
+
+
+def cut_run(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """End the run soon after the violation."""
+    return (
+        oracle.still_fails(with_end(failing.scenario, failing.at_us), failing.schedule) or failing
+    )
+
+
+def cut_workload(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Halve the number of requests as often as possible."""
+    before = None
+    while failing is not before and failing.scenario.requests > 1:
+        before, failing = (
+            failing,
+            _with_keys(oracle, failing, requests=failing.scenario.requests // 2),
+        )
+    return failing
+
+
+def remove_late_overrides(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Remove the last half or quarter of the overrides as often as possible. The harm may be done
+    long before it shows.
+    """
+    while (count := len(failing.schedule)) > PATIENCE:
+        starts = (failing.schedule[:kept] for kept in (count // 2, count * 3 // 4))
+        found = oracle.first_failing((failing.scenario, one) for one in starts)
+        if found is None:
+            break
+        failing = found
+    return failing
+
+
+def remove_kinds(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Remove all overrides of one kind, such as all pauses or all times of fsyncs."""
+    kinds: dict[str, list[Choice]] = {}
+    for override in failing.schedule:
+        fault = fault_of(override)
+        kinds.setdefault(kind_of(override) if fault is None else fault.kind, []).append(override)
+    for removed in (failing.schedule, *sorted(kinds.values(), key=len, reverse=True)):
+        failing = (
+            oracle.still_fails(failing.scenario, without(failing.schedule, removed)) or failing
+        )
+    return failing
+
+
+def _with_keys(oracle: Oracle, failing: FailingSchedule, **keys: int) -> FailingSchedule:
+    with suppress(InputError):
+        return oracle.still_fails(failing.scenario.replace(**keys), failing.schedule) or failing
+    return failing

@@ -1,0 +1,452 @@
+"""The oracle of shrinking: tells whether a schedule still violates the check.
+
+Only the violated check is run, and nothing is random: choices without an override have their
+default. The run ends with the violation. Overrides that the run did not use are removed
+from the result at once. Answers are cached.
+
+Runs advance in slices. So one ends early if it cannot win any more, or if the time is up.
+"""
+
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from math import inf
+from typing import Any
+
+import msgspec
+
+from paxos_des.checks.check import Violation
+from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.overrides import check_choice
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.errors import (
+    InputError,
+    NotSimulatedError,
+    is_at_end,
+    raise_if_from_outside,
+    short_repr,
+)
+from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import Failure, is_same_bug
+from paxos_des.search.failures.failure import allows_any_timing, cause_of
+from paxos_des.search.failures.fairness import Continuation, Fairness, FaultWatch, continuations
+from paxos_des.search.failures.possible_runs import (
+    BoundWatch,
+    WatchedChoices,
+    could_be_drawn,
+    keeps_bound,
+)
+from paxos_des.search.failures.size_limits import ENTRIES_MAX
+from paxos_des.search.shrinking.choice_passes import complexity
+from paxos_des.search.shrinking.scenario_passes import Schedule, changed_numbers, size_of, with_end
+from paxos_des.search.shrinking.timed_script import ScriptedRun
+from paxos_des.sim.choices import Choice
+from paxos_des.sim.trace import Trace
+
+SLICE_EVENTS = 25
+"""A slice of a run has about so many events."""
+LONGER_FACTOR, LONGER_EVENTS = 4, 2_000
+"""A run is given up if it has so many times the events of the failure that was found, and more."""
+PATIENT_FACTOR = 3
+"""With a shortened deadline, continuations have so many times as long."""
+SPARE_RUNS = 3
+"""Long runs that it takes to confirm a failure of progress."""
+START_EVENTS = 25
+"""Starting a run takes as long as so many events."""
+
+
+class _PassStalledError(Exception):
+    """A pass has used its allowance."""
+
+
+@dataclass(slots=True)
+class PassStatistics:
+    """What a pass has cost and achieved."""
+
+    calls: int = 0
+    runs: int = 0
+    events: int = 0
+    shrinks: int = 0  # how often it found a new smallest failure
+    removed: int = 0  # overrides
+
+
+class BudgetExhaustedError(Exception):
+    """The maximum number of runs, events or seconds has been reached."""
+
+
+@dataclass(frozen=True, slots=True)
+class FailingSchedule:
+    """A schedule that violates the check, without unused overrides; the time of the violation, and
+    the number of events until then.
+    """
+
+    scenario: Scenario
+    schedule: Schedule
+    at_us: int
+    events: int
+    last_fault_us: int = 0  # known only in a failure of progress
+
+
+def measure(failing: FailingSchedule) -> tuple[Any, ...]:
+    """Return the size of a failing schedule, which can be compared: see `shrinking.shrink`."""
+    scenario = failing.scenario
+    complexities = sorted((complexity(one, scenario) for one in failing.schedule), reverse=True)
+    return (
+        len(failing.schedule) + len(scenario.faults),
+        size_of(scenario),
+        complexities,
+        failing.events,
+        changed_numbers(scenario),
+        msgspec.json.encode(failing.schedule),
+    )
+
+
+def smaller_of(one: FailingSchedule, other: FailingSchedule) -> FailingSchedule:
+    counts = [len(it.schedule) + len(it.scenario.faults) for it in (one, other)]
+    if counts[0] != counts[1]:  # measuring a long schedule takes as long as its run
+        return one if counts[0] < counts[1] else other
+    return min(one, other, key=measure)
+
+
+Extend = Callable[[Cluster], object]
+ShrinkPass = Callable[[FailingSchedule], FailingSchedule]
+"""Returns a failing schedule from which the search goes on; the same one if it finds none."""
+
+
+class Oracle:
+    """Runs passes and schedules, counts their cost, and remembers the smallest failure in `best`.
+
+    `failure` tells which violations are the same bug. If its schedule does not violate its check,
+    it is an InputError. The runs, their events and the seconds of CPU time can be limited: then,
+    a method may raise a BudgetExhaustedError.
+    """
+
+    def __init__(
+        self,
+        failure: Failure,
+        runs_max: int | None = None,
+        seconds_max: float | None = None,
+        events_max: int | None = None,
+    ) -> None:
+        began_s, scenario = time.process_time(), failure.scenario
+        self.failure = failure
+        self.runs, self.events = 1, 0
+        self.statistics: dict[str, PassStatistics] = {}
+        self.is_final = is_final_check(scenario, failure.check, failure.message)
+        self._runs_max = inf if runs_max is None else runs_max
+        self._all_events_max = inf if events_max is None else events_max
+        self.deadline_s = inf  # on the clock `time.monotonic`
+        self.ends_at_s = self._stalls_at = inf
+        self._pass = PassStatistics()
+        # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
+        self._scenarios: dict[Scenario, Scenario] = {scenario: scenario}
+        self._known: dict[tuple[Scenario, Schedule], FailingSchedule | None] = {}
+        self._valid_faults: dict[Scenario, set[Choice]] = {}
+        self._checked = set(failure.schedule)
+        self.is_strict = self._is_hasty = self._is_impatient = False
+        self.fairness: Fairness | None = None
+        self._keeps_bound = self._needs_bound = False  # the latest run does; all runs have to
+        self._watch: FaultWatch | None = None  # of the latest run, in a failure of progress
+        self._verdicts: dict[tuple[Scenario, Schedule, Continuation | None], bool] = {}
+        choices = WatchedChoices(None, failure.schedule)
+        violation, events = self._simulate(scenario, choices, ENTRIES_MAX)
+        if violation is None or not is_same_bug(violation, failure):
+            message = f"cannot shrink: the schedule does not violate {short_repr(failure.check)}"
+            raise InputError(message)
+        self._cause, self._first = cause_of(violation.message), violation
+        self._events_max = LONGER_FACTOR * events + LONGER_EVENTS
+        # Whether only runs count that could occur in the scenario: see `possible_runs`.
+        self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
+        used = _used(failure.schedule, choices)
+        self._bound = _bound_of(failure, used)
+        self._needs_bound = self._bound is not None and self._keeps_bound
+        self.best = self._latest = FailingSchedule(scenario, used, violation.time_us, events)
+        self.history: list[FailingSchedule] = []  # each that has become the best
+        self._first_s = time.process_time() - began_s
+        if seconds_max is not None:  # a last run with a digest needs time, too
+            self.ends_at_s = began_s + seconds_max - 2 * self._first_s
+
+    def begin(self) -> None:
+        """Find out what a failure of progress may rely on. That takes some runs."""
+        if self._watch is not None:
+            self.fairness = Fairness(self.failure, self._watch, self._fails)
+
+    @contextmanager
+    def for_scenario(self, scenario: Scenario) -> Iterator["Oracle"]:
+        """Yield an oracle for the best schedule in another scenario; it is an InputError if it does
+        not fail there. Its runs count here, and it leaves enough of the budget to try its result.
+        """
+        found, schedule = self.failure.original or self.failure, self.best.schedule
+        other = Oracle(replace(self.failure, scenario=scenario, schedule=schedule, original=found))
+        other.runs, other.events, other._is_impatient = self.runs, self.events, True
+        other._runs_max = self._runs_max - SPARE_RUNS
+        other._all_events_max = self._all_events_max - SPARE_RUNS * self.best.events
+        other.ends_at_s = self.ends_at_s - SPARE_RUNS * self._first_s
+        other.deadline_s = self.deadline_s - SPARE_RUNS * self._first_s
+        try:
+            yield other
+        finally:
+            self.runs, self.events = other.runs, other.events
+            for name, cost in other.statistics.items():
+                own = self.statistics.setdefault(name, PassStatistics())
+                own.calls += cost.calls
+                own.runs += cost.runs
+                own.events += cost.events
+
+    def run_pass(
+        self, name: str, shrink_pass: ShrinkPass, failing: FailingSchedule, events_max: float = inf
+    ) -> FailingSchedule:
+        """Run a pass. If its runs reach `events_max` events, return the best that it has found."""
+        self._pass = self.statistics.setdefault(name, PassStatistics())
+        self._pass.calls += 1
+        self._stalls_at, self._latest = self.events + events_max, failing
+        try:
+            return self._run_hastily(shrink_pass, failing) or shrink_pass(failing)
+        except _PassStalledError:
+            return self._latest
+        finally:
+            self._stalls_at = inf
+
+    def _run_hastily(
+        self, shrink_pass: ShrinkPass, failing: FailingSchedule
+    ) -> FailingSchedule | None:
+        """In a failure of progress, try other continuations only for the result of a pass, as they
+        take most of the time. Return None if that result does not count.
+        """
+        if self.fairness is None:
+            return None
+        self._is_hasty = True
+        try:
+            found = shrink_pass(failing)
+        finally:
+            self._is_hasty = False
+        return failing if found == failing else self.still_fails(found.scenario, found.schedule)
+
+    def still_fails(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
+        """Return a schedule without unused overrides; None if it does not violate the check."""
+        scenario = self._scenarios.setdefault(scenario, scenario)
+        if (scenario, schedule) not in self._known:
+            self._known[scenario, schedule] = self._run(scenario, schedule)
+        failing = self._known[scenario, schedule]
+        if failing is not None:
+            self._known[failing.scenario, failing.schedule] = failing
+            if self._is_hasty:
+                return failing
+            if self.fairness is not None and not self._is_dead(failing):
+                return None
+            self._latest = smaller_of(self._latest, failing)
+            if smaller_of(self.best, failing) is not self.best:
+                self._pass.shrinks += 1
+                self._pass.removed += len(self.best.schedule) - len(failing.schedule)
+                self.best = failing
+                self.history.append(failing)
+        return failing
+
+    def first_failing(
+        self, candidates: Iterable[tuple[Scenario, Schedule]]
+    ) -> FailingSchedule | None:
+        """Return the first candidate that violates the check; None if none does."""
+        return next(filter(None, (self.still_fails(*candidate) for candidate in candidates)), None)
+
+    def random_failure(
+        self, scenario: Scenario, seed: int, events_max: int
+    ) -> FailingSchedule | None:
+        """Run a scenario with random choices, and return the schedule of the run; None if it does
+        not violate the check, or only after more than `events_max` events.
+        """
+        scenario = self._scenarios.setdefault(scenario, scenario)
+        result = self._try(scenario, WatchedChoices(seed), events_max)
+        if result is None or result[1] > events_max:
+            return None
+        found = self.sample(scenario, WatchedChoices(seed, remember="schedule"), events_max)
+        return found and self.still_fails(scenario, found.schedule)
+
+    def sample(
+        self,
+        scenario: Scenario,
+        choices: WatchedChoices,
+        events_max: int,
+        extend: Extend | None = None,
+    ) -> FailingSchedule | None:
+        """Return the schedule that some choices record; None if the check is not violated within
+        about `events_max` events. It counts as a result only after `still_fails`.
+        """
+        scenario = self._scenarios.setdefault(scenario, scenario)
+        result = self._try(scenario, choices, events_max, extend=extend)
+        return result and FailingSchedule(scenario, tuple(choices.remembered), *result)
+
+    def follow(self, scenario: Scenario, run: ScriptedRun) -> bool:
+        """Return whether a run that follows a script has the bug."""
+        return self._try(scenario, run.choices, self._events_max, run) is not None
+
+    def _run(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
+        if not self._is_allowed(scenario, schedule):
+            return None
+        choices = WatchedChoices(None, schedule)
+        result = self._try(scenario, choices, self._events_max)
+        if result is None or result[1] > self._events_max:
+            return None
+        if self._needs_bound and not self._keeps_bound:
+            return None
+        used, watch = _used(schedule, choices), self._watch
+        if self.fairness is not None and watch is not None:
+            scenario = with_end(scenario, result[0])  # the same run, but later ones end sooner
+            if not self.fairness.confirms(scenario, used, watch):
+                return None
+        return FailingSchedule(scenario, used, *result, watch.last_us if watch else 0)
+
+    def _is_dead(self, failing: FailingSchedule) -> bool:
+        scenario, check = failing.scenario, self.failure.check
+        ways = continuations(scenario, check, failing.at_us, failing.last_fault_us)
+        if self._is_impatient:
+            more_us = (PATIENT_FACTOR - 1) * (deadline_us := scenario.liveness_deadline_us or 0)
+            scenario = scenario.replace(
+                liveness_deadline_us=deadline_us + more_us, horizon_us=scenario.horizon_us + more_us
+            )
+        return all(self._fails(scenario, failing.schedule, way) for way in ways)
+
+    def _fails(self, scenario: Scenario, schedule: Schedule, way: Continuation | None) -> bool:
+        """Return whether a run has the bug. It is no candidate for the result."""
+        key = self._scenarios.setdefault(scenario, scenario), schedule, way
+        if key not in self._verdicts:
+            choices = WatchedChoices(None, schedule)
+            choices.keeps_ranges = self.is_strict
+            extend = None if way is None else way.extend
+            self._verdicts[key] = bool(self._try(key[0], choices, self._events_max, extend=extend))
+        return self._verdicts[key]
+
+    def _is_allowed(self, scenario: Scenario, schedule: Schedule) -> bool:
+        if self.fairness is not None and not self.fairness.allows(scenario, schedule):
+            return False
+        valid = self._valid_faults.setdefault(scenario, set())
+        try:
+            for override in schedule:
+                if override.key.kind in ("fault", "nemesis") and override not in valid:
+                    check_choice(override, scenario)
+                    valid.add(override)
+        except InputError:
+            return False
+        if self._bound is not None and not keeps_bound(scenario, self._bound, schedule):
+            return False
+        new = [one for one in schedule if one not in self._checked] if self.is_strict else []
+        if not could_be_drawn(scenario, new):
+            return False
+        self._checked.update(new)
+        return True
+
+    def _try(
+        self,
+        scenario: Scenario,
+        choices: WatchedChoices,
+        events_max: int,
+        scripted: ScriptedRun | None = None,
+        extend: Extend | None = None,
+    ) -> tuple[int, int] | None:
+        """Return the time of the violation and the number of events, if a run has the bug."""
+        if self.runs >= self._runs_max or self.events >= self._all_events_max:
+            raise BudgetExhaustedError
+        self._require_time()
+        if self.events >= self._stalls_at:
+            raise _PassStalledError
+        self.runs += 1
+        self._pass.runs += 1
+        try:
+            violation, events = self._simulate(scenario, choices, events_max, scripted, extend)
+        except BudgetExhaustedError:
+            raise
+        except Exception as error:  # noqa: BLE001 - an exception in the protocol is another failure
+            raise_if_from_outside(error)
+            violation, events = None, 0
+        self.events += events + START_EVENTS
+        self._pass.events += events
+        if violation is None or violation.check != self.failure.check:
+            return None
+        if not _keeps_end(self.failure.scenario, self._first, scenario, violation):
+            return None
+        return (violation.time_us, events) if cause_of(violation.message) == self._cause else None
+
+    def _require_time(self) -> None:
+        if time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s:
+            raise BudgetExhaustedError
+
+    def _simulate(
+        self,
+        scenario: Scenario,
+        choices: WatchedChoices,
+        events_max: int,
+        scripted: ScriptedRun | None = None,
+        extend: Extend | None = None,
+    ) -> tuple[Violation | None, int]:
+        checks = (self.failure.check,)
+        simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=scripted)
+        if scripted is not None:
+            scripted.connect(simulation.cluster, self._require_time)
+        env, slice_us, slices, events = simulation.env, 1_000, 0, 0
+        choices.now_us = lambda: env.now
+        if scenario.default_seed is not None:
+            self._watch = FaultWatch()
+            self._watch.observe(simulation.cluster)
+        bound = BoundWatch(simulation.cluster)
+        if extend is not None:
+            extend(simulation.cluster)
+        try:
+            with simulation.repeatable_finalizers(), suppress(NotSimulatedError):  # ends the run
+                simulation.start()
+                while (
+                    not env.has_stopped and env.now < scenario.horizon_us and events <= events_max
+                ):
+                    self._require_time()
+                    simulation.advance(min(env.now + slice_us, scenario.horizon_us))
+                    before, events = events, env.executed_calls - slices  # each ends with a call
+                    slices += 1
+                    slice_us = 2 * slice_us if events - before < SLICE_EVENTS else slice_us // 2 + 1
+                    if self.is_strict and choices.is_mistimed:
+                        return None, events
+            if events > events_max and self.is_final:
+                return None, events
+            simulation.finish()
+            self._keeps_bound = bound.is_kept
+            if self._watch is not None:
+                self._watch.finish(simulation.cluster)
+            return next(iter(simulation.suite.violations), None), events
+        finally:
+            simulation.break_cycles()
+
+
+def _bound_of(failure: Failure, used: Schedule) -> NemesisConfig | None:
+    """Return the nemesis whose bound a failure keeps, if its protocol may rely on that."""
+    scenario, nemesis = failure.scenario, (failure.original or failure).scenario.nemesis
+    if nemesis is None:
+        return None
+    is_needed = nemesis.bounded == "yes" and not scenario.definition.is_asynchronous
+    if not is_needed and scenario.default_seed is None:  # any protocol needs it for progress
+        return None
+    return nemesis if keeps_bound(scenario, nemesis, used) else None
+
+
+def _keeps_end(before: Scenario, first: Violation, scenario: Scenario, found: Violation) -> bool:
+    """Whether an invariant fails at the end of the run only if it did so before, and the nodes have
+    no less time. Otherwise, a correct protocol could fail because the run is cut short.
+    """
+    if not (is_at_end(first.message) and is_at_end(found.message)):
+        return is_at_end(first.message) == is_at_end(found.message)
+    if found.time_us == scenario.horizon_us:
+        return found.time_us >= first.time_us
+    endings = {
+        (one.stop_when, one.grace_period_us, one.nemesis and one.nemesis.until_us)
+        for one in (before, scenario)
+    }
+    if (
+        before.definition.eventually
+        and before.liveness_deadline_us != scenario.liveness_deadline_us
+    ):
+        return False
+    return first.time_us < before.horizon_us and len(endings) == 1
+
+
+def _used(schedule: Schedule, choices: WatchedChoices) -> Schedule:
+    unused = set(choices.unused_overrides)
+    return tuple(override for override in schedule if override not in unused)

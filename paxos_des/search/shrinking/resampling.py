@@ -1,0 +1,130 @@
+"""Random passes, for failures from which no override can be removed alone.
+
+A short run has few overrides from the start. So the violation is searched in short runs with more
+losses, faults and load than the scenario has. Only rates change: each run is possible in the
+scenario, and is replayed there.
+"""
+
+from contextlib import suppress
+from functools import cache
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from paxos_des.errors import InputError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import fault_of, shift_times
+from paxos_des.search.failures.possible_runs import WatchedChoices, could_be_drawn
+from paxos_des.search.shrinking.cuts import schedule_without_period, without_nemesis
+from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
+from paxos_des.search.shrinking.scenario_passes import Schedule, as_schedule_faults
+from paxos_des.sim.choices import Random
+
+TRIES_MAX = 1_000
+"""Runs in one call of a pass. Mostly, its allowance of events ends it sooner."""
+_LENGTHS = (150, 300, 300, 450)
+"""Events after which a random run is given up."""
+_OWN_FAULTS = -1
+
+
+class _Mix(NamedTuple):
+    """How random runs differ from those of the scenario."""
+
+    drop: float
+    duplicate: float
+    pace: int  # how many times as fast the nemesis is; `_OWN_FAULTS`: the failure's last faults
+    requests: int  # of each client
+    thinks: bool
+
+
+class Resampler:
+    """Searches near the failure that was found. A pass continues where its last call ended."""
+
+    def __init__(self, oracle: Oracle, found: FailingSchedule) -> None:
+        self._oracle, self._found = oracle, found
+        self._random = Random(0, "resample")
+        self._faults = tuple(filter(fault_of, as_schedule_faults(found.schedule, "step")))
+        self._scenarios = cache(self._scenarios_with)
+        self._lucky: list[_Mix] = []
+
+    def resample(self, failing: FailingSchedule) -> FailingSchedule:
+        """Return the first short random run that fails. It may have more overrides."""
+        return next(filter(None, (self._short_run() for _ in range(TRIES_MAX))), failing)
+
+    def perturb(self, failing: FailingSchedule) -> FailingSchedule:
+        """Walk from one failing schedule to a similar one that has no more overrides."""
+        for _ in range(TRIES_MAX):
+            other = self._similar_run(failing)
+            if other is not None and (len(other.schedule), other.events) <= (
+                len(failing.schedule),
+                failing.events,
+            ):
+                failing = other
+        return failing
+
+    def _short_run(self) -> FailingSchedule | None:
+        random = self._random
+        mix = _Mix(
+            drop=random.choice((0.0, 0.1, 0.2)),
+            duplicate=random.choice((0.0, 0.0, 0.1)),
+            pace=random.choice((0, 0, _OWN_FAULTS, 1, 1, 3)),
+            requests=random.choice((2, 2, 10)),
+            thinks=random.chance(2),
+        )
+        if self._lucky and random.chance(2):
+            mix = random.choice(self._lucky)
+        harsh, calm = self._scenarios(mix)
+        faults: Schedule = ()
+        if mix.pace == _OWN_FAULTS:
+            faults = schedule_without_period(
+                self._faults, 0, random.randrange(self._found.at_us + 1)
+            )
+        seed, events = random.getrandbits64(), random.choice(_LENGTHS)
+        if self._oracle.sample(harsh, WatchedChoices(seed, faults), events) is None:
+            return None
+        self._lucky.append(mix)
+        choices = WatchedChoices(seed, faults, remember="schedule")
+        found = self._oracle.sample(harsh, choices, events)
+        return found and self._oracle.still_fails(calm, as_schedule_faults(found.schedule, "step"))
+
+    def _scenarios_with(self, mix: _Mix) -> tuple[Scenario, Scenario]:
+        """Return the scenario in which runs are drawn, and the one in which they are replayed."""
+        scenario, nemesis = self._found.scenario, self._found.scenario.nemesis
+        calm = without_nemesis(scenario)
+        with suppress(InputError):
+            calm = calm.replace(requests=min(calm.requests, mix.requests * calm.clients))
+            keys: dict[str, Any] = {
+                "drop": calm.drop and max(calm.drop, mix.drop),
+                "duplicate": calm.duplicate and max(calm.duplicate, mix.duplicate),
+                "think_max_us": calm.think_max_us if mix.thinks else calm.think_min_us,
+            }
+            if nemesis is not None and mix.pace > 0:
+                low_us, high_us = nemesis.lasts_us
+                lasts_us = low_us, max(low_us, high_us // mix.pace)
+                keys["nemesis"] = replace(
+                    nemesis, every_us=nemesis.every_us // mix.pace, lasts_us=lasts_us
+                )
+                # As with the nemesis, the run goes on after the last answer.
+                calm = calm.replace(
+                    stop_when="horizon", horizon_us=min(calm.horizon_us, nemesis.until_us + 1)
+                )
+            return calm.replace(**keys), calm
+        return calm, calm
+
+    def _similar_run(self, failing: FailingSchedule) -> FailingSchedule | None:
+        """Try a schedule without some overrides or without a period, and with other times."""
+        random, left = self._random, list(failing.schedule)
+        for _ in range(min(len(left), random.choice((0, 1, 1, 2, len(left) // 4)))):
+            left.pop(random.randrange(len(left)))
+        share, one_in = random.choice((50, 10, 3)), random.choice((1, 4))
+        for place, override in enumerate(left):
+            if random.chance(one_in) and (override.key.kind != "timer" or random.chance(4)):
+                shifted = shift_times(override, share, random)
+                left[place] = shifted if could_be_drawn(failing.scenario, (shifted,)) else override
+        schedule = tuple(left)
+        if random.chance(3):
+            start_us = random.randrange(failing.at_us + 1)
+            schedule = schedule_without_period(
+                schedule, start_us, random.randrange(failing.at_us // 4 + 1)
+            )
+        return self._oracle.still_fails(failing.scenario, schedule)

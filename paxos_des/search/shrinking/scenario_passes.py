@@ -1,0 +1,426 @@
+"""Finds smaller scenarios: with fewer faults, in a smaller cluster, with fewer features.
+
+The passes have a fixed order:
+
+1. No nemesis and no random failures. What these did is then done by faults in the schedule.
+2. Fewer nodes of each kind; without each single node; the `Reductions` of the protocol; fewer
+   requests.
+3. Default settings for all features that consensus does not need; then for each of them.
+
+When none of these helps, the run ends soon after the violation (`ended_after`), faults become
+simpler, and every other number changes if that makes the run shorter (`other_numbers`).
+
+Scenarios that are not valid are skipped. Overrides about removed nodes are removed too.
+
+If a node is removed, the later ones of its role are renamed, in the scenario and in the schedule.
+Without leader-1 of three, leader-2 becomes leader-1, also in the ballots that overrides name. So
+overrides still apply to the same messages, and the same leader has the highest ballots.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Set as AbstractSet
+from contextlib import suppress
+from functools import reduce
+from itertools import combinations, islice
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, injection
+from paxos_des.cluster.scheduled_run import ROUND_NUMBERS, round_below
+from paxos_des.errors import InputError
+from paxos_des.names import NODE_NAME, NodeId, group_of, index_of
+from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
+from paxos_des.scenario.keys import FIELDS
+from paxos_des.scenario.protocol.reductions import Pass, Smaller
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import fault_of
+from paxos_des.search.shrinking.choice_passes import (
+    fault_complexity,
+    possible_simpler_faults,
+    round_above,
+)
+from paxos_des.sim.choices import Choice, canonical_json
+from paxos_des.sim.clock import NOMINAL_RATE_PPM
+
+Schedule = tuple[Choice, ...]
+
+SUBSETS_MAX = 20
+"""Sets of nodes of one size that are tried for removal."""
+MANY_REQUESTS = 20
+"""More requests than this are not removed one by one."""
+_BALLOTS = ("ballot", "promised")
+"""Fields of messages that hold a ballot: a round, and the index of a leader."""
+_SLOTS = ("slot", "from_slot")
+
+
+class _RemovedError(Exception):
+    """Something is about the removed node."""
+
+
+def without_node(scenario: Scenario, name: NodeId) -> Scenario:
+    """Return a scenario without a node, and without list items and tables that name it. If that is
+    not valid, it is a ScenarioError.
+    """
+    renamed: dict[str, Any] = {}
+    for key, value in scenario.to_dict().items():
+        with suppress(_RemovedError):
+            renamed[key] = _renamed(value, name)
+    count_of = scenario.definition.reductions.count_of
+    count = "clients" if name in scenario.client_names else count_of(scenario, name)
+    if count == "nodes":
+        renamed[count] = {group: len(names) for group, names in scenario.groups.items()}
+        renamed[count][group_of(name)] -= 1
+    else:
+        renamed[count] -= 1
+    return Scenario.from_dict(renamed, where="smaller")
+
+
+def schedule_without(schedule: Schedule, name: NodeId) -> Schedule:
+    found: list[Choice] = []
+    for override in schedule:
+        key, answer = override.key, override.answer
+        with suppress(_RemovedError):
+            place = tuple(_renamed(node, name) for node in key.place)
+            what = canonical_json(_renamed(msgspec.json.decode(key.what), name))
+            if isinstance(answer, str) and answer.startswith("{"):
+                answer = canonical_json(_renamed(msgspec.json.decode(answer), name))
+            found.append(Choice(replace(key, place=place, what=what), answer))
+    return tuple(found)
+
+
+def schedule_within(schedule: Schedule, scenario: Scenario) -> Schedule:
+    """Return the overrides that are about nodes of a scenario."""
+    known = {*scenario.node_names, NEMESIS}
+    return tuple(override for override in schedule if known.issuperset(override.key.place))
+
+
+def schedule_earlier(schedule: Schedule) -> Schedule:
+    """Return the same overrides for earlier slots and rounds, starting with slot 0 and round 1.
+
+    The requests and ballots before them may not be needed.
+    """
+    whats = [msgspec.json.decode(override.key.what) for override in schedule]
+    slots = [what[name] for what in whats for name in _SLOTS if type(what.get(name)) is int]
+    rounds = [what[name][0] for what in whats for name in _BALLOTS if _is_ballot(what.get(name))]
+    slots_down, rounds_down = min(slots, default=0), max(min(rounds, default=1) - 1, 0)
+    if not (slots_down or rounds_down):
+        return schedule
+    found: list[Choice] = []
+    for override, what in zip(schedule, whats, strict=True):
+        for name in _SLOTS:
+            if type(what.get(name)) is int:
+                what[name] -= slots_down
+        for name in _BALLOTS:
+            if _is_ballot(what.get(name)):
+                what[name][0] = max(what[name][0] - rounds_down, 0)
+        found.append(Choice(replace(override.key, what=canonical_json(what)), override.answer))
+    return schedule if len({one.key for one in found}) < len(found) else tuple(found)
+
+
+def _is_ballot(found: object) -> bool:
+    return isinstance(found, list) and len(found) == len(("round", "leader"))
+
+
+def _renamed(found: Any, removed: NodeId, field: str = "") -> Any:  # noqa: ANN401 - any JSON
+    """Return JSON with the names that nodes have without the removed one; raise a _RemovedError if
+    it is about that one.
+    """
+    if isinstance(found, str) and NODE_NAME.fullmatch(found):
+        if found == removed:
+            raise _RemovedError
+        group, index = group_of(found), index_of(found)
+        is_later = group == group_of(removed) and index > index_of(removed)
+        return f"{group}-{index - 1}" if is_later else found
+    if isinstance(found, dict):
+        return {
+            _renamed(key, removed): _renamed(value, removed, key)
+            for key, value in found.items()
+            if key != removed
+        }
+    if not isinstance(found, list | tuple):
+        return found
+    if field in _BALLOTS and _is_ballot(found):
+        return [found[0], index_of(_renamed(f"leader-{found[1]}", removed))]
+    items = []
+    for item in found:
+        with suppress(_RemovedError):
+            items.append(_renamed(item, removed))
+    if found and not items:
+        raise _RemovedError  # the list named only the removed node
+    return items
+
+
+NO_STATE_MACHINE: dict[str, Any] = {
+    key: FIELDS[key].default for key in ("state_machine", "operations", "key_count")
+}
+SIMPLE: tuple[dict[str, Any], ...] = (
+    {"liveness_deadline_us": None},
+    NO_STATE_MACHINE,
+    {"clocks": ()},
+    {key: FIELDS[key].default for key in ("fsync", "disk_faults", "disks")},
+    {"pump": "plain"},
+    {key: FIELDS[key].default for key in ("arrivals", "arrival_rate")},
+    {key: FIELDS[key].default for key in ("receive_cost", "send_cost")},
+    {"bandwidth": FIELDS["bandwidth"].default},
+    {"retry_jitter": 0.0},
+    {"failed_nodes": 0},
+    {"failed_at_us": 0},
+    {"failed_order": "index"},
+    {"latency_matrix": None, "regions": ()},
+)  # fmt: skip
+"""Settings that are simple; those that depend on each other are in one item."""
+
+
+def passes() -> tuple[Pass, ...]:
+    """Return the scenario passes in order. Each yields the simplest scenario first."""
+    return (
+        _without_random_faults,
+        fewer_nodes("clients", "client_names", 1),
+        _fewer_of_a_group,
+        _reductions,
+        _fewer_requests,
+        _simpler_settings,
+    )
+
+
+def ended_after(scenario: Scenario, at_us: int) -> Scenario:
+    """Return a scenario that ends at a round time soon after `at_us`, or the same one."""
+    horizon_us = min(round_above(at_us + 1), scenario.horizon_us)
+    changes: dict[str, Any] = {"horizon_us": horizon_us}
+    nemesis = scenario.nemesis
+    if nemesis is not None and nemesis.from_us < at_us < horizon_us <= nemesis.until_us:
+        changes["nemesis"] = replace(nemesis, until_us=at_us)
+    return next((smaller for smaller, _ in each_change(scenario, (), changes)), scenario)
+
+
+def with_end(scenario: Scenario, at_us: int) -> Scenario:
+    """Return a scenario that ends a fifth after a time, at one with two digits, or sooner."""
+    end_us = at_us + at_us // 5
+    step_us = 10 ** max(len(str(end_us)) - 2, 0)
+    horizon_us = (end_us // step_us + 1) * step_us
+    with suppress(InputError):
+        if horizon_us < scenario.horizon_us:
+            return scenario.replace(horizon_us=horizon_us)
+    return scenario
+
+
+def size_of(scenario: Scenario) -> tuple[Any, ...]:
+    """Return the size of a scenario, in numbers that can be compared."""
+    differences = [
+        sum(getattr(scenario, key) != value for key, value in changes.items())
+        for changes in _simple(scenario)
+    ]
+    return (
+        int(scenario.nemesis is not None) + len(scenario.random_failures),
+        len(scenario.roles.servers) + scenario.clients,
+        scenario.definition.reductions.size(scenario),
+        scenario.requests,
+        sorted(map(fault_complexity, scenario.faults), reverse=True),
+        sum(differences),
+        scenario.horizon_us,
+    )
+
+
+def each_change(
+    scenario: Scenario, schedule: Schedule, *changes: dict[str, Any]
+) -> Iterator[Smaller]:
+    """Yield the scenario with each of some changes, if that is valid and not the same."""
+    for change in changes:
+        if any(getattr(scenario, key) != value for key, value in change.items()):
+            with suppress(InputError):
+                smaller = scenario.replace(**change)
+                yield smaller, schedule_within(schedule, smaller)
+
+
+def _without_random_faults(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    for key, of, none in (("nemesis", "step", None), ("random_failures", "life", ())):
+        if getattr(scenario, key):
+            converted = as_schedule_faults(schedule, of)
+            changes = {key: none, **_needed_devices(scenario, converted)}
+            yield from each_change(scenario, converted, changes)
+
+
+def _needed_devices(scenario: Scenario, schedule: Schedule) -> dict[str, Any]:
+    """Return the settings that keep the disks and clocks which the schedule's faults need."""
+    faults = (fault_of(override) for override in schedule if override.key.kind == "fault")
+    kinds = {fault.kind for fault in faults if fault is not None}
+    changes: dict[str, Any] = {}
+    if scenario.has_disks and not NEEDS_DISK.isdisjoint(kinds):
+        changes["disks"] = "on"
+    if scenario.has_clocks and not NEEDS_CLOCK.isdisjoint(kinds):
+        changes["clocks"] = scenario.clocks or ({"node": "*", "rate": 1},)
+    return changes
+
+
+def as_schedule_faults(schedule: Schedule, of: str) -> Schedule:
+    """Replace faults of the nemesis (`step`) or random failures (`life`) by the schedule's own."""
+    found: list[Choice] = []
+    number = sum(override.key.kind == "fault" for override in schedule)
+    starts = (f'{{"{of}"', '{"leave"') if of == "step" else (f'{{"{of}"',)
+    for override in schedule:
+        kind = override.key.kind
+        if kind in ("nemesis", "fault") and override.key.what.startswith(starts):
+            if override.answer != NOTHING:
+                number += 1
+                found.append(injection(number, str(override.answer)))
+        elif of != "step" or kind != "nemesis":
+            found.append(override)
+    return tuple(found)
+
+
+def with_simpler_faults(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    faults = scenario.faults
+    for place, fault in enumerate(faults):
+        for simpler in possible_simpler_faults(fault, scenario):
+            changes = {"faults": (*faults[:place], simpler, *faults[place + 1 :])}
+            yield from each_change(scenario, schedule, changes)
+
+
+def without_faults(
+    scenario: Scenario, schedule: Schedule, removed: Collection[Fault]
+) -> Iterator[Smaller]:
+    """Yield the scenario without some faults, if it is valid."""
+    left = tuple(fault for fault in scenario.faults if fault not in removed)
+    yield from each_change(scenario, schedule, {"faults": left})
+
+
+def fewer_nodes(count: str, names: str, least: int) -> Pass:
+    """Return the pass that removes nodes of a role: all but the first few, or any single one."""
+
+    def scenario_pass(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+        number = getattr(scenario, count)
+        if number <= least:
+            return
+        yield from each_change(
+            scenario, schedule, *({count: fewer} for fewer in range(least, number))
+        )
+        yield from _without_each(scenario, schedule, getattr(scenario, names)[:-1])
+
+    return scenario_pass
+
+
+def _fewer_of_a_group(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    """Remove nodes of a group, down to a size in the `cluster_sizes` of its class.
+
+    With any other size, the protocol may fail for a reason that is no bug.
+    """
+    for group, kind in scenario.definition.kinds.items():
+        names, sizes = scenario.groups[group], getattr(kind, "cluster_sizes", ())
+        for size in range(1, len(names)):
+            if isinstance(sizes, tuple | list | range | AbstractSet) and size in sizes:
+                for removed in islice(combinations(names[::-1], len(names) - size), SUBSETS_MAX):
+                    with suppress(InputError):
+                        yield (
+                            reduce(without_node, removed, scenario),
+                            reduce(schedule_without, removed, schedule),
+                        )
+
+
+def _without_each(
+    scenario: Scenario, schedule: Schedule, names: Sequence[NodeId]
+) -> Iterator[Smaller]:
+    for name in reversed(names):
+        with suppress(InputError):
+            yield without_node(scenario, name), schedule_without(schedule, name)
+
+
+def _fewer_requests(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    """Try 1, 2, 5, 10 … requests; of many, a quarter less, an eighth …; and one less than now."""
+    few = [number for number in ROUND_NUMBERS if 0 < number < scenario.requests]
+    if (count := scenario.requests) > MANY_REQUESTS:
+        few += [count - (count >> power) for power in range(2, count.bit_length())]
+    fewer = dict.fromkeys((*few, max(scenario.requests - 1, 1)))
+    earlier = schedule_earlier(schedule)
+    for values in fewer:
+        yield from each_change(scenario, schedule, {"requests": values})
+        if earlier != schedule:
+            yield from each_change(scenario, earlier, {"requests": values})
+
+
+def _simpler_settings(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    everything = {key: value for changes in _simple(scenario) for key, value in changes.items()}
+    yield from each_change(scenario, schedule, everything, *_simple(scenario))
+
+
+def _simple(scenario: Scenario) -> tuple[dict[str, Any], ...]:
+    return (*SIMPLE, *scenario.definition.reductions.simple)
+
+
+def _reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    for scenario_pass in scenario.definition.reductions.passes:
+        yield from scenario_pass(scenario, schedule)
+
+
+def _shortening_reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    for scenario_pass in scenario.definition.reductions.shortening:
+        yield from scenario_pass(scenario, schedule)
+
+
+SHORTENING: tuple[Pass, ...] = (_without_random_faults, _fewer_requests, _shortening_reductions)
+"""The passes that make runs much shorter, for a search with random seeds."""
+
+
+_OTHER_PASSES = (
+    "clients",
+    "requests",
+    "failed_nodes",
+    "failed_at_us",
+    "horizon_us",
+    "default_seed",
+    "liveness_deadline_us",
+    "event_limit",
+    "handler_cpu_limit_us",
+    "stall_max_us",
+)
+"""Numbers that have passes of their own, and the limits that define what a failure is."""
+
+
+def numeric_keys(scenario: Scenario) -> tuple[str, ...]:
+    """Return the keys that hold a number, except for those that have passes of their own."""
+    others = (*_OTHER_PASSES, *scenario.definition.reductions.numbers)
+    if scenario.transport != "ordered":
+        others += ("transport_retry_us",)
+    keys = (key for key in scenario.fields if key not in others)
+    return tuple(key for key in keys if type(getattr(scenario, key)) in (int, float))
+
+
+def changed_numbers(scenario: Scenario) -> int:
+    """Return how many numbers of a scenario are not the default."""
+    return sum(
+        getattr(scenario, key) != scenario.fields[key].default for key in numeric_keys(scenario)
+    )
+
+
+def other_numbers(scenario: Scenario, key: str) -> Iterator[Scenario]:
+    """Yield the scenario with other values of a numeric key: the default, then large steps first.
+
+    Durations also become longer, because a timer that fires less often makes a run shorter. A
+    probability is lowered to 0, or to one digit, such as 0.2.
+
+    Yields nothing if there is a liveness deadline: the correct protocol might miss it, too. For the
+    same reason, the drift that leases assume stays.
+    """
+    if scenario.liveness_deadline_us is not None:
+        return
+    tolerated_drift = scenario.definition.tolerated_drift
+    number: Any = getattr(scenario, key)
+    default: Any = scenario.fields[key].default
+    numbers: list[Any] = [default]
+    if type(number) is float:
+        numbers += [0.0, round_below(round(number * NOMINAL_RATE_PPM) - 1) / NOMINAL_RATE_PPM]
+    else:
+        numbers += [round_below(number // 10), round_below(number - 1)]
+    if key.endswith("_us"):
+        numbers[1:1] = [round_above(10 * number), round_above(number + 1)]
+    else:
+        numbers = [other for other in numbers if type(other) is type(number) and other < number]
+    for other in dict.fromkeys(numbers):
+        changes = {key: other}
+        if key.endswith("_min_us"):
+            longest = key.replace("_min_", "_max_")
+            changes[longest] = max(other, getattr(scenario, longest))
+        for smaller, _ in each_change(scenario, (), changes):
+            if tolerated_drift(smaller) == tolerated_drift(scenario):
+                yield smaller

@@ -1,0 +1,125 @@
+"""The first passes for a failure of progress.
+
+A run that misses a deadline is long, and one that meets it ends early. So these passes try large
+cuts, and try each with several values of `default_seed`: without an early fault, the rest of the
+run has other times, and may miss the moment that the bug needs.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from paxos_des.errors import InputError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import fault_of
+from paxos_des.search.failures.possible_runs import WatchedChoices
+from paxos_des.search.shrinking.cuts import PATIENCE, schedule_without_period
+from paxos_des.search.shrinking.ddmin import remove_parts, without
+from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
+from paxos_des.search.shrinking.scenario_passes import Schedule
+from paxos_des.sim.choices import Choice
+
+TRIES = 4
+"""Values of `default_seed` with which a cut is tried."""
+SEEDS_MAX = 200
+"""Random runs with the same faults."""
+_LOSSES = ("drop", "duplicate")
+_DRAWN = ("delay", "duplicate-delay", "timer", "fsync", "cost", "random")
+"""Kinds of choice that `default_seed` decides if they have no override."""
+
+
+class StallCutter:
+    """Its methods are passes."""
+
+    def __init__(self, oracle: Oracle) -> None:
+        self._oracle = oracle
+
+    def remove_times(self, failing: FailingSchedule) -> FailingSchedule:
+        """Leave all times to `default_seed`, and all chances that were false."""
+        kept = (one for one in failing.schedule if one.key.kind not in _DRAWN)
+        left = tuple(one for one in kept if one.key.kind != "chance" or one.answer)
+        return self._with_any_seed(failing.scenario, left, 2 * TRIES) or failing
+
+    def draw_other_times(self, failing: FailingSchedule) -> FailingSchedule:
+        """If many times are left, search for a random run with the same faults, and take its seed
+        as `default_seed`. Unlike the losses of the schedule, its own fit its messages.
+        """
+        oracle = self._oracle
+        times = sum(one.key.kind in _DRAWN for one in failing.schedule)
+        kept = tuple(one for one in failing.schedule if one.key.kind not in _DRAWN + _LOSSES)
+        for seed in range(min(times // TRIES, SEEDS_MAX) if times > PATIENCE else 0):
+            scenario = failing.scenario.replace(default_seed=seed)
+            if oracle.sample(scenario, WatchedChoices(seed, kept), 2 * failing.events):
+                choices = WatchedChoices(seed, kept, remember="schedule")
+                run = oracle.sample(scenario, choices, 2 * failing.events)
+                if found := run and oracle.still_fails(scenario, run.schedule):
+                    return min(failing, found, key=lambda one: len(one.schedule))
+        return failing
+
+    def remove_losses(self, failing: FailingSchedule) -> FailingSchedule:
+        """Remove all losses and duplicates."""
+        left = tuple(one for one in failing.schedule if one.key.kind not in _LOSSES)
+        return self._with_any_seed(failing.scenario, left, 2 * TRIES) or failing
+
+    def remove_late_faults(self, failing: FailingSchedule) -> FailingSchedule:
+        """Keep only the first 0, 1, 2, 4 … faults."""
+        faults = [one for one in failing.schedule if fault_of(one)]
+        for count in (0, *(1 << power for power in range((len(faults) - 1).bit_length()))):
+            left = without(failing.schedule, faults[count:])
+            if found := self._with_any_seed(failing.scenario, left, 1):
+                return found
+        return failing
+
+    def remove_faults(self, failing: FailingSchedule) -> FailingSchedule:
+        """Remove faults and other overrides that are no times, the late ones first."""
+
+        def remove(it: FailingSchedule, part: Sequence[Choice]) -> FailingSchedule | None:
+            # With another seed, the run fails only by luck. That is worth it for a large gain.
+            is_large = 2 * TRIES * len(part) >= len(removable(it))
+            left = without(it.schedule, part)
+            return self._with_any_seed(it.scenario, left, TRIES if is_large else 1)
+
+        def removable(it: FailingSchedule) -> list[Choice]:
+            return [one for one in reversed(it.schedule) if one.key.kind not in _DRAWN]
+
+        return remove_parts(failing, removable, remove)
+
+    def remove_requests(self, failing: FailingSchedule) -> FailingSchedule:
+        """Try one request of one client, then 1, 2, 4 … of each client."""
+        scenario = failing.scenario
+        counts = (scenario.clients << power for power in range(scenario.requests.bit_length()))
+        fewer = ({"requests": count} for count in counts if count < scenario.requests)
+        for keys in ({"clients": 1, "requests": 1}, *fewer) if scenario.requests > 1 else ():
+            with suppress(InputError):
+                if found := self._with_any_seed(scenario.replace(**keys), failing.schedule):
+                    return found
+        return failing
+
+    def remove_waits(self, failing: FailingSchedule) -> FailingSchedule:
+        """Shorten the time before each fault, so that fewer requests are needed to fill it."""
+        for place in range(len(_starts_us(failing.schedule))):
+            starts_us = (0, *_starts_us(failing.schedule))
+            if place + 1 >= len(starts_us):
+                break
+            start_us, wait_us = starts_us[place], starts_us[place + 1] - starts_us[place]
+            if 8 * wait_us < starts_us[-1]:  # little is to be gained
+                continue
+            for length_us in (wait_us * 7 // 8, wait_us // 2):
+                schedule = schedule_without_period(
+                    failing.schedule, start_us + wait_us - length_us, length_us
+                )
+                if found := self._with_any_seed(failing.scenario, schedule):
+                    failing = found
+                    break
+        return failing
+
+    def _with_any_seed(
+        self, scenario: Scenario, schedule: Schedule, tries: int = TRIES
+    ) -> FailingSchedule | None:
+        seeds = dict.fromkeys((scenario.default_seed, *range(tries - 1)))
+        return self._oracle.first_failing(
+            (scenario.replace(default_seed=seed), schedule) for seed in seeds
+        )
+
+
+def _starts_us(schedule: Schedule) -> list[int]:
+    return sorted(fault.at_us for fault in map(fault_of, schedule) if fault is not None)

@@ -1,0 +1,128 @@
+"""A random pass for a failure whose faults have begun at steps of nodes.
+
+Random runs hardly ever hit those moments. So this pass takes the steps that the faults affect as
+rules for a `Director`, and searches for another short run that fails.
+"""
+
+from contextlib import suppress
+from functools import cache, cached_property
+from typing import Any
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.director import Director, StepPlan, StepRule, StepType, type_of_step
+from paxos_des.cluster.fault_steps import FaultSteps
+from paxos_des.errors import InputError
+from paxos_des.scenario.faults import FaultKind
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.possible_runs import WatchedChoices
+from paxos_des.search.shrinking.cuts import DAMAGING, without_nemesis
+from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
+from paxos_des.sim.choices import Random
+from paxos_des.sim.delays import Constant, median_us
+
+EVENTS = 60_000
+"""Of all runs in one call of a pass."""
+SHORT = 150
+"""A run with so few events is not worth replacing."""
+
+
+class StepResampler:
+    """Searches near the failure that was found. A pass continues where its last call ended."""
+
+    def __init__(self, oracle: Oracle, found: FailingSchedule) -> None:
+        self._oracle, self._found = oracle, found
+        self._random = Random(0, "steps")
+        self._scenarios = cache(self._scenarios_with)
+
+    @cached_property
+    def kinds(self) -> dict[StepType, FaultKind]:
+        """The kind of fault at each step; none if the nemesis has drawn the faults."""
+        found, watches = self._found, list[FaultSteps]()
+        if found.scenario.nemesis is None or all(it.key.kind != "fault" for it in found.schedule):
+            return {}
+
+        def watch(cluster: Cluster) -> None:
+            watches.append(steps := FaultSteps(cluster))
+            injector = cluster.injector()
+            injector.on_apply = lambda fault: steps.on_apply(fault, injector.places(fault))
+
+        choices = WatchedChoices(None, found.schedule)
+        self._oracle.sample(found.scenario, choices, found.events, watch)
+        may_draw = found.scenario.nemesis.may_draw
+        return {
+            type_of_step(step): fault.kind
+            for steps in watches
+            for (fault, _), step in steps.steps.items()
+            if fault.kind in may_draw
+        }
+
+    def shorten(self, failing: FailingSchedule) -> FailingSchedule:
+        """Search for a run with fewer events: all later passes take less time with it."""
+        return self._search(failing, failing.events * 3 // 4)
+
+    def resample(self, failing: FailingSchedule) -> FailingSchedule:
+        """Search for any other run that is not much longer. It may have more overrides."""
+        return self._search(failing, max(failing.events * 5 // 4, 2 * SHORT))
+
+    def _search(self, failing: FailingSchedule, events_max: int) -> FailingSchedule:
+        """Return the shortest of the failing runs that are found; `failing` if there is none."""
+        ends_at = self._oracle.events + EVENTS
+        while self.kinds and self._oracle.events < ends_at and events_max > SHORT:
+            if found := self._run(events_max):
+                failing, events_max = found, found.events * 3 // 4
+        return failing
+
+    def _run(self, events: int) -> FailingSchedule | None:
+        oracle, random, plan = self._oracle, self._random, self._plan()
+        even, calm = self._scenarios(
+            random.choice((2, 4)), thinks=random.chance(2), has_fixed_delay=random.chance(3)
+        )
+        seed = random.getrandbits64()
+        directors: list[Director] = []
+
+        def direct(cluster: Cluster) -> None:
+            directors.append(Director(cluster, plan))
+
+        if oracle.sample(even, WatchedChoices(seed), events, direct) is None:
+            return None
+        choices = WatchedChoices(seed, directors[0].schedule(), remember="schedule")
+        found = oracle.sample(even, choices, events)
+        return found and oracle.still_fails(calm, found.schedule)
+
+    def _plan(self) -> StepPlan:
+        random, nemesis = self._random, self._found.scenario.nemesis
+        assert nemesis is not None, self._found.scenario.name
+        steps = random.shuffled(list(self.kinds))[: random.choice((2, 2, 3))]
+        return StepPlan(
+            nemesis,
+            {
+                one: StepRule(self.kinds[one], random.choice((1, 1, 2)), is_after=False)
+                for one in steps
+            },
+            faults=random.choice((2, 4, 4, 6)),
+            from_us=nemesis.from_us,
+            # A correct protocol may need time to recover from one damage before the next.
+            every_us=1 if DAMAGING.isdisjoint(self.kinds.values()) else nemesis.every_us,
+            kept_us=nemesis.lasts_us[0],
+            longest_us=nemesis.lasts_us[1],
+            open_until_us=0,
+            end_us=None,
+            dice=random.getrandbits64(),
+        )
+
+    def _scenarios_with(
+        self, requests: int, *, thinks: bool, has_fixed_delay: bool
+    ) -> tuple[Scenario, Scenario]:
+        """Return the scenario in which runs are drawn, and the one in which they are replayed. The
+        times that the first one fixes are the defaults of the second, and need no overrides.
+        """
+        calm = without_nemesis(self._found.scenario)
+        with suppress(InputError):
+            calm = calm.replace(requests=min(calm.requests, requests * calm.clients))
+            keys: dict[str, Any] = {"fsync": Constant(median_us(calm.fsync))}
+            if has_fixed_delay:
+                keys["delay"] = Constant(median_us(calm.delay))
+            if not thinks:
+                keys["think_max_us"] = calm.think_min_us
+            return calm.replace(**keys), calm
+        return calm, calm

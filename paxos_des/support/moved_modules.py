@@ -1,0 +1,93 @@
+"""Keeps the import paths of releases: a module that has moved is the same object at both paths."""
+
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from importlib.util import find_spec
+from types import ModuleType
+
+MOVED = {
+    "_files": "support.files",
+    "_lazy": "support.lazy_imports",
+    "_processes": "support.child_processes",
+    "checks.acceptor_state": "paxos.checks.acceptor_state",
+    "checks.ballots": "paxos.checks.ballots",
+    "checks.durability": "paxos.checks.durability",
+    "checks.proposals": "paxos.checks.proposals",
+    "checks.trace_reader": "cluster.trace_reader",
+    "checks.votes": "paxos.checks.votes",
+    "cluster.own_node": "node.runtime.runtime",
+    "coverage": "paxos.adapter.coverage",
+    "explore": "search.exploring",
+    "failure": "search.failures",
+    "failure_token": "search.failures.tokens",
+    "fuzz": "search.fuzzing",
+    "mutants": "paxos.mutants",
+    "paxos.client": "node.runtime.client",
+    "plain_data": "node.values",
+    "protocol": "scenario.protocol",
+    "report.links": "sim.link_words",
+    "report.page.node_state": "paxos.view.node_state",
+    "report.page.reader": "report.story.reader",
+    "report.page.recorder": "report.story.recorder",
+    "report.page.story": "report.story.story",
+    "report.tla": "paxos.view.tla",
+    "reproduction": "search.failures.verdict",
+    "result": "compat.old_result",
+    "run": "compat.old_run",
+    "runtime": "node.runtime",
+    "scenario.partitions": "scenario.protocol.partitions",
+    "scheduled_run": "cluster.scheduled_run",
+    "shrink": "search.shrinking",
+    "simulation": "cluster",
+    "simulation.guard.unwinding": "support.unwinding",
+    "sweep.dask_cluster": "workers.dask_cluster",
+    "values": "node.values",
+}
+"""Today's path of each released one, below `paxos_des`. The modules of a folder move with it,
+unless they have an item of their own. `compat.old_imports` has the names of version 0.1.0."""
+
+_PREFIX = "paxos_des."
+_FORMER_FOLDERS = {
+    "cluster.guard": "simulation.guard",
+    "scenario.protocol": "protocol",
+    "search.exploring": "explore",
+}
+"""The folders that have moved, and had modules that have not moved with them."""
+
+
+def released_path(name: str) -> str:
+    """Return the path that was meant. `from old_folder import module` asks for a module below
+    today's name of the folder.
+    """
+    folder, _, module = name.removeprefix(_PREFIX).rpartition(".")
+    return f"{_PREFIX}{_FORMER_FOLDERS[folder]}.{module}" if folder in _FORMER_FOLDERS else name
+
+
+def todays_path(name: str) -> str:
+    """Return where a module of this package is today."""
+    if (short := released_path(name).removeprefix(_PREFIX)) in MOVED:
+        return _PREFIX + MOVED[short]
+    folder, _, rest = name.removeprefix(_PREFIX).partition(".")
+    return f"{_PREFIX}{MOVED[folder]}.{rest}" if folder in MOVED else name
+
+
+class MovedModules:
+    """A finder and loader for `sys.meta_path`. It must come first: Python would load a second copy
+    of a module from the `__path__` of its folder.
+    """
+
+    def find_spec(self, name: str, *_: object, **__: object) -> ModuleSpec | None:
+        if not name.startswith(_PREFIX) or (path := todays_path(name)) == name:
+            return None
+        if (found := find_spec(path)) is None or found.origin is None:
+            return None
+        spec = ModuleSpec(name, self, origin=found.origin)  # type: ignore[arg-type]
+        spec.submodule_search_locations = found.submodule_search_locations
+        return spec
+
+    def create_module(self, _: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = import_module(todays_path(module.__name__))

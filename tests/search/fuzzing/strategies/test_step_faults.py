@@ -1,0 +1,188 @@
+import gc
+from itertools import pairwise
+
+import long_timeouts
+import pytest
+from garbage import only_new_garbage
+from hypothesis import Phase, given, seed, settings
+from shell import ROOT
+
+from paxos_des import Scenario, simulate
+from paxos_des.checks.suite import CHECKS
+from paxos_des.search.failures import Failure, fault_of
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
+from paxos_des.search.fuzzing.variation import step_kinds, varied_keys
+from paxos_des.search.shrinking.shrink import shrink
+from paxos_des.testing import runs
+from paxos_des.testing.step_examples import example_of
+
+OWN = Scenario.named("own")
+RAFT = OWN.replace(protocol=f"{ROOT}/experiments/raft/raft.py:Raft")
+OLD_TERM = OWN.replace(protocol=f"{ROOT}/experiments/raft/mistakes.py:OldTermCommitted")
+NEMESIS = {"every": "20ms", "lasts": ["2ms", "60ms"], "from": "10ms", "until": "400ms"}
+
+
+def paxos(*kinds, nemesis=(), **keys):
+    nemesis = {**NEMESIS, "kinds": list(kinds), **dict(nemesis)}
+    return Scenario.named("crashes").replace(nemesis=nemesis, **keys)
+
+
+def short_runs(scenario, count):
+    search = StepFaults(scenario, CHECKS)
+    return [search.try_short(one) for one in range(count)]
+
+
+def spans(short, kinds=None):
+    faults = [one for one in map(fault_of, short.faults) if kinds is None or one.kind in kinds]
+    return sorted((one.at_us, one.at_us + (one.duration_us or 0)) for one in faults)
+
+
+def test_only_kinds_of_the_nemesis_begin_at_steps():
+    assert set(step_kinds(paxos("cut", "latency", "pause"))) == {"cut", "pause"}
+    assert set(step_kinds(paxos("cut", "pause", nemesis={"without": ["cut"]}))) == {"pause"}
+    assert not step_kinds(paxos("latency"))
+    assert not step_kinds(Scenario.named("duel"))
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("kinds", [("partition",), ("cut", "hold"), ("crash", "pause", "fail")])
+def test_a_nemesis_of_the_user_keeps_its_kinds_period_durations_and_rate(kinds):
+    shorts = short_runs(paxos(*kinds), 12)
+    assert {fault_of(one).kind for short in shorts for one in short.faults} <= set(kinds)
+    assert sum(len(short.faults) for short in shorts) > 12
+    for found in map(spans, shorts):
+        assert all(10_000 <= start < end <= min(400_000, start + 60_000) for start, end in found)
+        intervals = [(start - 10_000) // 20_000 for start, _ in found]
+        assert len(set(intervals)) == len(intervals)
+
+
+def test_a_short_run_leaves_no_garbage():
+    search = StepFaults(Scenario.named("partitions"), CHECKS)
+    for number in range(3):  # the first runs prepare their variants
+        search.try_short(number)
+    with only_new_garbage():
+        assert sum(len(search.try_short(number).faults) for number in range(3))
+        assert gc.collect() == 0
+
+
+def test_fsync_is_among_the_varied_keys_unless_it_is_set():
+    assert "fsync" in varied_keys(RAFT, "coverage-guided")
+    assert "fsync" not in varied_keys(RAFT.replace(fsync="uniform 1ms 2ms"), "coverage-guided")
+
+
+def test_keys_of_the_user_are_not_varied():
+    scenario = RAFT.replace(requests=7, drop=0.02, think_max="20ms")
+    for short in short_runs(scenario, 8):
+        found = short.scenario
+        assert (found.requests, found.drop, found.think_max_us) == (7, 0.02, 20_000)
+
+
+@pytest.mark.lengthy
+def test_one_node_is_stopped_at_a_time_also_with_second_faults():
+    found = [spans(short, ("crash", "pause")) for short in short_runs(RAFT, 80)]
+    assert sum(map(len, found)) > 40
+    assert all(end < start for some in found for (_, end), (start, _) in pairwise(some))
+
+
+@pytest.mark.lengthy
+def test_no_voter_stops_if_the_bound_is_used_up():
+    scenario = paxos("crash", "pause", acceptors=3, failed_acceptors=1)
+    stopped = {fault_of(one).nodes[0] for it in short_runs(scenario, 12) for one in it.faults}
+    assert stopped
+    assert stopped <= set(scenario.leader_names)
+
+
+def test_faults_begin_also_if_the_nemesis_starts_after_the_last_answer():
+    nemesis = {"kinds": ["partition"], "from": "2s", "until": "3s"}
+    shorts = short_runs(RAFT.replace(nemesis=nemesis, requests=2), 5)
+    assert any(short.faults for short in shorts)
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("delay", ["1ms", "exponential 2ms"])
+def test_the_faults_as_overrides_give_the_same_run_with_the_nemesis(delay):
+    scenario = paxos("partition", "crash", "pause", delay=delay, liveness_deadline="5s")
+    scenario = scenario.replace(horizon="20s", requests=8)
+    for number, short in enumerate(short_runs(scenario, 8)):
+        with_nemesis = simulate(short.scenario, seed=number, schedule=short.overrides)
+        calm = short.scenario.replace(nemesis=None, disks="on")
+        alone = simulate(calm, seed=number, schedule=short.faults)
+        assert not with_nemesis.nemesis.happened
+        assert with_nemesis.client_history == alone.client_history
+
+
+def first_failure(scenario, seeds):
+    search = StepFaults(scenario, CHECKS)
+    return next(one for one in map(search.attempt, range(seeds)) if one.violation)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("bug", "twin", "nodes"),
+    [
+        (long_timeouts.LeaseNeverEnds, long_timeouts.Leased, 3),
+        (long_timeouts.GrantLostInCrash, long_timeouts.Leased, 3),
+        (long_timeouts.RemovedNodesCount, long_timeouts.Removing, 5),
+    ],
+)
+def test_bugs_behind_long_timeouts_are_found_and_their_twins_pass(bug, twin, nodes):
+    found = first_failure(OWN.replace(protocol=bug, nodes=nodes), 1_000)
+    assert simulate(found.scenario, schedule=found.schedule()).verdict == "violated"
+    fixed = found.scenario.replace(protocol=twin)
+    assert simulate(fixed, schedule=found.schedule()).verdict == "ok"
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize(
+    ("protocol", "nodes"), [(long_timeouts.Leased, 3), (long_timeouts.Removing, 5)]
+)
+def test_correct_protocols_with_long_timeouts_pass_5000_schedules(protocol, nodes):
+    assert not fuzz(OWN.replace(protocol=protocol, nodes=nodes), range(5_000)).bugs
+
+
+@pytest.mark.lengthy
+def test_the_default_search_finds_a_bug_at_steps_and_its_twin_passes():
+    (bug,) = fuzz(OLD_TERM, range(200), max_failures=1, shrink=False).bugs
+    failure = bug.as_found
+    assert any(one.key.kind == "fault" for one in failure.schedule)
+    assert any(" is cut off when it answers " in one for one in failure.words().overrides)
+    fixed = failure.scenario.replace(protocol=RAFT.protocol)
+    assert simulate(fixed, schedule=failure.schedule).verdict == "ok"
+
+
+@pytest.mark.slow
+def test_shrinking_finds_a_shorter_run_with_faults_at_the_same_steps():
+    search = StepFaults(OLD_TERM, CHECKS)
+    found = next(it for it in map(search.attempt, range(300)) if it.violation and it.steps > 400)
+    shrunk = shrink(
+        Failure.of(found.scenario, found.schedule(), found.violation.check), runs_max=300
+    )
+    assert shrunk.statistics["steps"].shrinks
+    fixed = shrunk.failure.scenario.replace(protocol=RAFT.protocol)
+    assert simulate(fixed, schedule=shrunk.failure.schedule).verdict != "violated"
+
+
+def test_an_example_that_passes_has_the_scenario_of_the_test():
+    scenario = paxos("partition", requests=6)
+    examples = [example_of(scenario, one) for one in range(6)]
+    assert all(one.scenario is scenario for one in examples)
+    assert [bool(one.overrides) for one in examples] == [False, True, False] * 2
+
+
+@pytest.mark.slow
+def test_hypothesis_finds_a_bug_at_steps_and_its_twin_passes():
+    failing = []
+
+    @seed(0)
+    @settings(max_examples=20, database=None, phases=[Phase.generate])
+    @given(runs(OLD_TERM))
+    def collect(run):
+        if run.first_violation and any(one.key.kind == "fault" for one in run.overrides):
+            failing.append(run)
+
+    collect()
+    assert failing
+    for run in failing:
+        fixed = run.scenario.replace(protocol=RAFT.protocol)
+        assert simulate(fixed, seed=run.seed, schedule=run.overrides).verdict == "ok"

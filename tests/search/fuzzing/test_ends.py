@@ -1,0 +1,113 @@
+"""A search that ends by `max_seconds` or Ctrl-C, or does not shrink, has a true report."""
+
+import json
+from itertools import count
+from types import SimpleNamespace
+
+import pytest
+from fuzzing import BROKEN, summary
+from shell import assert_refuses, in_process
+
+from paxos_des import Scenario
+from paxos_des.errors import InputError
+from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.worker import Worker
+
+DUEL = Scenario.named("duel")
+BUG = ("fuzz", "duel", "--protocol", "accept-below-promise", "--check", "agreement", "--json")
+
+
+@pytest.fixture
+def seconds_are_schedules(monkeypatch):
+    """Let a second pass with each schedule, and none otherwise."""
+    now, skipped = [0.0], Worker._skipped
+
+    def tick(*arguments):
+        now[0] += 1
+        return skipped(*arguments)
+
+    names = "time", "monotonic", "perf_counter", "process_time"
+    clock = SimpleNamespace(**dict.fromkeys(names, lambda: now[0]))
+    monkeypatch.setattr(Worker, "_skipped", tick)
+    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.CHUNK_S", 100)
+    for module in ("fuzz", "worker"):
+        monkeypatch.setattr(f"paxos_des.search.fuzzing.{module}.time", clock)
+
+
+@pytest.mark.usefixtures("seconds_are_schedules")
+def test_a_search_goes_on_until_its_time_is_up_and_can_be_continued(tmp_path):
+    first, second = (fuzz(DUEL, max_seconds=7, folder=tmp_path) for _ in range(2))
+    enough = fuzz(DUEL, range(14), max_seconds=100)
+
+    assert (first.seeds, first.ended, first.verdict) == (range(7), "max-seconds", "ok")
+    assert (second.before, second.schedules, enough.ended) == (7, 14, None)
+    assert summary(second) == summary(enough)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_the_limit_ends_shrinking_and_a_later_search_finishes_it(monkeypatch, tmp_path, jobs):
+    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.LAST_SHRINK_S", 0)
+    keys = {"checks": ["agreement"], "folder": tmp_path, "max_failures": 1}
+    (cut,) = fuzz(
+        BROKEN, range(9), strategy="random-delays", max_seconds=1e-9, jobs=jobs, **keys
+    ).bugs
+    (whole,) = fuzz(BROKEN, range(9), strategy="random-delays", **keys).bugs
+
+    assert (cut.report.is_minimal, whole.report.is_minimal) == (False, True)
+    assert len(whole.failure.schedule) < len(cut.failure.schedule)
+
+
+@pytest.mark.slow
+def test_a_failure_that_is_not_shrunk_replays_shows_and_shrinks_later(tmp_path):
+    arguments = (*BUG, "--seeds", "0:40", "--jobs", "1", "--out", str(tmp_path))
+    code, printed, _ = in_process(*arguments, "--no-shrink")
+    (found,) = json.loads(printed)["failures"]
+
+    assert (code, found["after"]) == (1, found["before"])
+    assert [in_process(one, found["file"])[0] for one in ("replay", "show", "shrink")] == [1, 0, 0]
+    assert len(Failure.load(found["file"]).schedule) < found["before"]
+    (later,) = json.loads(in_process(*arguments, "--max-failures", "1")[1])["failures"]
+    assert later["after"] < later["before"]
+
+
+@pytest.mark.parametrize(("calls", "schedules"), [(0, 0), (2, 2)])
+def test_an_interrupted_search_prints_what_it_has_done(monkeypatch, tmp_path, calls, schedules):
+    numbers, try_seeds = count(), Worker.try_seeds
+
+    def interrupted(*arguments):
+        if next(numbers) == calls:
+            raise KeyboardInterrupt
+        return try_seeds(*arguments)
+
+    monkeypatch.setattr(Worker, "try_seeds", interrupted)
+    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.CHUNK_S", 0)
+    arguments = ("fuzz", "duel", "--seeds", "0:5", "--jobs", "1", "--json", "--out", str(tmp_path))
+    code, printed, _ = in_process(*arguments)
+    found, again = json.loads(printed), json.loads(in_process(*arguments)[1])
+
+    assert (code, found["ended"], found["verdict"]) == (130, "interrupted", "unknown")
+    assert found["schedules"] == found["ok"] == again["before"] == schedules
+    assert (again["schedules"], again["verdict"]) == (5, "ok")
+
+
+def test_a_failure_is_reported_if_ctrl_c_comes_before_it_is_shrunk(monkeypatch, tmp_path):
+    def interrupt(*_, **__):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", interrupt)
+    code, printed, _ = in_process(*BUG, "--seeds", "0:40", "--jobs", "1", "--out", str(tmp_path))
+    report = json.loads(printed)
+
+    assert (code, report["verdict"]) == (130, "violated")
+    assert report["violated"] == 1 + sum(report["not_shrunk"].values())
+    assert Failure.load(report["failures"][0]["file"]).replay().verdict == "violated"
+
+
+def test_a_wrong_limit_is_refused():
+    for wrong in ("0", "-1", "nan", "inf", "1m"):
+        assert_refuses("seconds above 0", in_process("fuzz", "duel", "--max-seconds", wrong))
+    for wrong in (0, "1", True, None):
+        with pytest.raises(InputError, match="max_seconds"):
+            fuzz(DUEL, max_seconds=wrong)

@@ -1,0 +1,70 @@
+"""Variants differ from a scenario only where its user and its assumptions allow it."""
+
+import pickle
+
+from paxos_des import Scenario
+from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation, alternatives
+from paxos_des.sim.delays import ALL, quantile_function
+
+OWN = Scenario.named("own")
+
+
+def variants(scenario):
+    variation = Variation(scenario, 1)
+    return [variation.scenario_of(seed, seed) for seed in range(24)]
+
+
+def test_small_runs_come_first_and_the_scenario_itself_follows():
+    found = variants(OWN)
+
+    assert {one.requests for one in found[:SMALL_FIRST]} == {6}
+    assert found[SMALL_FIRST] is OWN
+    for key in ("requests", "think_max_us", "drop", "duplicate", "delay", "nemesis"):
+        assert len({getattr(one, key) for one in found}) > 1, key
+    assert {one.first_contact for one in found} == {"highest", "own"}
+    assert {one.request_timeout_us for one in found} == {300_000, 75_000}
+
+
+def test_a_key_that_was_set_stays_even_if_it_has_the_value_of_the_preset(tmp_path):
+    (tmp_path / "own.toml").write_text(
+        'max_in_flight = 1\ndrop = 0.01\nthink_max = "100ms"\n[nemesis]\n'
+    )
+    for scenario in (
+        OWN.with_settings(["drop=0.01", "think_max=100ms", "nemesis.every=50ms"]),
+        OWN.replace(drop=0.01).replace(think_max_us=100_000, nemesis=OWN.nemesis),
+        Scenario(max_in_flight=1, drop=0.01, think_max="100ms", nemesis={}),
+        Scenario.load(tmp_path / "own.toml"),
+    ):
+        for one in (scenario, pickle.loads(pickle.dumps(scenario))):  # noqa: S301
+            assert alternatives(one).keys().isdisjoint({"drop", "think_max_us", "nemesis"})
+            assert "requests" in alternatives(one)
+    assert "first_contact" not in alternatives(OWN.replace(first_contact="highest"))
+    assert "request_timeout_us" not in alternatives(OWN.replace(request_timeout="300ms"))
+
+
+def test_clients_that_never_time_out_keep_their_node_and_their_timeout():
+    for keys in ({"drop": 0, "nemesis": "none"}, {"request_timeout": "60s"}):
+        varied = alternatives(OWN.replace(**keys))
+        assert varied.keys().isdisjoint({"first_contact", "request_timeout_us"})
+    assert "request_timeout_us" not in alternatives(OWN.replace(client_retries="off"))
+
+
+def test_faults_last_longer_only_if_they_can_overlap_anyway():
+    def longest_us(every):
+        scenario = OWN.replace(**{"nemesis.every": every}).with_given_keys(())
+        return max(one.lasts_us[1] for one in alternatives(scenario)["nemesis"] if one)
+
+    assert longest_us("50ms") == 2_000_000
+    assert longest_us("1s") == 500_000
+
+
+def test_no_fault_is_added_and_no_delay_leaves_its_range():
+    assert list(alternatives(Scenario())) == ["requests"]
+    for one in variants(OWN):
+        sample = quantile_function(one.delay).sample
+        assert 1_000 <= sample(0) <= sample(ALL - 1) <= 1_000_000
+        assert one.nemesis is None or set(one.nemesis.kinds) <= set(OWN.nemesis.kinds)
+
+
+def test_with_a_deadline_only_the_number_of_requests_varies():
+    assert list(alternatives(OWN.replace(liveness_deadline="2s"))) == ["requests"]

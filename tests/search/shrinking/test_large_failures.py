@@ -1,0 +1,192 @@
+"""Failures with hundreds of overrides become small, and limits hold."""
+
+from itertools import count
+
+import pytest
+from fixes import assert_needs_its_bug
+from pages import ROOT
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.search.failures import Failure, fault_of
+from paxos_des.search.failures.possible_runs import WatchedChoices, is_possible
+from paxos_des.search.shrinking.alignment import Aligner
+from paxos_des.search.shrinking.cuts import cut_run, replace_nemesis
+from paxos_des.search.shrinking.oracle import BudgetExhaustedError, Oracle
+from paxos_des.search.shrinking.script_cuts import ScriptCutter
+from paxos_des.search.shrinking.shrink import shrink
+
+
+def raft_failure(mistake, seed):
+    protocol = f"{ROOT}/experiments/raft/mistakes.py:{mistake}"
+    run = simulate(Scenario.named("own").replace(protocol=protocol), seed=seed)
+    return Failure.of(run.scenario, run.schedule, run.first_violation.check)
+
+
+@pytest.mark.slow
+def test_aligned_cuts_shrink_the_run_that_was_found():
+    oracle = Oracle(raft_failure("StaleTruncation", 1))
+    large = cut_run(oracle, replace_nemesis(oracle, oracle.best))
+
+    small = oracle.run_pass("it", Aligner(oracle).shrink, large, 60_000)
+
+    assert len(large.schedule) > 200
+    assert len(small.schedule) <= 12
+
+
+@pytest.mark.slow
+def test_a_failure_of_raft_gets_few_overrides_and_a_causal_core():
+    shrunk = shrink(raft_failure("ForgottenVote", 3))
+    small, passes = shrunk.failure, shrunk.statistics.values()
+
+    assert shrunk.before > 800
+    assert len(small.schedule) <= 12
+    assert is_possible(small)
+    assert {"crash", "restart"} <= {event["event"] for event in small.core}
+    assert sum(one.runs for one in passes) + 1 == shrunk.runs
+    assert sum(one.removed for one in passes) == shrunk.before - len(small.schedule)
+
+
+@pytest.mark.lengthy
+def test_shrinking_ends_when_its_runs_have_had_so_many_events():
+    shrunk = shrink(raft_failure("StaleTruncation", 1), events_max=2_000)
+
+    assert not shrunk.is_minimal
+    assert 1_000 < sum(one.events for one in shrunk.statistics.values()) < 4_000
+
+
+def test_a_run_ends_when_it_is_too_long_or_the_time_is_up(monkeypatch):
+    failure = raft_failure("StaleTruncation", 1)
+    oracle = Oracle(failure)
+
+    assert oracle.random_failure(failure.scenario, 1, 50) is None
+    assert oracle.events < oracle.best.events * 2 / 3
+
+    oracle.ends_at_s = 5
+    monkeypatch.setattr("time.process_time", count().__next__)
+    with pytest.raises(BudgetExhaustedError):
+        oracle.sample(failure.scenario, WatchedChoices(1), 10_000)
+
+
+def never_falls(nodes, highest):
+    for node in nodes:
+        assert node.count >= highest.get(node.name, 0)
+        highest[node.name] = node.count
+
+
+class Counter(Node):
+    invariants = (never_falls,)
+
+    def on_start(self):
+        self.count = self.storage.get("count", 0)
+
+    def on_request(self, request):
+        self.storage["count"] = self.count = self.count + 1
+        self.reply(request)
+
+
+class ByteCounter(Counter):
+    def on_start(self):
+        super().on_start()
+        self.count %= 256
+
+
+class VolatileCounter(Counter):
+    def on_start(self):
+        self.count = 0
+
+
+COUNTING = Scenario(
+    protocol=ByteCounter, nodes=1, requests=400, max_in_flight=1, think_max="20ms", disks="on",
+    delay="uniform 1ms 9ms", request_timeout="100ms", horizon="30s",
+)  # fmt: skip
+
+
+def failure_of(scenario, check="never-falls"):
+    return Failure.of(scenario, simulate(scenario, seed=0).schedule, check)
+
+
+def crash(at, duration="5ms"):
+    return {"at": at, "crash": "node-0", "duration": duration}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("transport", ["datagram", pytest.param("ordered", marks=pytest.mark.deep)])
+def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(transport):
+    scenario = COUNTING.replace(transport=transport, faults=[crash("1s"), crash("7s")])
+    shrunk = shrink(failure_of(scenario), events_max=150_000)
+    small = shrunk.failure
+
+    assert shrunk.before > 900
+    assert shrunk.statistics["calm start"].removed > shrunk.before / 2
+    assert (len(small.schedule), len(small.scenario.faults)) == (0, 1)
+    assert 250 < small.scenario.requests < 350
+    assert_needs_its_bug(small, Counter)
+
+
+@pytest.mark.parametrize("cutter", [Aligner, ScriptCutter])
+def test_a_fault_of_the_scenario_moves_when_a_period_before_it_is_cut(cutter):
+    scenario = COUNTING.replace(protocol=VolatileCounter, requests=20, faults=[crash("300ms")])
+    oracle = Oracle(failure_of(scenario))
+
+    small = oracle.run_pass("it", cutter(oracle).shrink, oracle.best)
+
+    assert [one.at_us < 300_000 for one in small.scenario.faults] == [True]
+    assert not any(map(fault_of, small.schedule))
+
+
+@pytest.mark.parametrize("cutter", [Aligner, ScriptCutter])
+def test_faults_that_destroy_data_keep_their_distance(cutter):
+    wipes = [{"at": at, "wipe": "node-0"} for at in ("0us", "300ms")]
+    oracle = Oracle(failure_of(COUNTING.replace(protocol=Counter, requests=20, faults=wipes)))
+
+    small = oracle.run_pass("it", cutter(oracle).shrink, oracle.best)
+
+    assert small.scenario.faults == oracle.failure.scenario.faults
+
+
+@pytest.mark.lengthy
+def test_a_deadline_does_not_keep_the_run_of_another_check_long():
+    scenario = COUNTING.replace(
+        protocol=VolatileCounter, faults=[crash("100ms")], liveness_deadline="10s"
+    )
+
+    assert shrink(failure_of(scenario), runs_max=2).failure.scenario.horizon_us <= 500_000
+
+
+class Sleeper(Node):
+    """After a restart, it is deaf for a second."""
+
+    def on_start(self):
+        self.starts = self.storage["starts"] = self.storage.get("starts", 0) + 1
+        self.ticks = 0
+        self.on_timer("tick")
+
+    def on_timer(self, _):
+        self.ticks += 1
+        self.set_timer("tick", 0.002, 0.003)
+
+    def on_request(self, request):
+        if self.starts == 1 or self.ticks > 400:
+            self.reply(request)
+
+
+class DeafAfterTwoRestarts(Sleeper):
+    def on_request(self, request):
+        if self.starts <= 2:
+            super().on_request(request)
+
+
+@pytest.mark.slow
+def test_a_long_stall_is_shrunk_with_a_short_deadline_but_misses_the_whole_one():
+    scenario = COUNTING.replace(
+        protocol=DeafAfterTwoRestarts, requests=10, liveness_deadline="10s", horizon="11s",
+        faults=[crash(f"{at}ms") for at in (1, 10, 20, 30)],
+    )  # fmt: skip
+    shrunk = shrink(failure_of(scenario, "liveness"))
+    small = shrunk.failure
+
+    assert shrunk.before > 3_000
+    assert sum(one.events for one in shrunk.statistics.values()) < 60_000
+    assert (len(small.schedule), len(small.scenario.faults)) == (0, 2)  # one is only slow
+    assert small.scenario.liveness_deadline_us == scenario.liveness_deadline_us
+    assert_needs_its_bug(small, Sleeper)

@@ -1,0 +1,78 @@
+"""Nothing can be removed from what delta debugging leaves."""
+
+from dataclasses import replace
+from functools import cache
+from itertools import count
+
+import pytest
+from failures import removable
+
+from paxos_des.cluster.run import simulate
+from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.paxos.mutants.mutant import schedule_path
+from paxos_des.scenario.faults import Fault
+from paxos_des.search.failures import Failure
+from paxos_des.search.shrinking.ddmin import remove_faults
+from paxos_des.search.shrinking.oracle import Oracle
+from paxos_des.search.shrinking.shrink import shrink
+from paxos_des.sim.choices import Choice, ChoiceKey
+
+
+@cache
+def stored() -> Failure:
+    """Return a failure of one late message, in a scenario without faults."""
+    return Failure.load(schedule_path("accept-below-promise"))
+
+
+def test_an_override_and_a_fault_without_effect_can_be_removed_and_nothing_else() -> None:
+    end = f"{stored().scenario.horizon_us - 1}us"
+    scenario = stored().scenario.replace(faults=[{"at": end, "fail": "acceptor-0"}])
+    late = Choice(ChoiceKey("delay", ("leader-9", "acceptor-9"), '{"type":"Accept"}', 1), 7)
+
+    assert stored().schedule
+    assert removable(stored()) == ()
+    assert removable(replace(stored(), schedule=(*stored().schedule, late))) == (late,)
+    assert removable(replace(stored(), scenario=scenario)) == scenario.faults
+
+
+@cache
+def failure_among_crashes(name: str) -> Failure:
+    """Return the first failure of a mutant, in a scenario in which acceptors crash 25 times."""
+    mutant = MUTANTS[name]
+    runs = (simulate(mutant.scenario, seed=seed, checks=(mutant.check,)) for seed in count())
+    run = next(run for run in runs if run.first_violation is not None)
+    found = Failure.of(mutant.scenario, run.schedule, mutant.check)
+    assert found is not None
+    return found
+
+
+def test_the_crashes_that_are_left_of_25_cannot_be_removed() -> None:
+    crashes = failure_among_crashes("volatile-vote")
+    oracle = Oracle(crashes)
+
+    left = remove_faults(oracle, oracle.best)
+
+    failure = Failure.of(left.scenario, left.schedule, crashes.check)
+    assert failure is not None
+    assert len(left.scenario.faults) < len(crashes.scenario.faults) == 25
+    assert not any(isinstance(one, Fault) for one in removable(failure))
+
+
+def test_faults_without_effect_are_removed_together() -> None:
+    """Removing nine faults one by one would take nine runs, and repeat all other passes."""
+    faults = [{"at": f"{40 + place}ms", "fail": "acceptor-0"} for place in range(9)]
+    oracle = Oracle(replace(stored(), scenario=stored().scenario.replace(faults=faults)))
+
+    left = remove_faults(oracle, oracle.best)
+
+    assert left.scenario.faults == ()
+    assert oracle.runs == 2
+
+
+@pytest.mark.deep
+def test_failures_among_many_crashes_are_shrunk_to_one_minimal_ones() -> None:
+    for name in ("volatile-vote", "volatile-promise", "answers-before-fsync"):
+        shrunk = shrink(failure_among_crashes(name), runs_max=2_000)
+
+        assert shrunk.is_minimal, name
+        assert removable(shrunk.failure) == (), name

@@ -1,0 +1,213 @@
+"""Find, fix, green: a shrunk failure needs its bug, and passes with the correct twin."""
+
+from typing import NamedTuple
+
+import pytest
+import stalls
+from fixes import MISTAKES, STALLS, assert_needs_its_bug, find, fixed, mistake, mutant, stall
+from hypothesis import given, settings
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.paxos.mutants.mutant import saved_schedule
+from paxos_des.scenario.faults import Fault
+from paxos_des.search.failures import Failure, fault_of
+from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.shrinking.choice_passes import simpler_faults
+from paxos_des.search.shrinking.scenario_passes import other_numbers
+from paxos_des.search.shrinking.shrink import shrink
+from paxos_des.testing import runs
+
+QUICK_STORED = ("learns-from-one-vote", "recovered-value-not-proposed")
+OWN = Scenario.named("own").replace(requests=3, horizon="6s", **{"nemesis.until": "1s"})
+RESTARTS = OWN.replace(
+    protocol=stalls.SilentAfterRestart, liveness_deadline="4s", **{"nemesis.kinds": ["crash"]}
+)
+
+
+def marked(names, quick, others):
+    return [pytest.param(name, marks=() if name in quick else others) for name in names]
+
+
+@pytest.mark.parametrize("name", marked(MUTANTS, QUICK_STORED, pytest.mark.slow))
+def test_a_stored_failure_passes_with_its_twin(name):
+    assert_needs_its_bug(Failure.load(saved_schedule(name)), mutant(name).twin)
+
+
+@pytest.mark.parametrize("name", marked(MUTANTS, ("float-majority",), pytest.mark.deep))
+@pytest.mark.lengthy
+def test_a_mutant_is_found_and_passes_after_its_fix(name):
+    bug = mutant(name)
+
+    assert_needs_its_bug(find(bug), bug.twin)
+
+
+@pytest.mark.parametrize("name", marked(MISTAKES, ("FastRegister",), pytest.mark.deep))
+@pytest.mark.lengthy
+def test_a_mistake_is_found_and_passes_after_its_fix(name):
+    bug = mistake(name)
+
+    assert_needs_its_bug(find(bug), bug.twin)
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize("first_seed", [0, 1_000_000, 2_000_000])
+@pytest.mark.parametrize("kind", STALLS)
+def test_a_stall_is_found_and_passes_after_its_fix(kind, first_seed):
+    bug = stall(kind)
+
+    assert_needs_its_bug(find(bug, first_seed), bug.twin)
+
+
+def first_failure(scenario, check="liveness"):
+    found = (simulate(scenario, seed=seed, checks=(check,)) for seed in range(200))
+    run = next(run for run in found if run.first_violation is not None)
+    failure = Failure.of(scenario, run.schedule, check, {"seed": run.seed})
+    assert failure.digest == run.digest
+    return failure
+
+
+def faults_of(failure):
+    return [fault for fault in map(fault_of, failure.schedule) if fault is not None]
+
+
+@pytest.mark.slow
+def test_a_stall_keeps_its_crashes_and_their_ends_and_its_random_timers(tmp_path):
+    scenario = RESTARTS
+    shrink(first_failure(scenario)).failure.save(tmp_path / "stall.json")
+    small = Failure.load(tmp_path / "stall.json")
+
+    assert small.to_dict()["version"] == 3
+    assert {(one.kind, bool(one.duration_us)) for one in faults_of(small)} == {("crash", True)}
+    assert len(small.schedule) <= 3
+    assert_needs_its_bug(small, stalls.Election)
+
+
+def test_the_drift_of_clocks_stays_within_what_leases_assume():
+    fast = Fault(1, "clock-rate", ("leader-0",), rate_ppm=1_190_000)
+    scenario = MUTANTS["lease-without-drift"].scenario
+
+    assert max(one.rate_ppm for one in simpler_faults(fast, scenario.roles)) == fast.rate_ppm
+    assert list(other_numbers(scenario, "max_clock_drift")) == []
+
+
+@pytest.mark.lengthy
+def test_a_variant_of_paxos_keeps_its_heartbeats():
+    bug = stall(stalls.MuteSuccessor)
+    small = shrink(first_failure(bug.scenario)).failure
+
+    assert (small.scenario.heartbeats, small.scenario.leaders) == ("on", 2)
+    assert_needs_its_bug(small, bug.twin)
+
+
+class Pairs(Node):
+    """Answers requests in pairs, so it needs an even number of them."""
+
+    def on_start(self):
+        self.waiting = self.storage.get("waiting")
+
+    def on_request(self, request):
+        if self.waiting not in (None, request):
+            self.reply(self.waiting)
+            self.reply(request)
+            request = None
+        self.storage["waiting"] = self.waiting = request
+
+
+class PairsUntilCrash(Pairs):
+    def on_restart(self):
+        self.on_request = lambda _: None
+
+
+@pytest.mark.slow
+def test_a_stall_keeps_the_requests_that_progress_needs():
+    scenario = Scenario(
+        protocol=PairsUntilCrash, nodes=1, requests=4, request_timeout="300ms",
+        liveness_deadline="2s", horizon="4s",
+        faults=[{"at": "0s", "crash": "node-0", "duration": "10ms"}],
+    )  # fmt: skip
+    small = shrink(first_failure(scenario)).failure
+
+    assert small.scenario.requests == 2
+    assert replay_failure(fixed(small, Pairs)).verdict == "ok"
+
+
+class News(NamedTuple):
+    latest: int
+
+
+def converged(nodes):
+    assert len({node.latest for node in nodes if node.now > 2}) <= 1
+
+
+class Gossip(Node):
+    invariants = (converged,)
+
+    def on_start(self):
+        self.latest = int(self.name == "node-0")
+        self.set_timer("gossip", 0.1)
+
+    def on_timer(self, _):
+        self.send(self.peers, News(self.latest))
+        self.set_timer("gossip", 0.1)
+
+    def on_message(self, _, news):
+        self.latest = max(self.latest, news.latest)
+
+
+class GossipsOnce(Gossip):
+    def on_timer(self, _):
+        self.send(self.peers, News(self.latest))
+
+
+@pytest.mark.lengthy
+def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
+    scenario = OWN.replace(
+        protocol=GossipsOnce, requests=0, drop=0, stop_when="horizon", horizon="3s",
+        **{"nemesis.kinds": ["cut"]},
+    )  # fmt: skip
+    small = shrink(first_failure(scenario, "converged")).failure
+
+    assert faults_of(small)
+    assert_needs_its_bug(small, Gossip)
+
+
+@pytest.mark.slow
+def test_hypothesis_shows_a_stall_that_passes_after_the_fix():
+    scenario = RESTARTS
+    shown = []
+
+    @settings(derandomize=True, database=None, max_examples=300, report_multiple_bugs=False)
+    @given(runs(scenario))
+    def is_live(run):
+        verdict = run.verdicts["liveness"]
+        shown.append(run)
+        assert verdict != "violated"
+
+    with pytest.raises(AssertionError):
+        is_live()
+
+    run = shown[-1]
+    twin = run.scenario.replace(protocol=stalls.Election)
+    assert run.seed is None
+    assert simulate(twin, schedule=run.overrides).verdict == "ok"
+
+
+@pytest.mark.slow
+def test_a_stall_that_an_earlier_version_has_shrunk_is_judged_by_the_run_that_was_found():
+    scenario = RESTARTS
+    run = simulate(scenario, seed=first_failure(scenario).found["seed"], checks=("liveness",))
+    lockstep = simulate(scenario, schedule=(), checks=("liveness",))
+
+    def old(run, original=None):
+        violation = run.first_violation
+        return Failure(
+            scenario=scenario, check="liveness", message=violation.message, digest=run.digest,
+            time_us=violation.time_us, schedule=run.schedule, original=original,
+        )  # fmt: skip
+
+    failure = old(lockstep, old(run))
+
+    assert replay_failure(failure).has_same_digest
+    assert_needs_its_bug(failure, stalls.Election)
+    assert faults_of(shrink(failure, runs_max=50).failure)
