@@ -25,15 +25,10 @@ from paxos_des.cli.console import (
 from paxos_des.cli.files import new_folder, scenario_of, words_of_scenario
 from paxos_des.cli.run_progress import RunProgress
 from paxos_des.cluster.check_selection import checks_of, current_checks, deadline_checks
+from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.result import format_counts, quantiles
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.cluster.untested import (
-    IdleSettings,
-    SettingsWatch,
-    warn_of_unused_classes,
-    why_skipped,
-    why_unknown,
-)
+from paxos_des.cluster.untested import warn_of_unused_classes, why_skipped, why_unknown
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize

@@ -7,12 +7,12 @@ from operator import itemgetter
 from typing import NamedTuple, TypeVar
 
 from paxos_des.cluster.eventually_watch import EventuallyWatch
-from paxos_des.cluster.failed_nodes import FailedNodes
-from paxos_des.cluster.failure_repair import FailureRepairProcess
-from paxos_des.cluster.fault_injector import FaultInjector
+from paxos_des.cluster.faults.failed_nodes import FailedNodes
+from paxos_des.cluster.faults.failure_repair import FailureRepairProcess
+from paxos_des.cluster.faults.fault_injector import FaultInjector
+from paxos_des.cluster.faults.nemesis import FaultTolerance, Nemesis
+from paxos_des.cluster.faults.script import Script
 from paxos_des.cluster.forbidden_calls import Replacement, replacements_for
-from paxos_des.cluster.nemesis import FaultTolerance, Nemesis
-from paxos_des.cluster.script import Script
 from paxos_des.cluster.stop_condition import StopCondition
 from paxos_des.cluster.workload import client_config, client_of
 from paxos_des.names import NodeId

@@ -12,9 +12,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
-from paxos_des.cluster.fault_injector import injection
-from paxos_des.cluster.nemesis import FaultBudget
-from paxos_des.cluster.steps import SendStep, watch_steps
+from paxos_des.cluster.faults.fault_injector import injection
+from paxos_des.cluster.faults.nemesis import FaultBudget
+from paxos_des.cluster.faults.steps import SendStep, watch_steps
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.scenario.faults import RULES, Fault, FaultKind

@@ -7,7 +7,7 @@ found in the run itself.
 from collections.abc import Collection
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.steps import SendStep, watch_steps
+from paxos_des.cluster.faults.steps import SendStep, watch_steps
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.sim.link_words import join_names

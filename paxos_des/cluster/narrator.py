@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.fault_injector import FaultInjector
 from paxos_des.cluster.fault_steps import FaultSteps
+from paxos_des.cluster.faults.fault_injector import FaultInjector
+from paxos_des.cluster.faults.script import Occurrence
 from paxos_des.cluster.readable import Readable
-from paxos_des.cluster.script import Occurrence
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any, NoReturn
 
 from paxos_des.cluster.cluster import prepare
-from paxos_des.cluster.fault_injector import NEMESIS, NOTHING
+from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING
 from paxos_des.errors import ScenarioError, ScheduleError, mismatch, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault

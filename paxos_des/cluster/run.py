@@ -13,6 +13,7 @@ from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import CHECKS, Suite, worst
 from paxos_des.cluster.check_selection import current_checks
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.idle_settings.watch import WATCH, IdleSettings, SettingsWatch
 from paxos_des.cluster.narrator import Words, narrate
 from paxos_des.cluster.overrides import check_choice, read_schedule
 from paxos_des.cluster.readable import Readable
@@ -27,7 +28,7 @@ from paxos_des.cluster.result import (
     nemesis_record,
 )
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.cluster.untested import WATCH, IdleSettings, SettingsWatch, warn_of_unused_classes
+from paxos_des.cluster.untested import warn_of_unused_classes
 from paxos_des.errors import (
     InputError,
     NotReproducibleError,

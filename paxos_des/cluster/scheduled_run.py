@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.cluster.result import ExceptionCounts
 from paxos_des.cluster.run import simulate
 from paxos_des.cluster.signature import TraceSignature

@@ -11,7 +11,7 @@ from paxos_des.cluster.check_selection import deadline_checks, make_check_suite
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.contact import why_no_contact
 from paxos_des.cluster.guard.guard import Guard
-from paxos_des.cluster.untested import WATCH
+from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.errors import AT_END, InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.node.values.classes import is_of_package

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 from hypothesis import strategies as st
 
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.compat import renames
 from paxos_des.compat.notices import renamed

@@ -17,8 +17,8 @@ from typing import TypeVar
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import simulate
-from paxos_des.cluster.untested import SettingsWatch
 from paxos_des.errors import InputError
 from paxos_des.sim.describe import format_duration
 from paxos_des.sweep.metrics import Meter, Window

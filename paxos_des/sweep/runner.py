@@ -16,8 +16,9 @@ import msgspec
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.run import require_simulated, simulate
-from paxos_des.cluster.untested import IdleSettings, SettingsWatch, UntestedWarning
+from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import InputError
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize

@@ -3,7 +3,7 @@
 from itertools import count, takewhile
 
 from paxos_des.checks.check import Violation
-from paxos_des.cluster.fault_injector import NOTHING, injection
+from paxos_des.cluster.faults.fault_injector import NOTHING, injection
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.simulation import Simulation

@@ -21,7 +21,8 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from paxos_des.cluster.contact import why_no_contact
-from paxos_des.cluster.untested import SettingsWatch, unused_classes
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.cluster.untested import unused_classes
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario

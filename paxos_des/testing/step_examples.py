@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.cluster.untested import SettingsWatch, UntestedWarning
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import NotSimulatedError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies import DEFAULT

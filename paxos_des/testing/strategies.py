@@ -8,8 +8,8 @@ from hypothesis import note, reject
 from hypothesis import strategies as st
 
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run
-from paxos_des.cluster.untested import SettingsWatch
 from paxos_des.errors import InputError, is_runaway, mismatch, short_repr
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.fairness import is_dead, is_stall

@@ -8,14 +8,9 @@ from time import process_time
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
-from paxos_des.cluster.lasting_faults import spare_nodes
-from paxos_des.cluster.untested import (
-    IdleSettings,
-    UntestedWarning,
-    mark_hint,
-    unused_classes,
-    why_skipped,
-)
+from paxos_des.cluster.faults.lasting_faults import spare_nodes
+from paxos_des.cluster.idle_settings.watch import IdleSettings
+from paxos_des.cluster.untested import UntestedWarning, mark_hint, unused_classes, why_skipped
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.fuzzing.untried import lacks_lasting_faults

@@ -10,7 +10,7 @@ from pages import ROOT
 from shell import in_process
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.page.page import tell

@@ -3,7 +3,7 @@ from dataclasses import dataclass
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.report.page.page import tell
 from paxos_des.scenario.faults import fault
 

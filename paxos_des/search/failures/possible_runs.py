@@ -11,8 +11,8 @@ from functools import lru_cache
 from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
-from paxos_des.cluster.failed_nodes import FailedNodes
-from paxos_des.cluster.nemesis import FaultBudget
+from paxos_des.cluster.faults.failed_nodes import FailedNodes
+from paxos_des.cluster.faults.nemesis import FaultBudget
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import NotSimulatedError
 from paxos_des.scenario.nemesis_config import NemesisConfig

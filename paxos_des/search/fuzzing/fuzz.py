@@ -25,7 +25,8 @@ import msgspec
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, current_checks, make_check_suite
 from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.cluster.untested import IdleSettings, warn_of_no_contact, warn_of_unused_classes
+from paxos_des.cluster.idle_settings.watch import IdleSettings
+from paxos_des.cluster.untested import warn_of_no_contact, warn_of_unused_classes
 from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario, pluralize

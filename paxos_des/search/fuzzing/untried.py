@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
-from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
+from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable

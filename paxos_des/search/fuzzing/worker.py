@@ -13,9 +13,9 @@ import msgspec
 
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.overrides import read_schedule
 from paxos_des.cluster.scheduled_run import ScheduledRun
-from paxos_des.cluster.untested import SettingsWatch
 from paxos_des.errors import NotSimulatedError, is_runaway
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules

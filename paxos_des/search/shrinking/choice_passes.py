@@ -26,7 +26,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from paxos_des.cluster.fault_injector import NOTHING
+from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.names import NODE_NAME, NodeId
 from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind

@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.errors import InputError
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario

@@ -27,7 +27,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, injection
+from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, injection
 from paxos_des.cluster.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.errors import InputError
 from paxos_des.names import NODE_NAME, NodeId, group_of, index_of

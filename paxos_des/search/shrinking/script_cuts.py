@@ -7,7 +7,7 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.faults import Fault

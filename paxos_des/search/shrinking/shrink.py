@@ -36,7 +36,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.check_selection import deadline_checks
-from paxos_des.cluster.fault_injector import NOTHING
+from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.scheduled_run import run_scheduled

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
-from paxos_des.cluster.fault_injector import NOTHING, injection
+from paxos_des.cluster.faults.fault_injector import NOTHING, injection
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.messages import Request
 from paxos_des.scenario.faults import Fault

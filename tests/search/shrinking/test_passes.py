@@ -5,7 +5,7 @@ smaller.
 from fault_tables import fault_table
 
 from paxos_des import Scenario
-from paxos_des.cluster.fault_injector import NEMESIS
+from paxos_des.cluster.faults.fault_injector import NEMESIS
 from paxos_des.scenario.faults import Fault, fault
 from paxos_des.search.shrinking.choice_passes import (
     complexity,

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.report.failure_text import failure_page
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.shrinking.oracle import Oracle

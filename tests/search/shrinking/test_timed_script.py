@@ -7,7 +7,7 @@ import pytest
 from pages import ROOT
 
 from paxos_des import Scenario, simulate
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.cluster.scheduled_run import without_timed_faults
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.search.failures import Failure

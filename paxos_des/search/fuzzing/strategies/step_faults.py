@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from msgspec import structs
 
 from paxos_des.cluster.director import BRIEF_KINDS, Director, StepPlan, StepRule, StepType
-from paxos_des.cluster.nemesis import no_random_faults
+from paxos_des.cluster.faults.nemesis import no_random_faults
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.faults import RULES, FaultKind
 from paxos_des.scenario.scenario import Scenario

@@ -17,13 +17,13 @@ from programs import scenario_of
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.cli.main import main
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.errors import InputError, ScenarioError
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.tokens import failure_of, token_of
 from paxos_des.testing import UntestedWarning
 
-EXPERIMENTS = Path(__file__).parents[2] / "experiments"
+EXPERIMENTS = Path(__file__).parents[3] / "experiments"
 SUTRA = EXPERIMENTS / "epaxos" / "sutra.toml"
 FIGURE_8 = EXPERIMENTS / "raft" / "figure-8.toml"
 

@@ -23,8 +23,8 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from paxos_des.checks.check import VoterSet
-from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, FaultInjector
-from paxos_des.cluster.lasting_faults import draw_lasting_faults
+from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, FaultInjector
+from paxos_des.cluster.faults.lasting_faults import draw_lasting_faults
 from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig, is_left_out, label_of

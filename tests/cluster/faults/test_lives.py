@@ -11,7 +11,7 @@ from garbage import garbage_of
 from scipy.stats import gamma
 
 from paxos_des import Scenario, simulate
-from paxos_des.cluster.fault_injector import NEMESIS, NOTHING
+from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING
 from paxos_des.cluster.run import Run
 from paxos_des.errors import FailureError, ScenarioError
 from paxos_des.search.failures import Failure

@@ -8,7 +8,7 @@ import msgspec
 from fault_tables import fault_table
 from world import Nobody, faulty_links
 
-from paxos_des.cluster.fault_injector import FaultInjector
+from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.paxos.adapter.topology import RoleTopology
 from paxos_des.scenario.faults import fault
 from paxos_des.sim.choices import ChoiceSource

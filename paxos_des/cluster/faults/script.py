@@ -14,8 +14,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from paxos_des.cluster.fault_injector import NEMESIS, FaultInjector
-from paxos_des.cluster.steps import SendStep, watch_steps
+from paxos_des.cluster.faults.fault_injector import NEMESIS, FaultInjector
+from paxos_des.cluster.faults.steps import SendStep, watch_steps
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import Client, ScriptedRequest

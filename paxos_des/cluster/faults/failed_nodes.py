@@ -1,6 +1,6 @@
 """The nodes that `failed_nodes` and the like fail in one run."""
 
-from paxos_des.cluster.fault_injector import FaultInjector
+from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Names

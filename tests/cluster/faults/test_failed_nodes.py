@@ -10,7 +10,7 @@ from hypothesis import find as find_example
 from hypothesis import settings
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.untested import IdleSettings, SettingsWatch
+from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.errors import ScenarioError
 from paxos_des.search.exploring import explore
 from paxos_des.testing import scenarios

@@ -7,6 +7,7 @@ from itertools import permutations
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.untested import UNDECIDED
 from paxos_des.errors import short_repr
 from paxos_des.names import NodeId
 from paxos_des.node.params import UNREAD_PARAMS
@@ -30,10 +31,6 @@ _OF_MESSAGES = (
     "bandwidth",
 )  # fmt: skip
 _OF_LINKS = ("delay", "drop", "duplicate", "bandwidth")
-UNDECIDED = (
-    "the run ended before the deadline (set a horizon of liveness_deadline after the last fault "
-    "and the last answer), or too few nodes ran and reached each other"
-)
 NOTHING_STORED = "nothing was written to storage"
 
 

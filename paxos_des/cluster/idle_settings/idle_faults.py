@@ -8,10 +8,16 @@ from itertools import chain
 from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
-from paxos_des.cluster.fault_injector import ENDS
-from paxos_des.cluster.idle_keys import NOTHING_STORED, Asked, Doubt, has_carried, has_stored
-from paxos_des.cluster.lasting_faults import is_healed_later, spare_nodes
-from paxos_des.cluster.nemesis import FaultBudget
+from paxos_des.cluster.faults.fault_injector import ENDS
+from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
+from paxos_des.cluster.faults.nemesis import FaultBudget
+from paxos_des.cluster.idle_settings.idle_keys import (
+    NOTHING_STORED,
+    Asked,
+    Doubt,
+    has_carried,
+    has_stored,
+)
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import Client
 from paxos_des.scenario.faults import NEEDS_DISK, RULES, TRUE_RATE_PPM, Fault, FaultKind

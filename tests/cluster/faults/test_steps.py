@@ -3,7 +3,7 @@ from dataclasses import dataclass
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.steps import watch_steps
+from paxos_des.cluster.faults.steps import watch_steps
 
 
 @dataclass(frozen=True)

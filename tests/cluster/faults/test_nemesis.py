@@ -9,7 +9,7 @@ from garbage import garbage_of
 from experiments.one_screen_paxos import Paxos
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.nemesis import FaultBudget, FaultTolerance, Nemesis
+from paxos_des.cluster.faults.nemesis import FaultBudget, FaultTolerance, Nemesis
 from paxos_des.cluster.run import Run
 from paxos_des.errors import ScheduleError
 from paxos_des.scenario.faults import Fault, fault

@@ -5,7 +5,7 @@ changes no other. Each failure is a choice: its answer is the fault, as compact 
 `FaultInjector.schedule_chosen` replays the failures of a schedule.
 """
 
-from paxos_des.cluster.fault_injector import NEMESIS, NOTHING, FaultInjector
+from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, FaultInjector
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Topology

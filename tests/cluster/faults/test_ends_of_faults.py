@@ -8,7 +8,7 @@ from typing import NamedTuple
 import pytest
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.cluster.fault_injector import injection
+from paxos_des.cluster.faults.fault_injector import injection
 
 NAMES = ("node-0", "node-1")
 QUIET_MS = 40

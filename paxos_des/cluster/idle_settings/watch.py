@@ -1,0 +1,130 @@
+"""Keeps the doubts about settings until a run refutes them, and warns of the others."""
+
+import warnings
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+from paxos_des.cluster.cluster import Cluster, once_per_scenario
+from paxos_des.cluster.idle_settings.idle_faults import doubts_about_faults
+from paxos_des.cluster.idle_settings.idle_keys import Asked, Doubt, doubts_about_keys
+from paxos_des.cluster.untested import UntestedWarning
+from paxos_des.node.params import UNREAD_PARAMS
+from paxos_des.scenario.scenario import Scenario
+
+SUBJECTS_SHOWN = 4
+_TIMED = (
+    "faults", "nemesis", "random_failures", "failed_at", "clocks", "receive_cost", "send_cost",
+    "pump", "bandwidth",
+)  # fmt: skip
+"""Keys that a scheduled run leaves out."""
+_RANDOM = ("drop", "duplicate", "nemesis", "random_failures")
+"""Keys that need a seed."""
+
+
+@once_per_scenario
+def _doubts(scenario: Scenario) -> dict[bool, tuple[Doubt, ...]]:
+    """Return the doubts about a scenario, by whether its runs are extended; filled when needed."""
+    del scenario
+    return {}
+
+
+class SettingsWatch:
+    """The doubts about a user's settings that no run has refuted yet.
+
+    If runs are `is_extended`, a user's own code may add faults. If they are `is_scheduled`, a
+    scheduler picks the order of all events.
+    """
+
+    def __init__(
+        self, scenario: Scenario, *, is_extended: bool = False, is_scheduled: bool = False
+    ) -> None:
+        known = _doubts(scenario)
+        if is_extended not in known:
+            asked = Asked(scenario)
+            faults = doubts_about_faults(scenario, asked, is_extended=is_extended)
+            known[is_extended] = (*doubts_about_keys(scenario, asked), *faults)
+        self.doubts = known[is_extended]
+        if is_scheduled:
+            asked, why = Asked(scenario), "the strategy picks the order of events and crashes"
+            left_out = (Doubt(key, why) for key in _TIMED if key in asked.keys)
+            self.doubts = (*left_out, *doubts_about_keys(scenario, asked))
+        self.open = [one for one in self.doubts if one.is_wrong is not True]
+        self._unread = set(scenario.params)
+
+    def without_seed(self, scenario: Scenario) -> None:
+        """Add the doubts about a run with the default schedule."""
+        keys = (key for key in _RANDOM if key in Asked(scenario).keys and getattr(scenario, key))
+        added = [Doubt(key, "the default schedule has no random faults") for key in keys]
+        self.doubts, self.open = (*added, *self.doubts), added + self.open
+
+    @property
+    def sentences(self) -> list[str]:
+        """One for each open doubt, for `keep` of a watch in another process."""
+        return list(map(str, self.open))
+
+    def keep(self, sentences: Collection[str]) -> None:
+        self.open = [one for one in self.open if one.is_wrong is False or str(one) in sentences]
+
+    def look(self, cluster: Cluster, *, is_whole: bool = True) -> None:
+        """Drop the doubts that a run refutes. One that was cut short might have refuted any."""
+        self.open = [
+            one
+            for one in self.open
+            if not callable(one.is_wrong) or (is_whole and not one.is_wrong(cluster))
+        ]
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Look at each run that ends in this context. `simulate` gives no warning in it."""
+        watch, unread = WATCH.set(self), UNREAD_PARAMS.set(self._unread)
+        try:
+            yield
+        finally:
+            WATCH.reset(watch)
+            UNREAD_PARAMS.reset(unread)
+
+
+WATCH: ContextVar[SettingsWatch | None] = ContextVar("WATCH", default=None)
+
+
+class IdleSettings:
+    """Warns once of each setting that has had no effect in any of the scenarios that have it."""
+
+    def __init__(self, watches: Iterable[SettingsWatch] = ()) -> None:
+        self.watches = list(watches)
+        self._told: set[str] = set()
+
+    def sentences(self, *, are_runs_over: bool = True, share: float = 0) -> list[str]:
+        """Return what is new about the settings that at least a `share` of the scenarios have."""
+        if not any(watch.open for watch in self.watches):  # as after most runs
+            return []
+        asked, idle = Counter[str](), Counter[str]()
+        first: dict[str, Doubt] = {}
+        for watch in self.watches:
+            asked.update({one.subject for one in watch.doubts})
+            found = [one for one in watch.open if are_runs_over or one.is_wrong is False]
+            idle.update({one.subject for one in found})
+            for one in sorted(found, key=lambda one: callable(one.is_wrong)):
+                first.setdefault(one.subject, one)
+        alike: dict[Doubt, list[str]] = {}
+        for subject, one in first.items():
+            is_idle = idle[subject] == asked[subject] >= share * len(self.watches)
+            if is_idle and subject not in self._told:
+                self._told.add(subject)
+                alike.setdefault(Doubt("", one.why, rest=one.rest), []).append(subject)
+        return [_sentence_about(subjects, doubt) for doubt, subjects in alike.items()]
+
+    def warn(self, *, are_runs_over: bool = True) -> None:
+        for sentence in self.sentences(are_runs_over=are_runs_over):
+            warnings.warn(sentence, UntestedWarning, stacklevel=3)
+
+
+def _sentence_about(subjects: list[str], doubt: Doubt) -> str:
+    if len(subjects) == 1:
+        return str(doubt._replace(subject=subjects[0]))
+    if len(subjects) > SUBJECTS_SHOWN:
+        subjects[SUBJECTS_SHOWN - 1 :] = [f"{len(subjects) - SUBJECTS_SHOWN + 1} more"]
+    why = doubt.why.replace("it needs", "they need")
+    return f"{', '.join(subjects[:-1])} and {subjects[-1]} have no effect{doubt.rest}: {why}"
