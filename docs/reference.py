@@ -161,11 +161,7 @@ def commands() -> str:
 
 def strategies() -> str:
     rows = ((f"`{name}`", one.__doc__ or "") for name, one in STRATEGIES.items())
-    return f"""# Fuzzing strategies
-
-`paxos-des fuzz --strategy NAME` selects how schedules are chosen.
-
-{_table(("strategy", "which schedules it tries"), rows)}"""
+    return _table(("strategy", "which schedules it tries"), rows)
 
 
 def metrics() -> str:
@@ -189,7 +185,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "reference/trace-events.md": trace_events,
     "reference/metrics.md": metrics,
 }
-"""By the path that links use."""
+"""By the path that links use, unless `generate.INSIDE` makes one a part of another page."""
 
 
 def _table(header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:

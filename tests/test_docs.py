@@ -23,8 +23,6 @@ from paxos_des.sweep.plan import PlanFile
 from tests.scenario_keys import FIELDS
 
 pytest_plugins = ["pytester"]
-MUTANT_PAGE = "mutants.md"
-"""Its last snippet is a module, which the commands below it import."""
 
 
 @pytest.mark.parametrize("pages", ["tables", pytest.param("slow_pages", marks=pytest.mark.slow)])
@@ -86,7 +84,7 @@ def test_the_reference_has_the_help_of_every_command() -> None:
     assert all(f"Usage: paxos-des {name} " in page for name in PROGRAM.commands)
 
 
-@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "ordered-links.md"])
+@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md"])
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
     for text in blocks("toml", DOCS[page]):
         path = tmp_path / "scenario.toml"
@@ -163,10 +161,9 @@ def test_commands_run(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", [name for name, text in DOCS.items() if blocks("python", text)])
 def test_snippets_run(name: str, tmp_path: Path) -> None:
     printed = {
-        "own-protocols.md": "returned",
-        "replaying.md": "violated True",
-        "shrinking.md": "and a core of 18 events",
-        "sweeps.md": "client_retry_us",
+        "nodes.md": ["returned"],
+        "replaying.md": ["violated True", "and a core of 18 events"],
+        "sweeps.md": ["client_retry_us"],
     }
     snippets = blocks("python", DOCS[name])
     if name == "hypothesis.md":  # its snippets are parts of one test file
@@ -174,7 +171,7 @@ def test_snippets_run(name: str, tmp_path: Path) -> None:
 
     output = "".join(run_python(one, tmp_path) for one in snippets)
 
-    assert printed.get(name, "") in output
+    assert [part for part in printed.get(name, []) if part not in output] == []
 
 
 @pytest.mark.parametrize(
@@ -224,7 +221,7 @@ def test_the_first_protocol_passes_and_its_bug_is_found(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_gossip_converges_and_a_ring_does_not_if_a_fault_lasts(tmp_path: Path) -> None:
-    section = DOCS["own-protocols.md"].split("## What must come true")[1]
+    section = DOCS["nodes.md"].split("## What must come true")[1]
     (tmp_path / "gossip.py").write_text(blocks("python", section)[0], encoding="utf-8")
     typed, printed = blocks("text", section)[:2]
 
@@ -236,8 +233,8 @@ def test_gossip_converges_and_a_ring_does_not_if_a_fault_lasts(tmp_path: Path) -
 
 @pytest.mark.slow
 def test_a_new_mutant_is_explained_found_and_replayed(tmp_path: Path) -> None:
-    page = DOCS[MUTANT_PAGE]
-    (tmp_path / "starts_afresh.py").write_text(blocks("python", page)[-1], encoding="utf-8")
+    page = DOCS["built-in-paxos.md"].partition("## Add a mutant")[2]
+    (tmp_path / "starts_afresh.py").write_text(blocks("python", page)[0], encoding="utf-8")
     as_typed = f"```console\n{blocks('text', page)[0]}```\n"
 
     _, shown, found, replayed = type_all(as_typed, tmp_path)

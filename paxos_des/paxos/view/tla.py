@@ -1,4 +1,4 @@
-"""Writes a saved trace for TLC, the model checker of TLA+: see `docs/tla.md`.
+"""Writes a saved trace for TLC, the model checker of TLA+: see `docs/traces.md`.
 
 `Events.tla` has a record for each event that is a step of the specification. Other events, such as
 refusals, change nothing there. The other files are the same for all traces.
