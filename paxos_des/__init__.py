@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from paxos_des.support.first_release import find_old_modules
 from paxos_des.support.lazy_imports import front_door
+from paxos_des.support.moved_modules import with_moved_folders
 
 if TYPE_CHECKING:
     from paxos_des.checks.linearizability.own_model import UNKNOWN
@@ -85,5 +86,6 @@ _HOMES = {
     "sim.trace": "Trace",
 }
 # Imported on first use, as simulations need NumPy, and `paxos-des --version` does not.
-__getattr__, __dir__ = front_door(__name__, _HOMES)
+_find, __dir__ = front_door(__name__, _HOMES)
+__getattr__ = with_moved_folders(_find)
 find_old_modules()

@@ -1,10 +1,12 @@
 """Keeps the import paths of releases: a module that has moved is the same object at both paths."""
 
 import sys
+from collections.abc import Callable
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from types import ModuleType
+from typing import Any
 
 MOVED = {
     "_files": "support.files",
@@ -73,6 +75,13 @@ def todays_path(name: str) -> str:
         return _PREFIX + MOVED[short]
     folder, _, rest = name.removeprefix(_PREFIX).partition(".")
     return f"{_PREFIX}{MOVED[folder]}.{rest}" if folder in MOVED else name
+
+
+def with_moved_folders(find: Callable[[str], Any]) -> Callable[[str], Any]:
+    """Extend the `__getattr__` of the package. A program may use `paxos_des.simulation` without
+    importing it, because the package did.
+    """
+    return lambda name: import_module(_PREFIX + name) if name in MOVED else find(name)
 
 
 class MovedModules:
