@@ -1,4 +1,4 @@
-"""What nodes are called, and how an index becomes a name and back.
+"""Names of nodes, checks and modules, and how an index becomes a name and back.
 
 A node's name is its role or group, a dash and its index: `leader-1`, `acceptor-0`, `client-2`.
 Ballots carry the index of a leader, not its name: names would put leader-10 before leader-9.
@@ -52,3 +52,11 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
 def invariant_name(function: Callable[..., object]) -> str:
     """Return the name of the check that an invariant is: `one_leader` is `one-leader`."""
     return function.__name__.strip("_").replace("_", "-")
+
+
+def is_of_package(code: object) -> bool:
+    """Return whether a class, a function or the name of a module belongs to this package. All other
+    code counts as the user's.
+    """
+    module = code if type(code) is str else getattr(code, "__module__", None)
+    return f"{module}.".startswith("paxos_des.")

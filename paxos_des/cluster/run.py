@@ -36,7 +36,7 @@ from paxos_des.errors import (
     is_runaway,
     mismatch,
 )
-from paxos_des.names import did_you_mean
+from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node.runtime.logs import Logs, logs_of
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.protocol.history import LeaderHistory
@@ -278,8 +278,7 @@ class Run:
 
     @property
     def _is_extended_by_user(self) -> bool:
-        module = str(getattr(self.extend, "__module__", ""))
-        return self.extend is not None and not module.startswith("paxos_des.")
+        return self.extend is not None and not is_of_package(self.extend)
 
     @cached_property
     def trace(self) -> RunTrace:

@@ -8,25 +8,18 @@ from paxos_des.checks.check import NoErrors
 from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import deadline_checks, make_check_suite
-from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.contact import why_no_contact
 from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.errors import AT_END, InputError, mismatch
 from paxos_des.names import NodeId
-from paxos_des.node.values.classes import is_of_package
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
-
-
-@once_per_scenario
-def _has_users_code(scenario: Scenario) -> bool:
-    classes = scenario.definition.classes
-    return bool(prepare(scenario).replacements) or not all(map(is_of_package, classes))
 
 
 class Simulation:
@@ -55,7 +48,7 @@ class Simulation:
         self.suite.stop_on_violation(self.env.stop, stop_at)
         self._stop_at = stop_at
         self.no_contact: str | None = None  # see `Run`; `finish` sets it
-        self._guard = Guard(self.cluster, is_quiet=is_quiet) if _has_users_code(scenario) else None
+        self._guard = Guard(self.cluster, is_quiet=is_quiet) if scenario.has_user_code else None
 
     def run(self) -> None:
         """Simulate from the start up to a violation, the stop condition or the horizon."""

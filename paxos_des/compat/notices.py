@@ -3,6 +3,7 @@
 import sys
 import warnings
 
+from paxos_des.names import is_of_package
 from paxos_des.support.text import InputWarning
 
 
@@ -15,7 +16,7 @@ def notify(message: str) -> None:
     frame, level = sys._getframe(), 1
     while frame.f_back is not None:
         if "importlib._bootstrap" not in frame.f_code.co_filename:  # `warn` skips these frames
-            if not str(frame.f_globals.get("__name__")).startswith("paxos_des."):
+            if not is_of_package(frame.f_globals.get("__name__")):
                 break
             level += 1
         frame = frame.f_back

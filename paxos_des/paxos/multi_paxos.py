@@ -87,9 +87,6 @@ class Paxos(ProtocolDefinition):
     def __post_init__(self) -> None:
         # Each run needs these. Caching them later would change the fingerprint of this object.
         _ = self.classes, self.client_habits
-        makers = (self.leader, self.acceptor, self.client)
-        if self.conversion == "none" and any(map(_is_users_code, makers)):
-            object.__setattr__(self, "conversion", "needed")
 
     @property
     def home(self) -> str:
@@ -313,12 +310,6 @@ class Paxos(ProtocolDefinition):
 
     def observe_steps(self, cluster: Cluster, note: Callable[[NodeId, Any], object]) -> None:
         observe_ballots(cluster.trace, note)
-
-
-def _is_users_code(maker: object) -> bool:
-    if isinstance(maker, partial):
-        return any(map(_is_users_code, (maker.func, *maker.args, *maker.keywords.values())))
-    return callable(maker) and not str(maker.__module__).startswith("paxos_des.")
 
 
 def _role_of(kind: type[Node]) -> str | None:

@@ -11,7 +11,7 @@ from importlib import import_module
 from typing import Any
 
 from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
-from paxos_des.names import did_you_mean
+from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node import Node
 from paxos_des.scenario.own_protocol import (
     class_names,
@@ -51,9 +51,9 @@ def defining_module(name: str) -> str:
 def module_to_import(name: str) -> str | None:
     """Return the module to import for a protocol; None for one of this package or of a script."""
     module = defining_module(name)
-    first, *rest = module.split(".")
-    is_ours = first in ("paxos_des", "__main__")
-    return None if is_ours or not all(map(str.isidentifier, (first, *rest))) else module
+    parts = module.split(".")
+    can_import = parts[0] != "__main__" and all(map(str.isidentifier, parts))
+    return module if can_import and not is_of_package(module) else None
 
 
 @contextmanager

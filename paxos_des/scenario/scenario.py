@@ -43,6 +43,7 @@ from paxos_des.scenario.protocol.topology import Names, Topology
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, protocol_named
 from paxos_des.scenario.script_rules import scripted_clients
 from paxos_des.scenario.topology import require_known
+from paxos_des.scenario.user_code import homes_of
 from paxos_des.scenario.validate import validate
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
 from paxos_des.sim.delays import Constant, median_us
@@ -265,6 +266,11 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def definition(self) -> ProtocolDefinition:
         """The protocol that `protocol` names."""
         return definition_of(self.protocol)
+
+    @cached_property
+    def has_user_code(self) -> bool:
+        """Whether its protocol has code that is not part of this package."""
+        return bool(homes_of(self.protocol))
 
     @property
     def fields(self) -> Fields:

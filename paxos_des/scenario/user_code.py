@@ -4,14 +4,16 @@ import os
 import sys
 import sysconfig
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import cache
+from dataclasses import fields
+from functools import cache, partial
 from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
 
 from paxos_des.errors import raise_if_from_outside
+from paxos_des.names import is_of_package
 from paxos_des.scenario.protocols import defining_module, protocol_named
 
 _PACKAGE = Path(__file__).parents[1]
@@ -104,7 +106,21 @@ def hosting_record(packages: tuple[str, ...]) -> dict[str, str]:
 
 
 def homes_of(protocol: str) -> frozenset[str]:
-    """Return the names of the user's modules that define a protocol."""
-    classes = (one for kind in protocol_named(protocol).classes for one in kind.__mro__)
-    names = {defining_module(protocol), *(one.__module__ for one in classes)}
-    return frozenset(one for one in names if one.split(".")[0] not in ("paxos_des", "builtins"))
+    """Return the names of the user's modules that define a protocol: the one that registers it, and
+    those of its classes and functions.
+    """
+    found = protocol_named(protocol)
+    classes = (one for kind in (type(found), *found.classes) for one in kind.__mro__)
+    values = (getattr(found, one.name) for one in fields(found))
+    names = {defining_module(protocol), *_modules_of((*classes, *values))}
+    return frozenset(one for one in names if one != "builtins" and not is_of_package(one))
+
+
+def _modules_of(parts: Iterable[object]) -> Iterator[str]:
+    for one in parts:
+        if isinstance(one, partial):
+            yield from _modules_of((one.func, *one.args, *one.keywords.values()))
+        elif isinstance(one, tuple):
+            yield from _modules_of(one)
+        elif callable(one):
+            yield getattr(one, "__module__", None) or "builtins"

@@ -15,6 +15,8 @@ from traceback import walk_stack
 from types import FrameType
 from typing import Any
 
+from paxos_des.names import is_of_package
+
 IN_SIGNAL_HANDLER = ContextVar("in_signal_handler", default=False)
 _NUMBERS: tuple[int, ...] = tuple(_signal.valid_signals())
 _SWITCHES = frozenset(("__enter__", "__exit__", "enter", "leave"))
@@ -63,7 +65,7 @@ class Signals:
     def _handle(self, handler: Callable[..., object], number: int, frame: FrameType | None) -> None:
         stack = [one for one, _ in walk_stack(frame)] if frame else []
         must_wait = any(
-            one.f_code.co_name in _SWITCHES and package_of(one) == "paxos_des" for one in stack
+            one.f_code.co_name in _SWITCHES and is_of_package(package_of(one)) for one in stack
         )
         token = IN_SIGNAL_HANDLER.set(True)
         try:

@@ -1,11 +1,13 @@
 """Roles of Paxos that send what the package does not expect."""
 
 from dataclasses import dataclass, replace
+from functools import partial
 
 import pytest
 
 from paxos_des import Scenario, simulate
 from paxos_des.paxos.acceptor import Acceptor
+from paxos_des.paxos.adapter.assembly import make_acceptor
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.scenario.protocols import registered
@@ -47,6 +49,21 @@ def test_built_in_variants_need_no_conversion():
     ours = [one for one in MUTANTS.values() if one.replacement.__module__.startswith("paxos_des.")]
 
     assert {one.protocol.conversion for one in ours} == {MULTI_PAXOS.conversion} == {"none"}
+    assert not any(one.scenario.has_user_code for one in ours)
+
+
+@pytest.mark.parametrize(
+    "part",
+    [
+        {"leader": lambda name, config, _: MULTI_PAXOS.leader(name, config, None)},
+        {"acceptor": partial(make_acceptor, kind=type("Mine", (Acceptor,), {}))},
+        {"checks": (lambda _: None,)},
+    ],
+    ids=lambda part: next(iter(part)),
+)
+def test_any_part_of_a_variant_may_be_the_code_of_a_user(part):
+    with registered(MULTI_PAXOS.replace("mine", **part)):
+        assert Scenario(protocol="mine").has_user_code
 
 
 class Forwarding(Acceptor):

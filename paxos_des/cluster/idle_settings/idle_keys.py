@@ -90,7 +90,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
             yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
     yield from _doubts_about_eventually(it) if it.definition.eventually else ()
-    if not it.definition.kinds and it.definition.conversion in ("added", "needed"):
+    if not it.definition.kinds and it.has_user_code:
         why = "a function makes the node (give the protocol its class instead)"
         yield Doubt("eventually of a role", why, _knows_eventually)
     for key in asked.keys & {"fsync"}:  # clients store their requests

@@ -11,8 +11,8 @@ from inspect import isfunction, signature, unwrap
 from types import CodeType
 from typing import NamedTuple, cast
 
+from paxos_des.names import is_of_package
 from paxos_des.node import Node
-from paxos_des.node.values.classes import is_of_package
 
 
 class OwnMethods(NamedTuple):

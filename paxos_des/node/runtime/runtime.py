@@ -13,7 +13,7 @@ from contextvars import copy_context
 from numbers import Real
 from typing import Any
 
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, is_of_package
 from paxos_des.node import Node, Request, Write
 from paxos_des.node.params import GIVEN_PARAMS
 from paxos_des.node.runtime import messages
@@ -35,7 +35,7 @@ from paxos_des.node.runtime.roster import Roster, peers_of
 from paxos_des.node.runtime.stored_values import WatchedValues
 from paxos_des.node.runtime.timers import Timer, TimerNames
 from paxos_des.node.values import copy_of, fields_of, recorded
-from paxos_des.node.values.classes import SIMPLE, is_of_package
+from paxos_des.node.values.classes import SIMPLE
 from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT, IS_CONSTANT_MESSAGE
 
 INDEX_END = 1_000_000
@@ -128,7 +128,7 @@ class Runtime:
         if is_users and own_methods(type(node)).wakes_loops:  # type: ignore[arg-type] # it is hashable
             return
         for _, steps in node.timer_loops:
-            if not (is_users and str(getattr(steps, "__module__", "")).startswith("paxos_des.")):
+            if not (is_users and is_of_package(steps)):
                 self.loop_timers += (self.timer_names.timer_of(next(steps(node))),)
 
     def on_message(self, sender: NodeId, message: Any) -> None:

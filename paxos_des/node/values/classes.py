@@ -12,6 +12,8 @@ from uuid import UUID
 
 import msgspec
 
+from paxos_des.names import is_of_package as is_of_package  # noqa: PLC0414 - it was released here
+
 SIMPLE = frozenset((type(None), bool, int, float, str, bytes))
 SCALARS = SIMPLE | {Decimal, UUID, date, datetime, time, timedelta}
 """Classes whose objects have no parts, and cannot change."""
@@ -32,11 +34,6 @@ def fields_of(kind: Any) -> tuple[tuple[str, ...] | None, bool]:
     if issubclass(kind, msgspec.Struct):
         return tuple(kind.__struct_fields__), kind.__struct_config__.frozen
     return None, False
-
-
-def is_of_package(kind: type) -> bool:
-    """Whether this package defines a class, and so decides what its objects hold."""
-    return kind.__module__.startswith("paxos_des.")
 
 
 class FunctionsByClass(dict[Any, Callable[[Any], Any]]):

@@ -13,7 +13,8 @@ from typing import Any
 import msgspec
 
 from paxos_des.errors import short_repr
-from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of, is_of_package
+from paxos_des.names import is_of_package
+from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of
 
 _ALLOWED = (
     "None, a bool, an int, a float, a str, bytes, a tuple, list, dict or set of these, a "

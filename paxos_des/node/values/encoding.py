@@ -9,13 +9,13 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import (
     INTEGERS,
     SCALARS,
     SIMPLE,
     FunctionsByClass,
     fields_of,
-    is_of_package,
 )
 from paxos_des.node.values.copies import IS_CONSTANT
 

@@ -17,7 +17,8 @@ from typing import Any
 
 import msgspec
 
-from paxos_des.node.values.classes import INTEGERS, SCALARS, fields_of, is_of_package
+from paxos_des.names import is_of_package
+from paxos_des.node.values.classes import INTEGERS, SCALARS, fields_of
 
 TYPE = "$type"
 """In recorded values, the key for the name of a class that JSON does not have."""

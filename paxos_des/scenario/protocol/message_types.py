@@ -6,7 +6,7 @@ from dataclasses import is_dataclass
 
 import msgspec
 
-from paxos_des.node.values.classes import is_of_package
+from paxos_des.names import is_of_package
 
 
 def message_types_beside(classes: Iterable[type]) -> tuple[type, ...]:

@@ -19,7 +19,6 @@ from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.values import state_key
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.scenario.user_code import homes_of
 
 REQUESTS_MAX, REQUESTS = 4, 2
 """A scenario with more requests than the first number gets the second."""
@@ -148,6 +147,6 @@ class Scope:
             yield "pauses and failures that end, which call on_resume"
         if any(kind.on_nothing is not None for kind in kinds):
             yield "the adversarial pump, which calls on_nothing"
-        if homes_of(scenario.protocol):
+        if scenario.has_user_code:
             yield "other orders of the members of a set, and the identity of equal constants"
             yield "state outside your code, as in files and installed packages"

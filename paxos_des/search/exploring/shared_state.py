@@ -28,7 +28,6 @@ from paxos_des.node.runtime.node_copies import Walk, content_of
 from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.user_code import homes_of
 from paxos_des.search.exploring.probe import place_in_class
 from paxos_des.workers.shipment import fingerprint_of
 
@@ -80,7 +79,7 @@ class SharedState:
         self._misses: dict[int, int] = {}
         self._variables: set[tuple[int, str]] = set()  # of modules, by the `id` of their names
         self._todo: deque[tuple[str, Any]] = deque()
-        if not homes_of(scenario.protocol):
+        if not scenario.has_user_code:
             return
         code = fingerprint_of([scenario.protocol])
         self._modules = code.modules

@@ -16,7 +16,7 @@ import msgspec
 
 from paxos_des.errors import InputError, short_repr
 from paxos_des.names import NodeId
-from paxos_des.scenario.user_code import user_modules
+from paxos_des.scenario.user_code import homes_of
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.sim.describe import format_duration
 
@@ -46,7 +46,7 @@ def why_not_reproducible(request: RunRequest, process: FreshProcess) -> str | No
 
     Protocols that are part of this package are not repeated: their tests do it.
     """
-    if not user_modules(request.scenario["protocol"]):
+    if not homes_of(request.scenario["protocol"]):
         return None
     repeated = process.repeat(request)
     return None if repeated is None or repeated.digest == request.run().digest else explain(request)

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 from paxos_des.errors import short_repr
+from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request
-from paxos_des.node.values.classes import is_of_package
 from paxos_des.scenario.own_protocol import ONLY_GROUP, class_names, file_named, search_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.trust import admit_code

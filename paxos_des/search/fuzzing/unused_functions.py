@@ -27,7 +27,7 @@ class UnusedFunctions:
         files = user_modules(scenario.protocol)
         self._codes: dict[FunctionType, CodeType] = {}
         todo: list[object] = []
-        for kind in scenario.definition.classes if files else ():
+        for kind in scenario.definition.classes if scenario.has_user_code else ():
             todo += [inspect.getattr_static(kind, name) for name in dir(kind) if name[:2] != "__"]
             todo += (*kind.invariants, *eventually_of(kind))
         while todo:

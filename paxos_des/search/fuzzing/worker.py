@@ -18,7 +18,7 @@ from paxos_des.cluster.overrides import read_schedule
 from paxos_des.cluster.scheduled_run import ScheduledRun
 from paxos_des.errors import NotSimulatedError, is_runaway
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.user_code import Hashes, hashes_of, user_modules
+from paxos_des.scenario.user_code import Hashes, hashes_of
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
@@ -141,7 +141,6 @@ class Worker:
         self._config, self.ends_at = config, ends_at
         self._strategy = make_strategy(config.strategy, config.scenario, config.checks)
         self._failures: dict[str, int] = {}
-        self._is_users = bool(user_modules(config.scenario.protocol))
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
         is_scheduled = config.strategy == "pct" and is_schedulable(config.scenario)
@@ -154,7 +153,7 @@ class Worker:
 
     def start_process(self) -> None:
         """Start the process that repeats the runs of a user's protocol, so that it is ready."""
-        if self._is_users:
+        if self._config.scenario.has_user_code:
             self._fresh_process.start()
 
     def close(self) -> None:
@@ -284,7 +283,7 @@ class Worker:
 
     def _new_files(self) -> Hashes:
         """Return the hashes of the user's files that were imported since the last call."""
-        if not self._is_users or len(sys.modules) == self._modules:
+        if not self._config.scenario.has_user_code or len(sys.modules) == self._modules:
             return {}
         self._modules = len(sys.modules)
         hashes = hashes_of(self._config.scenario.protocol)
@@ -326,7 +325,7 @@ class Worker:
             failure = Failure.of(scenario, schedule, finding.check, found)
         if finding.is_runaway:
             return failure or "a handler takes about as long as handler_cpu_limit allows"
-        if not self._is_users:
+        if not self._config.scenario.has_user_code:
             return failure or f"an error in the strategy {self._config.strategy}"
         if failure is not None:
             request = RunRequest.of(scenario, schedule=failure.schedule, checks=(finding.check,))
