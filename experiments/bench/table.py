@@ -61,7 +61,7 @@ def markdown(result: Result) -> str:
         f"| whole commands, median of {repeats} | CPU seconds | min | max |",
         "|---|--:|--:|--:|",
         *(
-            "| {} | {:.2f} | {:.2f} | {:.2f} |".format(name, *Spread.of(times))
+            f"| {name} | {' | '.join(map(two_digits, Spread.of(times)))} |"
             for name, times in result.commands.items()
         ),
         "",
@@ -117,27 +117,25 @@ def machine() -> str:
 def _line(row: Row, samples: list[Sample]) -> str:
     spread = row.spread(samples)
     per_s = Spread.of(sample.per_s for sample in samples).median
+    unit = "" if row.reading == "speed" else " `Timeout`s"
     return (
-        f"| {row.name} | {per_s:,.0f} {row.unit} | {_figure(row, spread.median)} "
-        f"| {_number(row, spread.least)} | {_number(row, spread.most)} |"
+        f"| {row.name} | {two_digits(per_s)} {row.unit} | {two_digits(spread.median)}{unit} "
+        f"| {two_digits(spread.least)} | {two_digits(spread.most)} |"
     )
 
 
 def _growth_line(one: Growth) -> str:
+    ratios = " | ".join(map(two_digits, (*one.cost, one.to_smallest)))
     return (
-        f"| {one.values:,} values | {one.us_per_value:,.0f} µs | {one.cost.median:,.0f} "
-        f"| {one.cost.least:,.0f} | {one.cost.most:,.0f} | {one.to_smallest:.2f} "
-        f"| {one.peak_mib:,.0f} MiB | {one.imported_mib:,.0f} MiB |"
+        f"| {one.values:,} values | {two_digits(one.us_per_value)} µs | {ratios} "
+        f"| {two_digits(one.peak_mib)} MiB | {two_digits(one.imported_mib)} MiB |"
     )
 
 
-def _number(row: Row, figure: float) -> str:
-    return f"{figure:.3f}" if row.reading == "speed" else f"{figure:,.0f}"
-
-
-def _figure(row: Row, figure: float) -> str:
-    number = _number(row, figure)
-    return number if row.reading == "speed" else f"{number} `Timeout`s"
+def two_digits(figure: float) -> str:
+    """Return a figure with two significant digits. A third one would be noise."""
+    rounded = f"{figure:.1e}"
+    return f"{float(rounded):,.{max(1 - int(rounded.partition('e')[2]), 0)}f}"
 
 
 def _cpu_model() -> str:

@@ -12,7 +12,7 @@ from experiments.bench.measure import Sample
 from experiments.bench.rows import Row
 from experiments.bench.stable import StableSample
 from experiments.bench.stock import simulate_stock
-from experiments.bench.table import Result, missed
+from experiments.bench.table import Result, missed, two_digits
 from paxos_des import Scenario, simulate
 
 
@@ -46,6 +46,12 @@ def test_the_program_on_stock_simpy_sends_and_chooses_the_same() -> None:
     assert sorted(stock.histories["leader-0"]) == list(range(1_000))
     assert stock.histories["leader-0"] == stock.histories["leader-1"]
     assert dict(stock.messages) == {kind: n for kind, n in own.stats.messages.items() if n}
+
+
+def test_figures_have_two_digits() -> None:
+    figures = map(two_digits, (151_344, 99.6, 9.96, 1.031, 0.0463))
+
+    assert list(figures) == ["150,000", "100", "10", "1.0", "0.046"]
 
 
 def test_every_message_of_plain_simpy_arrives() -> None:
