@@ -1,49 +1,77 @@
-"""The reference of the Python API. Griffe reads the signatures and docstrings from the source."""
+"""The reference of the Python API. Griffe reads the signatures and docstrings from the source.
 
+A member without a docstring is described by the comment at the end of its first line.
+"""
+
+import re
 from collections.abc import Iterator
 from functools import cache
+from inspect import signature
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import Any
 
 import griffe
 
 SECTIONS = {
     "Run a scenario": """simulate Scenario Run Stats ClientRecord NemesisRecord FORGOTTEN
-        checks.Violation Choice ChoiceKey describe with_deliveries Cluster Simulation InputError
-        NotSimulatedError""",
-    "Write a protocol": """Node Program Request UNKNOWN Storage NodeId same_value paxos.Acceptor
-        paxos.Leader paxos.Prepare registered""",
-    "Find, shrink and replay failures": """search.fuzz search.FuzzReport search.Failure
-        search.replay search.replay_failure search.Replayed search.shrink search.Shrunk
-        search.explore search.Exploration""",
+        Choice ChoiceKey describe with_deliveries InputError NotSimulatedError __version__""",
+    "Run step by step": "Cluster Simulation ChoiceSource Trace",
+    "Write a protocol": """Node Program Request UNKNOWN Storage NodeId same_value register
+        registered""",
+    "Check": "checks.CHECKS checks.Violation checks.Check checks.read_history",
+    "Find, shrink and replay failures": """search.fuzz search.FuzzReport search.FuzzProgress
+        search.Failure search.replay search.replay_failure search.Replayed search.shrink
+        search.Shrunk search.explore search.Exploration""",
     "Test with Hypothesis": """testing.runs testing.scenarios testing.assert_histories_agree
         testing.assert_safe testing.SafetyViolation testing.UntestedWarning testing.ClusterMachine
         testing.LiveCluster testing.assert_fixed testing.profiles""",
     "Measure": """sweep.sweep sweep.read_plan sweep.summarize sweep.compare paxos.PARTS
-        sweep.provenance_of sweep.new_figure sweep.plot_metric sweep.plot_service sweep.save""",
+        sweep.provenance_of sweep.new_figure sweep.plot_metric sweep.plot_service sweep.save
+        sweep.COLOURS sweep.MARKERS sweep.STYLE""",
+    "Change the built-in Paxos": """paxos.MULTI_PAXOS paxos.Acceptor paxos.Leader paxos.Ballot
+        paxos.Prepare paxos.Promise paxos.Accept paxos.Accepted paxos.Nack paxos.Heartbeat""",
     "Built-in bugs": """paxos.MUTANTS paxos.Mutant paxos.mutant_named paxos.register_mutant
-        paxos.saved_schedule paxos.BUGS paxos.program_2009 paxos.with_bugs""",
+        paxos.saved_schedule paxos.schedule_path paxos.BUGS paxos.program_2009 paxos.with_bugs""",
 }
 """The names of each section, by their import paths below `paxos_des`."""
 
 MEMBERS = {
-    "Scenario": "named load replace with_settings to_dict node_names client_names total_requests",
+    "Scenario": """named names load from_dict replace with_settings to_dict node_names client_names
+        leader_names total_requests""",
     "Cluster": "env machines processes trace",
-    "Simulation": "start advance enabled step finish",
+    "Simulation": "run start advance enabled step finish",
+    "ChoiceSource": "",
+    "Trace": "digest",
+    "Check": "name observers violate finish violation",
     "Storage": "log map update",
-    "ClusterMachine": "scenario variations cluster",
+    "ClusterMachine": "scenario seed variations cluster",
     "Acceptor": "votes",
     "Leader": "",
 }
 """The members to list, for classes whose other members are internal."""
-CONSTRUCTED = ("Simulation", "LiveCluster")
+INTERNAL = {
+    "Run": "unverified_schedule",
+    "ChoiceKey": "unordered",
+    "Node": "timer_loops",
+    "Program": """on_start on_message on_connection_reset on_timer reply redirect learned believes
+        emit""",
+    "FuzzReport": "named_checks untried_sends run_options strategy_options about_seed",
+    "Shrunk": "statistics",
+    **dict.fromkeys(("Promise", "Accept", "Accepted", "Heartbeat"), "IDENTITY"),
+}
+"""The members to leave out, for classes whose other members are all listed."""
+CONSTRUCTED = ("Simulation", "ChoiceSource", "Trace", "LiveCluster")
 """Classes whose constructor is shown."""
 LINE_MAX = 96
+DEFAULT_MAX = 25
+"""A longer default value is shown by its name."""
 
 _INTRODUCTION = """# Python API
 
-`Scenario` takes the [scenario keys](scenario-keys.md) as keywords, and has them as attributes.
-Names that end in `_us` are whole microseconds. To add SimPy processes to a run, use
+Import each name as its entry shows; other modules are internal. `Scenario` takes the
+[scenario keys](scenario-keys.md). Names that end in `_us` are whole microseconds. `ScenarioError`,
+`ScheduleError` and `FailureError` are kinds of `InputError`. To add SimPy processes to a run, use
 `simulate(extend=…)`: see [Your own SimPy processes](../simpy.md)."""
 
 
@@ -71,8 +99,10 @@ def _entry(path: str) -> Iterator[str]:
     code = f"from {module} import {name}"
     if found.is_function or name in CONSTRUCTED:
         function = found if found.is_function else found["__init__"]
-        code += f"\n\n{_signature(name, function, may_wrap=True)}"
-    yield f"### {name}\n\n```text\n{code}\n```"
+        defaults = _defaults(resolve_name(f"{module}:{name}"))
+        code += f"\n\n{_signature(name, function, defaults)}"
+    heading = f"`{name}`" if name.startswith("_") else name
+    yield f"### {heading}\n\n```text\n{code}\n```"
     yield from _paragraphs(found)
     if found.is_class and (members := "\n".join(_members(found))):
         yield members
@@ -80,19 +110,35 @@ def _entry(path: str) -> Iterator[str]:
 
 def _members(found: Any) -> Iterator[str]:
     described = {
-        item.name: item.description
+        name: item.description
         for section in _sections(found)
         if section.kind.value == "attributes"
         for item in section.value
+        for name in item.name.split(", ")
     }
-    public = [name for name in found.members if not name.startswith("_")]
+    internal = INTERNAL.get(found.name, "").split()
+    public = [name for name in found.members if not name.startswith("_") and name not in internal]
     for name in sorted(described.keys() - found.all_members.keys()):  # assigned in a tuple
         yield f"- `{name}`<br>{' '.join(described[name].split())}"
     for name in MEMBERS[found.name].split() if found.name in MEMBERS else public:
         member = found.all_members[name]
         code = _signature(name, member) if member.is_function else _annotated(name, member)
         text = " ".join(" ".join([described.get(name, ""), *_paragraphs(member)]).split())
-        yield f"- `{code}`<br>{text}" if text else f"- `{code}`"
+        yield f"- `{code}`<br>{text or _comment(member)}"
+
+
+def _comment(member: Any) -> str:
+    """Return the comment at the end of a member's first line, as a sentence."""
+    line = next(one for one in member.lines if not one.lstrip().startswith("@"))
+    text = re.sub(r"^(noqa|type):.*", "", line.partition("  # ")[2])
+    return text and f"{text[0].upper()}{text[1:]}."
+
+
+def _defaults(function: Any) -> dict[str, str]:
+    """Return the defaults whose text in the source would tell a reader nothing."""
+    found = {name: one.default for name, one in signature(function).parameters.items()}
+    shown = {name: repr(one) for name, one in found.items() if len(repr(one)) < DEFAULT_MAX}
+    return shown | {name: "..." for name, one in found.items() if one in (bool, str)}
 
 
 def _sections(found: Any) -> list[Any]:
@@ -111,7 +157,7 @@ def _paragraphs(found: Any) -> Iterator[str]:
                 yield "\n".join(f"- `{'`, `'.join(one)}`: {text}" for text, one in names.items())
             case "raises" | "returns" | "warns" as kind:
                 for one in section.value:
-                    yield f"{kind.capitalize()} `{one.annotation}`: {one.description}"
+                    yield f"{kind.capitalize()} `{one.annotation}`: {one.description.strip()}"
             case kind:
                 assert kind == "attributes", f"{found.path}: cannot format the section {kind}"
 
@@ -120,18 +166,20 @@ def _annotated(name: str, found: Any) -> str:
     return f"{name}: {found.annotation}" if found.annotation else name
 
 
-def _signature(name: str, function: Any, *, may_wrap: bool = False) -> str:
+def _signature(name: str, function: Any, defaults: dict[str, str] | None = None) -> str:
+    """Return a signature in one line; with `defaults`, for a code block, which may have more."""
     parts: list[str] = []
     for one in function.parameters:
-        if one.name in ("self", "cls"):
+        if one.name in ("self", "cls", "old"):  # `**old` takes the keywords of version 0.1.0
             continue
         stars = {"var_positional": "*", "var_keyword": "**"}.get(one.kind.name, "")
         if one.kind.name == "keyword_only" and not any(part[0] == "*" for part in parts):
             parts.append("*")
-        default = "" if stars or one.default is None else f" = {one.default}"
+        value = (defaults or {}).get(one.name, one.default)
+        default = "" if stars or one.default is None else f" = {value}"
         parts.append(f"{_annotated(stars + one.name, one)}{default}")
     result = "" if str(function.returns) == "None" else f" -> {function.returns}"
     line = f"{name}({', '.join(parts)}){result}"
-    if may_wrap and len(line) > LINE_MAX:
+    if defaults is not None and len(line) > LINE_MAX:
         return "\n".join([f"{name}(", *(f"    {part}," for part in parts), f"){result}"])
     return line

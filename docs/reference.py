@@ -83,8 +83,7 @@ def faults() -> str:
 A fault is a table with a time `at`, one fault from this list with its target, and options:
 `{{ at = "20ms", crash = "acceptor-1", duration = "30ms" }}`. A link is a list of two nodes.
 Options in brackets can be left out. With `on` or `after`, any fault begins at a step.
-See [Scenarios and faults](../scenarios-and-faults.md) for
-examples.
+See [Scenarios and faults](../scenarios-and-faults.md) for examples.
 
 {_table(("fault", "target", "options", "effect"), rows)}
 

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from paxos_des.sim.trace import Trace
 
 __version__ = "0.3.0.dev0"
+"""The version of the package, as `paxos-des --version` prints it."""
 __all__ = [
     "FORGOTTEN",
     "UNKNOWN",

@@ -43,7 +43,7 @@ def test_the_python_reference_has_every_name_that_released_docs_import() -> None
     listed = [resolve_name(".".join(one)) for one in re.findall(r"from (\S+) import (\w+)\n", page)]
 
     missing = {name for module, name in names if resolve_name(f"{module}.{name}") not in listed}
-    assert missing == {"main", "pytest_addoption", "__version__", "mutants"}
+    assert missing == {"main", "pytest_addoption", "mutants"}
     for owner, member in re.findall(r"^paxos_des\S*:(\w+)\.([a-z]\w*)$", released, re.MULTILINE):
         section = page.split(f"### {owner}\n")[1].split("\n##")[0]
         assert owner == "Scenario" or f"- `{member}" in section, (owner, member)

@@ -32,7 +32,7 @@ Observers = Mapping[type, Callable[[Any], None]]
 class Violation(msgspec.Struct, frozen=True):
     """How a check was violated."""
 
-    check: str
+    check: str  # the name of the violated check
     message: str
     """A sentence that says what happened, with nodes, slot, ballot and values."""
     time_us: int
@@ -40,7 +40,7 @@ class Violation(msgspec.Struct, frozen=True):
     evidence: tuple[int, ...]
     """Numbers of the trace entries that prove the violation."""
     entries: tuple[dict[str, Any], ...] = ()
-    """Those entries."""
+    """The trace entries that `evidence` names."""
 
 
 class Check:
@@ -48,7 +48,7 @@ class Check:
     calls `violate` when the rule is broken.
     """
 
-    name: ClassVar[str]
+    name: ClassVar[str]  # the check's name in verdicts and violations
     violation: Violation | None = None
     """The first violation; None while there is none."""
 
@@ -56,7 +56,9 @@ class Check:
         """Do nothing. A simulation replaces this method by one that stops the run."""
 
     def observers(self) -> Observers:
-        """Return the functions to call with trace entries."""
+        """Return the functions to call with trace entries, by the type of the event. Under the type
+        of a message, a function gets each entry in which such a message is sent.
+        """
         raise NotImplementedError  # a check that reads no events would always pass
 
     @property
@@ -69,8 +71,8 @@ class Check:
     def violate(self, time_us: int, message: str, *evidence: int) -> None:
         """Record a violation. Later ones are ignored: they may be consequences of the first.
 
-        Negative entry numbers are left out of the evidence. They stand for "no entry", and occur
-        where a damaged trace lacks something.
+        `evidence` has the `index` of each entry that proves it. Negative ones are left out: they
+        stand for entries that a damaged trace lacks.
         """
         if self.violation is None:
             numbers = tuple(sorted({number for number in evidence if number >= 0}))
@@ -79,8 +81,10 @@ class Check:
 
 
 class NoErrors(Check):
-    """No node raises an exception. An invariant of a protocol is a check of this kind, too: `name`
-    selects the `ErrorEvent`s that violate it.
+    """No node raises an exception.
+
+    An invariant of a protocol is a check of this kind, too: `name` selects the `ErrorEvent`s that
+    violate it.
 
     With `known`, so do those of invariants that are not among these names. Nothing else would
     report them: their node was made by a function, or a trace is checked without its code.

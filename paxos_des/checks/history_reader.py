@@ -144,10 +144,12 @@ def read_history(
 ) -> ClientHistory:
     """Read a client history. A file that cannot be read or judged is an InputError.
 
+    The result's `check()` tells in `verdict` and `message` whether the history is linearizable.
+
     Parameters
     ----------
     path
-        The file.
+        Jepsen's log, or a file with EDN or JSON.
     model
         The name of a built-in model, or a function. By default, the operations tell the model.
     initial

@@ -242,7 +242,7 @@ SHRINK = LazyCommand(
     "shrink",
     "Make a failure smaller, and write a regression test for it.",
     [
-        options.file("Failure file, or name of a mutant."),
+        options.file("Failure file, name of a mutant, or token that starts with px1-."),
         Option(["--out"], type=Path, metavar="FILE", help=_SHRINK_OUT),
         PLUGIN,
         options.TRUST,
@@ -254,7 +254,7 @@ SHOW = LazyCommand(
     "show",
     "Show a failure or a trace as a diagram, or as a page that explains it.",
     [
-        options.file("Failure file, name of a mutant, or saved trace."),
+        options.file("Failure file, name of a mutant, token, or saved trace."),
         Option(["--mermaid", "form"], flag_value="mermaid", help="Print a Mermaid diagram."),
         Option(["--shiviz", "form"], flag_value="shiviz", help="Print a log for ShiViz."),
         Option(["--perfetto", "form"], flag_value="perfetto", help="Print a trace for Perfetto."),

@@ -134,6 +134,13 @@ class Cluster:
 
     Stock processes, resources and stores of SimPy may be put into `env`. If it is a
     `ScheduledEnvironment`, a scheduler chooses the next event.
+
+    Attributes
+    ----------
+    env
+        The SimPy environment. Its time is in microseconds.
+    machines
+        The simulated machine of each node, by name. Its `node` is the protocol's object.
     """
 
     def __init__(
@@ -146,7 +153,7 @@ class Cluster:
         protocol = self.protocol = protocol_named(scenario.protocol)
         prepared = self._prepared = prepare(scenario)
         self.scenario = scenario
-        self.trace = trace
+        self.trace = trace  # the `Trace` that records the events
         self.env = DeterministicEnvironment() if env is None else env
         if scenario.default_seed is not None:
             choices.defaults = SeededRandom(scenario.default_seed)

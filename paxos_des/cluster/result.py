@@ -36,13 +36,13 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     effect. `info`: the outcome is unknown.
     """
 
-    at_us: int
-    type: RecordType
-    client: NodeId
-    sequence: int
-    operation: Any
-    slot: Slot | None = None  # with `ok`: where it was chosen; None for a read under a lease
-    result: Any = None
+    at_us: int  # simulated time of the event
+    type: RecordType  # `invoke`, `ok`, `fail` or `info`
+    client: NodeId  # the client's name
+    sequence: int  # the number of the request at this client
+    operation: Any  # what the client asks for
+    slot: Slot | None = None  # with `ok`: the request's slot; None for a read under a lease
+    result: Any = None  # with `ok`: the answer
 
 
 class RunTrace:
@@ -77,24 +77,24 @@ class RunTrace:
 class Stats(msgspec.Struct, frozen=True, kw_only=True):
     """Counts and latencies of a run. Times are in µs of simulated time."""
 
-    messages: dict[str, int]  # sent ones, by type, without duplicates made by the network
-    events: int
-    simulated_us: int
-    chosen: int  # commands; one that was chosen twice, because of a retry, counts once
-    chosen_slots: int  # with no-ops
-    answered: int  # requests
-    unanswered: int
-    leased_reads: int  # reads that were answered under a lease, without a slot
+    messages: dict[str, int]  # number of messages sent, by type, without the network's duplicates
+    events: int  # number of events that the simulator has executed
+    simulated_us: int  # time at which the run ended
+    chosen: int  # number of chosen commands; one that a retry got chosen twice counts once
+    chosen_slots: int  # number of slots with a chosen value, no-ops included
+    answered: int  # number of requests that were answered
+    unanswered: int  # number of requests that were sent, and not answered
+    leased_reads: int  # number of reads that were answered under a lease, without a slot
     choose_us: Sequence[int]
     """Time from the first request for a command until it was chosen, in the order of choosing."""
-    reply_us: Sequence[int]  # the same until it was answered, in the order of answers
-    elections: int  # how often a leader started to take itself for the primary
+    reply_us: Sequence[int]  # time from each request to its answer, in the order of answers
+    elections: int  # how often a node started to take itself for the primary
 
 
 class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """What the nemesis did in a run."""
+    """What the nemesis, which injects random faults, did in a run."""
 
-    bounded: bool  # it injected only faults under which the protocol must keep making progress
+    bounded: bool  # whether it injected only faults under which the protocol must make progress
     kinds: tuple[str, ...]  # the enabled kinds of fault
     happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
     refused: dict[NodeId, str]

@@ -76,8 +76,8 @@ def simulate(
     observe: Callable[[Cluster, ChosenValues], object] | None = None,
     stop_at: Collection[str] | None = None,
 ) -> "Run":
-    """Simulate a scenario once. The same arguments give the same run, on any machine. Invalid ones
-    are an InputError.
+    """Simulate a scenario once. The same arguments give the same run. Invalid ones are an
+    InputError.
 
     Parameters
     ----------
@@ -169,6 +169,8 @@ class Run:
 
     Attributes
     ----------
+    scenario, seed, checks, stop_at, extend
+        The argument of `simulate` with this name.
     digest
         SHA-256 of the trace's lines after the header, 64 hex digits; None with `record="nothing"`.
     verdict
@@ -194,11 +196,11 @@ class Run:
         What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`. The
         log None has the texts and tuples that name no log. `leader_histories` has none of these.
     stats
-        Counts and latencies.
+        Counts and latencies: see `Stats`.
     nemesis
         What the nemesis did; None without one.
     overrides
-        The schedule that was given. `schedule` has all overrides that reproduce the run.
+        The schedule that `simulate` got. `schedule` has all overrides that reproduce the run.
     unused_overrides
         Overrides of the schedule for choices that never came up.
     override_numbers

@@ -33,9 +33,9 @@ class Request(NamedTuple):
     again with the same number.
     """
 
-    client: str
-    number: int
-    operation: Any
+    client: str  # the client's name
+    number: int  # the number of the request at this client
+    operation: Any  # what the client asks for: see `Node.operations`
 
 
 class Receive(NamedTuple):
@@ -97,8 +97,6 @@ class Node:
 
     Attributes
     ----------
-    name, nodes, peers
-        The node's name, all nodes of the protocol in a fixed order, and all but this one.
     invariants
         Functions of the nodes that are up, called after every event and at the end of the run. They
         raise an exception if something is wrong. One with a second parameter gets a dict that lasts
@@ -121,16 +119,16 @@ class Node:
     params
         Settings with their defaults, as a dict. The key `params` of a scenario changes them.
     host
-        Carries out the node's calls.
+        The simulator's side of the node, which carries out calls such as `send` and `set_timer`.
     storage
         What the node keeps when it crashes; all else is lost.
     wall_clock
         The time in seconds, on the clock that has the node's offset and jumps. It may go back.
     """
 
-    name: str
-    nodes: tuple[str, ...]
-    peers: tuple[str, ...]
+    name: str  # the node's name, such as `node-0`
+    nodes: tuple[str, ...]  # the names of all nodes of the protocol, in a fixed order
+    peers: tuple[str, ...]  # `nodes` without this one; in a `Leader`, the other leaders
     host: Host
     storage: Storage
     params: Mapping[str, Any]
@@ -157,12 +155,12 @@ class Node:
 
     def on_restart(self) -> None:
         """Handle a restart after a crash. The node is a new object, and `storage` holds what the
-        disk has kept.
+        disk has kept. By default, it calls `on_start`.
         """
         self.on_start()
 
     def on_message(self, sender: str, message: Any) -> None:  # noqa: ANN401
-        """Handle a message."""
+        """Handle a message from another node, or from this one."""
         text = f"{self.name} does not expect messages, got {message} from {sender}"
         raise AssertionError(text)
 
@@ -172,7 +170,7 @@ class Node:
         raise AssertionError(text)
 
     def on_timer(self, timer: Any) -> None:  # noqa: ANN401
-        """Handle a timer."""
+        """Handle a timer that has fired; `timer` is the name that `set_timer` got."""
         text = f"{self.name} does not expect timers, got {timer}"
         raise AssertionError(text)
 
@@ -246,7 +244,7 @@ class Node:
         *,
         is_steady: bool = False,
     ) -> None:
-        """Do the same in microseconds, both ends of the range included.
+        """Start a timer as `set_timer` does, in microseconds, both ends of the range included.
 
         A jump of the node's clock moves timers, except steady ones.
         """

@@ -45,7 +45,7 @@ class Acceptor(Node):
         self.promised_ballot = NULL_BALLOT
         # Each change of these two is a write to the disk.
         self.promises: dict[Slot, Promised] = self.storage.map("promises")
-        self.votes: dict[Slot, Voted] = self.storage.map("votes")
+        self.votes: dict[Slot, Voted] = self.storage.map("votes")  # its last vote, by slot
         self.lease_holder: int | None = None  # it promises nothing to any other leader
         self.truncated_below: Slot = 0
 

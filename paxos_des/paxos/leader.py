@@ -68,7 +68,7 @@ FILL = Timer("fill")
 class Leader(Node):
     """One leader: its learner, its proposer, and the clients that wait for its answers.
 
-    The last parameters are the classes of its parts, to replace one.
+    To replace a part, pass its class to `__init__`: `learner=`, `per_slot=`, `stable=` or `lease=`.
     """
 
     batcher: Batcher | None = None

@@ -20,9 +20,9 @@ from paxos_des.paxos.types import Ballot, Slot, Value, Vote
 class Prepare(Message, frozen=True, gc=False):
     """Phase 1a: asks for a promise not to vote below `ballot`, and for the votes cast."""
 
-    ballot: Ballot
-    slot: Slot | None = None
-    from_slot: Slot | None = None
+    ballot: Ballot  # the leader's ballot
+    slot: Slot | None = None  # the one slot that it is about; None: all slots
+    from_slot: Slot | None = None  # without `slot`: the first slot whose vote is reported
 
 
 class Promise(Message, frozen=True, gc=False):
@@ -30,10 +30,10 @@ class Promise(Message, frozen=True, gc=False):
 
     IDENTITY = ("ballot", "slot", "from_slot")
 
-    ballot: Ballot
-    votes: tuple[Vote, ...]
-    slot: Slot | None = None
-    from_slot: Slot | None = None
+    ballot: Ballot  # the promised ballot
+    votes: tuple[Vote, ...]  # each has a `slot`, a `ballot` and a `value`
+    slot: Slot | None = None  # the one slot that it is about; None: all slots
+    from_slot: Slot | None = None  # without `slot`: the first slot whose vote is reported
 
 
 class Accept(Message, frozen=True, gc=False):
@@ -41,9 +41,9 @@ class Accept(Message, frozen=True, gc=False):
 
     IDENTITY = ("slot", "ballot")
 
-    slot: Slot
-    ballot: Ballot
-    value: Value
+    slot: Slot  # the position in the log
+    ballot: Ballot  # the leader's ballot
+    value: Value  # the proposed value
 
 
 class Accepted(Message, frozen=True, gc=False):
@@ -51,18 +51,18 @@ class Accepted(Message, frozen=True, gc=False):
 
     IDENTITY = ("slot", "ballot")
 
-    slot: Slot
-    ballot: Ballot
-    value: Value
+    slot: Slot  # the position in the log
+    ballot: Ballot  # the ballot of the vote
+    value: Value  # the value voted for
 
 
 class Nack(Message, frozen=True, gc=False):
     """Refuses a `Prepare` or an `Accept` of `ballot`, because of a promise to `promised`."""
 
-    ballot: Ballot
-    promised: Ballot
-    slot: Slot | None = None
-    from_slot: Slot | None = None
+    ballot: Ballot  # the refused ballot
+    promised: Ballot  # the ballot that the acceptor has promised
+    slot: Slot | None = None  # the slot of the refused message
+    from_slot: Slot | None = None  # the `from_slot` of a refused `Prepare`
 
 
 class Heartbeat(Message, frozen=True, gc=False):
@@ -72,8 +72,8 @@ class Heartbeat(Message, frozen=True, gc=False):
 
     IDENTITY = ()
 
-    learned: Slot = 0
-    ballot: Ballot | None = None
+    learned: Slot = 0  # the first slot that the sender has not learned
+    ballot: Ballot | None = None  # its ballot, if ballots decide elections
 
 
 class Session(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -322,4 +322,6 @@ def _role_of(kind: type[Node]) -> str | None:
 
 
 MULTI_PAXOS = Paxos("multi-paxos", acceptor=make_acceptor, leader=Leader)
+"""The correct built-in protocol. `MULTI_PAXOS.replace(name, **changes)` returns a variant with
+another `acceptor` or `leader`, or with further `checks`, for `register` or `registered`."""
 register(MULTI_PAXOS)

@@ -17,11 +17,11 @@ class Ballot(NamedTuple):
     """A totally ordered pair, round first: no two leaders share a ballot.
 
     Source: *The Part-Time Parliament* 2.3 (a ballot number is a pair of number and priest);
-    PMMC 2.2.
+    *Paxos Made Moderately Complex* 2.2.
     """
 
-    round: int
-    leader: int
+    round: int  # a leader raises it to get a higher ballot
+    leader: int  # the index of the leader that owns the ballot
 
 
 NULL_BALLOT = Ballot(0, -1)

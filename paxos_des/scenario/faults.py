@@ -77,7 +77,9 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""
     amount_us: SignedDuration = 0
-    """Additional time for each message or fsync, or the size of a clock's jump."""
+    """Additional time for each message or fsync, or the size of a clock's jump. With `bandwidth`,
+    the time for which each message occupies the link.
+    """
     count: Annotated[int, Meta(ge=1, le=1_000)] = 0
     """Number of repetitions."""
     interval_us: Duration = 0
@@ -245,7 +247,7 @@ RULES: dict[FaultKind, Rule] = {
                        ("amount",)),
     "heal-all": Rule("heal", "all", "Ends all faults and restarts all stopped nodes."),
     "request": Rule("request", "node",
-                    "The client sends one more request, which can make the run longer.",
+                    "The node, a client, sends one more request, which can make the run longer.",
                     (), ("asks", "operation")),
     "leave": Rule("leave", "node",
                   "The node stays in a state for good, and need not make progress. Each client "

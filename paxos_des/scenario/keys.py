@@ -50,8 +50,8 @@ class CommonKeys:
     params: AnyParams = Params()
     """Other values for the `params` that the classes of your protocol declare, as a table."""
     default_random: Literal["per-node", "same"] = "per-node"
-    """Whether `Node.random` differs between nodes and lives where no seed or schedule decides it.
-    Failures that were saved without this key replay with `same`.
+    """Where no seed or schedule decides `Node.random`: whether its numbers differ between nodes and
+    after each restart (`per-node`). Failures that were saved without this key replay with `same`.
     """
     default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
     """In a run without a seed, times that have no override are drawn with this number, and so is
@@ -143,8 +143,9 @@ class CommonKeys:
     """
     transport: Literal["datagram", "ordered", "first-come", "shuffled"] = "datagram"
     """`ordered`: links as over TCP. Messages arrive once and in order, until a crash or a reset.
-    Datagrams are handled after the timers of their microsecond; with `first-come`, in the order in
-    which both were made; with `shuffled`, in a random order.
+    Datagrams are handled after the timers of their microsecond. The other two values replay files
+    of version 0.1.0: datagrams and timers keep the order in which they were made (`first-come`), or
+    get a random one (`shuffled`).
     """
     transport_retry_us: Duration = 200_000
     """Time after which an ordered link resends a lost message."""
@@ -176,6 +177,8 @@ class CommonKeys:
     """`torn`: the probability that a crash keeps some of the bytes that were being written,
     and that a loss of power keeps a part of what a `Program` has not synced. `lost_names`: the
     probability that it undoes a rename, creation or removal in a folder that was not synced.
+    `corrupt`, `fsync_fails` and `misdirected` are for scenarios of version 0.1.0: the probability
+    that a crash damages a record, that an fsync fails, and that it writes to the wrong place.
     """
     horizon_us: Duration = 60_000_000
     """Simulated time at which the run ends at the latest."""

@@ -58,7 +58,7 @@ def module_to_import(name: str) -> str | None:
 
 @contextmanager
 def registered(protocol: ProtocolDefinition) -> Iterator[ProtocolDefinition]:
-    """Make a protocol known in a `with` block."""
+    """Make a protocol known by its name, as `register` does, but only in a `with` block."""
     register(protocol, home=protocol.home)
     try:
         yield protocol

@@ -80,16 +80,12 @@ class _HasDefaultSettings(type):
 class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """What is simulated: a cluster, its workload, its faults, and when the run ends.
 
-    It has the `CommonKeys`, and those of its protocol, which can be read as attributes too.
-
-    Parameters
-    ----------
-    **keys
-        Any of the keys.
+    It takes the scenario keys as keywords, and has them as attributes. With a protocol of your own,
+    the keys of Paxos still read as their defaults, and have no effect: `acceptors` is 5.
 
     Raises
     ------
-    ScenarioError
+    InputError
         If a key is unknown, a value is not allowed, or values contradict each other.
     """
 
@@ -372,12 +368,12 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def client_names(self) -> Names:
-        """All clients, and last those that the protocol adds."""
+        """The names of all clients; those that the protocol adds come last."""
         return self.roles.clients
 
     @cached_property
     def total_requests(self) -> int:
-        """With those of the clients that the protocol adds, and those of a script."""
+        """`requests`, plus those that faults and the protocol's own clients make."""
         return self.requests + self.scripted_requests + self.definition.further_requests(self)
 
     @cached_property
@@ -402,6 +398,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def node_names(self) -> Names:
+        """The names of all nodes, clients included."""
         return self.roles.all
 
     @cached_property

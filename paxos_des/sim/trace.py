@@ -67,7 +67,10 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Trace:
-    """Numbers and keeps events, feeds observers, and digests."""
+    """Records the events of one `Simulation`, and passes them to observers.
+
+    With `digest`, it computes their hash; with `trace`, it also keeps them; `nothing` does neither.
+    """
 
     def __init__(self, recording: Recording) -> None:
         self.recording = recording

@@ -60,7 +60,8 @@ def summarize(
     Returns
     -------
     pandas.DataFrame
-        The columns in `by`, and `estimate`, `low`, `high` and `runs`: see `Estimate`.
+        The columns in `by`, the `estimate`, the ends `low` and `high` of its 95 % confidence
+        interval, and the number of `runs`. What is not known is NaN, and an open end is infinite.
 
     Raises
     ------
@@ -130,7 +131,8 @@ def warn_of_unanswered(table: pd.DataFrame, column: str) -> None:
 def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataFrame:
     """Return by how much the mean of a column differs from that at `base`, compared run by run.
 
-    Runs with the same seed are compared, so that the random choices that they share cancel out.
+    Runs with the same seed are compared, so that the random choices that they share cancel out. The
+    result has a row for each other value of `by`, and the columns of `summarize`.
     """
     check_columns(table, column, by)
     numbers = [_numbers(one, column) for one in table[column]]

@@ -80,7 +80,7 @@ def sweep(
     ----------
     vary
         By key: its values. Impossible combinations are left out, with a warning that lists them.
-        See `paxos_des.sweep.plan` for values that change several keys.
+        To change several keys at once, name tables of keys: `{"net": {"bad": {"drop": 0.1}, …}}`.
     scenario
         What all runs have in common. The default has a steady load.
     metrics
@@ -97,16 +97,17 @@ def sweep(
     executor
         What runs the tasks instead, for example that of a Dask client.
     on_progress
-        See `OnProgress`.
+        Called with the number of finished runs, of all runs, and of violated ones.
     **settings
-        `replications` (default: 50), `seed` (0), `warm_up` ("0ms") and `deadline` ("1s"): see
-        `paxos_des.sweep.plan.Settings`.
+        `replications`, the runs of each combination (default: 50); `seed`, that of the first one
+        (0); `warm_up`, before which no request is measured ("0ms"); and `deadline`, the time that
+        an answer may take ("1s").
 
     Returns
     -------
     pandas.DataFrame
-        The varied keys, `seed`, `verdict`, `violation`, `failure`, and the columns that
-        `paxos_des.sweep.metrics.COLUMNS` describes. Columns ending in `_us` are in µs.
+        The varied keys, `seed`, `verdict`, `violation`, `failure`, and the [metrics](metrics.md).
+        Columns ending in `_us` are in µs.
 
     Raises
     ------

@@ -41,10 +41,10 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
 
     def __init__(self, run: Run, violation: Violation) -> None:
         super().__init__(violation.check, violation.message)
-        self.run = run
-        self.verdict = run.verdict
+        self.run = run  # the run that violates the check
+        self.verdict = run.verdict  # the verdict of that run
         vars(run).get("_used", set()).add("violations")  # tell a drawn run that they were seen
-        self.violation = violation
+        self.violation = violation  # the `Violation` that the error reports
 
     def __str__(self) -> str:
         violation = f"{self.violation.check} is violated: {self.violation.message}"

@@ -30,7 +30,7 @@ class LiveCluster:
     """
 
     def __init__(self, scenario: Scenario, *, seed: int | None = None) -> None:
-        self.scenario = scenario.replace(stop_when="horizon")
+        self.scenario = scenario.replace(stop_when="horizon")  # what is simulated
         self._seed = seed
         self._is_busy = (
             False  # it stays True if an exception leaves a node in the middle of an event
@@ -52,6 +52,7 @@ class LiveCluster:
 
     @property
     def now_us(self) -> int:
+        """The simulated time."""
         return self.cluster.env.now
 
     @property
@@ -107,6 +108,7 @@ class LiveCluster:
         )
 
     def is_up(self, name: NodeId) -> bool:
+        """Return False from a node's crash to its restart. A failed or paused node is up."""
         require_known("is_up", name, self.scenario.node_names)
         return self.cluster.machines[name].is_up
 
@@ -142,9 +144,11 @@ class LiveCluster:
         self.inject(restart=name)
 
     def cut(self, source: NodeId, target: NodeId) -> None:
+        """Lose all messages from `source` to `target`. The other direction still works."""
         self.inject(cut=[source, target])
 
     def heal_link(self, source: NodeId, target: NodeId) -> None:
+        """End all faults of the link from `source` to `target`."""
         self.inject(heal=[source, target])
 
     def _run_until(self, time_us: int) -> None:

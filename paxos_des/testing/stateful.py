@@ -72,10 +72,10 @@ class ClusterMachine(RuleBasedStateMachine):
     crash only if they have disks.
     """
 
-    scenario: ClassVar[Scenario] = SMALL
+    scenario: ClassVar[Scenario] = SMALL  # what is simulated; by default a small Paxos cluster
     seed: ClassVar[int | None] = None
-    """Without one, all choices have their default answers, and examples shrink best."""
-    cluster: LiveCluster
+    """The cluster's seed. Without one, all choices are the default, and examples shrink best."""
+    cluster: LiveCluster  # the cluster of the current example
 
     variations: ClassVar[Sequence[Table]] = (
         {},

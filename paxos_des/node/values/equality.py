@@ -28,7 +28,7 @@ _encode = msgspec.json.Encoder(order="deterministic").encode
 
 
 def same_value(one: object, other: object) -> bool:
-    """Whether two values are equal. Each may be `recorded` already."""
+    """Whether the checks take two values for equal. Either may be in its form from a trace."""
     if one is other:
         return True
     kind = type(one)

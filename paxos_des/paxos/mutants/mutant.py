@@ -75,7 +75,7 @@ MUTANTS: dict[str, "Mutant"] = {}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mutant:
-    """A published bug."""
+    """Paxos with one known bug, and a scenario in which the bug shows."""
 
     name: str
     """Name of the mutant and of its protocol."""
@@ -84,22 +84,22 @@ class Mutant:
     description: str
     """How the bug happens in real systems, in two sentences."""
     source: str
-    """Where it was published."""
-    group: Group
+    """Where it was published, or "common mistake"."""
+    group: Group  # its heading in the list of `paxos-des mutants`
     replacement: Callable[..., Any]
     """The class or function that contains the bug."""
     protocol: Paxos
     """The correct protocol with this bug."""
     check: str
     """The check that has to find the bug. Others may find it earlier."""
-    preset: str = "duel"
+    preset: str = "duel"  # the shipped scenario from which `scenario` is made
     scenario_changes: Mapping[str, object] = field(default_factory=dict)
     """The keys that differ from the preset."""
     random_delays_only: str | None = None
     """Why only the strategy `random-delays` can find the bug; None if others can."""
 
     @property
-    def scenario(self) -> Scenario:
+    def scenario(self) -> Scenario:  # the scenario in which the bug shows
         return self.scenario_with(self.name)
 
     def scenario_with(self, protocol: str) -> Scenario:
@@ -201,6 +201,7 @@ def schedule_path(name: str) -> Path:
 
 
 def saved_schedule(name: str) -> Path:
+    """Return the path of a mutant's failure file. If there is none, it is an InputError."""
     path = schedule_path(name)
     if not path.is_file():
         message = (

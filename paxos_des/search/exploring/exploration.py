@@ -36,20 +36,22 @@ class Exploration:
     Attributes
     ----------
     verdict
-        "ok" only if the search is complete and something was decided. `reason` explains it.
+        "ok" only if the search is complete and something was decided.
     complete
         Whether all schedules of the scope were covered.
     states
         How many states of the cluster were visited.
     scope
         What was searched. Its `not_covered` names each limit that applies.
+    reason
+        A sentence that explains the verdict.
     histories
         Each outcome that a schedule has at some time: what each node has learned, by slot. In a
         log with a name, that is `(log, index)`.
     steps
         The events that lead to the violation.
     failure
-        The same as a run of the simulator.
+        The violation as a `Failure`, which the simulator replays; None if there is none.
     """
 
     verdict: Verdict

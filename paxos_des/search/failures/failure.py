@@ -66,11 +66,8 @@ class Failure:
 
     Attributes
     ----------
-    check, message, time_us
-        The violated check, its message, and the simulated time of the violation.
-    schedule, numbers
-        The overrides that cause the violation, and the number of the choice of each: see
-        `ChoiceKey`.
+    numbers
+        For each override in `schedule`, the number of its choice: see `ChoiceKey`.
     digest
         The digest of the run, which ends with the violation.
     found
@@ -82,11 +79,11 @@ class Failure:
         The failure as it was found, if this one was shrunk from it. It may have another cause.
     """
 
-    scenario: Scenario
-    check: str
-    message: str
-    time_us: int
-    schedule: tuple[Choice, ...]
+    scenario: Scenario  # the scenario in which it happens
+    check: str  # the name of the violated check
+    message: str  # a sentence that says what happened
+    time_us: int  # simulated time of the violation
+    schedule: tuple[Choice, ...]  # the overrides that cause the violation
     digest: str
     found: dict[str, Any] = field(default_factory=dict)
     core: tuple[dict[str, Any], ...] | None = None
@@ -109,7 +106,7 @@ class Failure:
         """Run a schedule, and return the failure; None if the check is not violated.
 
         Overrides that the run did not use are left out. If the check has a deadline, the failure's
-        scenario gets a `default_seed`: see `with_default_seed`.
+        scenario gets a `default_seed`.
         """
         (check,) = current_checks(scenario, (check,))
         run = replay(scenario, schedule, check)
@@ -438,8 +435,8 @@ def replay(
     check: str,
     record: Recording = "digest",
 ) -> Run:
-    """Simulate a schedule without random choices, with a single check. A run that is longer than
-    `ENTRIES_MAX` or `ENCODED_MAX` is a FailureError, and one with a gap a NotSimulatedError.
+    """Simulate a schedule without random choices, with a single check. A trace of more than a
+    million events or 500 MB is an InputError, and a run with a `gap` a NotSimulatedError.
     """
     run = simulate(scenario, schedule=schedule, record=record, checks=(check,), extend=limit_trace)
     return require_simulated(run)

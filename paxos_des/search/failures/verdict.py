@@ -54,14 +54,15 @@ class Replayed:
         violates the check.
     """
 
-    failure: Failure
+    failure: Failure  # the failure that was replayed
     verdict: Verdict
-    reason: str
+    reason: str  # a sentence that explains the verdict
     run: Run | None
     similar: Failure | None = None
 
     @property
     def has_same_digest(self) -> bool:
+        """Whether the run has exactly the events of the one that was saved."""
         return self.run is not None and self.run.digest == self.failure.digest
 
 

@@ -33,13 +33,11 @@ ARGUMENT_MAX = 100_000
 
 
 class FuzzProgress(NamedTuple):
-    """How many schedules were tried, how many distinct bugs they have shown, and whether the run
-    waits for a failure to be shrunk.
-    """
+    """How far a search has come: what `fuzz` passes to `on_progress`."""
 
-    schedules: int
-    failures: int
-    is_shrinking: bool
+    schedules: int  # number of schedules tried
+    failures: int  # number of distinct bugs that they have shown
+    is_shrinking: bool  # whether the search waits for a failure to be shrunk
 
 
 class PctGuarantee(NamedTuple):
@@ -78,18 +76,18 @@ class FuzzReport:
     in `simulate`. To repeat a bug, use `bug.as_found.replay()` or `command`.
     """
 
-    scenario: Scenario
-    strategy: str
-    checks: tuple[str, ...]
-    seeds: range  # that were requested, or else tried; `schedules` of them were tried
-    jobs: int
-    before: int  # schedules that an earlier run with the same journal had tried
-    schedules: int = 0
-    violated: int = 0
-    unknown: int = 0
+    scenario: Scenario  # the scenario that was searched
+    strategy: str  # the name of the strategy
+    checks: tuple[str, ...]  # the names of the checks that judged the runs
+    seeds: range  # the seeds that were requested; without a request, those that were tried
+    jobs: int  # number of processes
+    before: int  # number of schedules that an earlier search with the same folder had tried
+    schedules: int = 0  # number of schedules tried, those of `before` included
+    violated: int = 0  # number of schedules that violated a check
+    unknown: int = 0  # number of schedules with the verdict "unknown"
     undecided: dict[str, list[int]] = field(default_factory=dict)
     """By check: the seeds under which its verdict was "unknown"."""
-    unanswered: int = 0  # schedules in which some request had no answer at the end
+    unanswered: int = 0  # number of schedules that ended with an unanswered request
     named_checks: tuple[str, ...] = ()  # empty if the checks are the default ones
     skipped: Counter[str] = field(default_factory=Counter)
     """By check: number of schedules in which its verdict was "not checked"."""
@@ -104,10 +102,12 @@ class FuzzReport:
     """By mark: number of schedules that have reached it. See `Node.reached`."""
     errors: list[tuple[int, str]] = field(default_factory=list)
     """Seeds under which an assertion failed, each with its message. They count as unknown too."""
-    behaviours: int = 0  # distinct ones
-    once: int = 0  # those that were seen once
-    steps: int = 0  # events in the longest run
-    bugs: tuple[Bug, ...] = ()  # in the order in which they were found
+    behaviours: int = 0  # number of distinct behaviours: sequences of what each node did
+    once: int = 0  # number of behaviours that only one schedule showed
+    steps: int = 0  # number of events in the longest run
+    bugs: tuple[Bug, ...] = ()
+    """The distinct bugs, in the order in which they were found. Each has its shrunk `failure`, the
+    failure `as_found`, and the `count` of shrunk failures that showed it."""
     not_shrunk: Counter[str] = field(default_factory=Counter)
     """By check: number of failures that were skipped, because earlier ones were all known bugs, or
     because the search has ended."""
@@ -115,7 +115,7 @@ class FuzzReport:
     """By seed: why its failure did not occur again on replay."""
     difference: str | None = None
     """Why a schedule that passed is not reproducible; None if all that were repeated are."""
-    seconds: float = 0.0
+    seconds: float = 0.0  # real time that the search took
     never_ran: tuple[str, ...] = ()
     """Functions of the user's protocol that no schedule called; empty after `max_failures`."""
     gap: str | None = None

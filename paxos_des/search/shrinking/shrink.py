@@ -138,11 +138,11 @@ LARGE = 200
 class Shrunk:
     """The result of shrinking."""
 
-    failure: Failure  # the smallest that was found, with its causal core if it has one
-    runs: int  # without those for causal cores
-    is_minimal: bool  # the search was complete: see the module's docstring
-    before: int  # overrides before shrinking
-    was_interrupted: bool = False  # by Ctrl-C
+    failure: Failure  # the smallest failure that was found
+    runs: int  # number of simulations, without those that compute `Failure.core`
+    is_minimal: bool  # whether shrinking ran to its end, so that no single override can go
+    before: int  # number of overrides before shrinking
+    was_interrupted: bool = False  # whether Ctrl-C ended it
     statistics: dict[str, PassStatistics] = field(default_factory=dict)  # by pass
 
 

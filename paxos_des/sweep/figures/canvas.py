@@ -17,8 +17,9 @@ WIDTH_IN, HEIGHT_IN = 3.4, 2.3
 """A column of a paper with two."""
 FORMATS = ("png", "svg", "pdf")
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#56b4e9", "#e69f00", "#000000")
-"""Okabe and Ito, *Color Universal Design*, 2008."""
+"""The colours of the series in a figure, from Okabe and Ito, *Color Universal Design*, 2008."""
 MARKERS = "osDvPX*"
+"""The Matplotlib markers of the series in a figure."""
 STYLE = {
     "axes.formatter.min_exponent": 5,  # a logarithmic axis has 100, not 10²
     "axes.grid": True,
@@ -34,6 +35,7 @@ STYLE = {
     "svg.fonttype": "none",  # text can be searched
     "svg.hashsalt": "paxos_des",  # the same figure gives the same file
 }
+"""The Matplotlib settings of the figures, for `matplotlib.rc_context`."""
 
 MOVABLE = "movable-legend"
 """The id of a legend that `save` moves if it covers data."""
@@ -56,7 +58,7 @@ def new_figure(rows: int = 1, height_in: float = HEIGHT_IN) -> tuple[Figure, Any
 
 
 def save(figure: Figure, path: str | Path, formats: Sequence[str] = FORMATS) -> list[Path]:
-    """Write a figure as PNG, SVG and PDF, and return the files.
+    """Write a figure to `path` plus the suffix of each format, and return the files.
 
     The same figure gives the same files. Their metadata name this package and its version, and
     have the provenance of each table as a list in JSON.

@@ -41,7 +41,7 @@ BUG_CLASSES: dict[str, type[Acceptor2009 | Leader2009]] = {
 BUGS: dict[str, str] = {
     name: str(bug.__doc__).partition("\n")[0].removesuffix(".") for name, bug in BUG_CLASSES.items()
 }
-"""Each bug of the program, with a sentence that explains it."""
+"""Each bug of the Paxos program of 2009, by name, with a sentence that explains it."""
 
 
 class Client2009(Node):
@@ -81,7 +81,7 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
 
 
 def with_bugs(*bugs: str) -> Paxos:
-    """Return the program with these bugs, with a name that lists them."""
+    """Return the 2009 program with these of its `BUGS`, under a name that lists them."""
     chosen = _checked(bugs)
     name = "-and-".join(("paxos-2009-with", *chosen)) if chosen else "paxos-2009-correct"
     return program_2009(name, chosen)
