@@ -19,7 +19,7 @@ from shell import in_process
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.errors import InputError
-from paxos_des.hosting.process_settings import SETTINGS
+from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.scenario.user_code import hash_of
 from paxos_des.search.exploring.exploration import explore

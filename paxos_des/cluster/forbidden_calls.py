@@ -45,7 +45,7 @@ Replacement = tuple[dict[str, Any], dict[str, Any]]
 @contextmanager
 def forbidden_calls(replacements: Sequence[Replacement]) -> Iterator[None]:
     """Replace the forbidden functions for a time."""
-    # `hosting.switches` counts the references to a function, so their number must not change.
+    # `hosting.stand_ins.switches` counts the references to a function, so they must not change.
     replaced = [
         (names, name, guard.__wrapped__)
         for names, guards in replacements
@@ -98,7 +98,7 @@ def _guarded(
     callers: frozenset[int],
 ) -> Callable[..., Any]:
     """Return a function that does the same, but raises an error if one of the callers calls it."""
-    real = (function,)  # `hosting.switches` replaces no function in a tuple
+    real = (function,)  # `hosting.stand_ins.switches` replaces no function in a tuple
 
     @wraps(function)
     def guard(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has them

@@ -13,8 +13,8 @@ import msgspec
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import printable
-from paxos_des.hosting.packets import Packet, default_description, message_for, packet_of
-from paxos_des.hosting.stream_reader import Shown, StreamReader
+from paxos_des.hosting.network.packets import Packet, default_description, message_for, packet_of
+from paxos_des.hosting.network.stream_reader import Shown, StreamReader
 from paxos_des.names import NodeId
 from paxos_des.node.values.encoding import message_identity
 from paxos_des.sim.choices import ChoiceKey

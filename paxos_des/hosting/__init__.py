@@ -1,1 +1,19 @@
-"""Runs unchanged libraries on simulated clocks, sockets and files."""
+"""Runs unchanged libraries on a simulated operating system.
+
+`program` is the node. It hands each event to a `system`, which is one life of that node. `process`
+prepares the real process for a run. `gaps` and `blame` end a run without a verdict if the library
+needs something that is not simulated. `aliases` finds what other code has stored before the run.
+
+What a library gets:
+
+- `imports`: its own modules, with the sets of `stable_set`
+- `time_functions`: clocks
+- `files` and `sqlite`
+- `network`: sockets and pipes
+- `threads`, and the `loops` of asyncio
+
+How it gets them, and nothing else:
+
+- `stand_ins` replaces functions and methods of the standard library.
+- `isolation` refuses other real calls, and restores the settings of the process.
+"""

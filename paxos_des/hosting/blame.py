@@ -10,8 +10,8 @@ from types import FrameType, FunctionType, ModuleType
 
 from paxos_des.errors import NotSimulatedError
 from paxos_des.hosting.gaps import causes_of, first_foreign
-from paxos_des.hosting.module_copies import ModuleCopies
-from paxos_des.hosting.rewriting import is_rewritten
+from paxos_des.hosting.imports.module_copies import ModuleCopies
+from paxos_des.hosting.imports.rewriting import is_rewritten
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.node import Node
 

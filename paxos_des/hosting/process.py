@@ -10,7 +10,8 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from threading import get_ident
 from typing import Any, NoReturn
 
-from paxos_des.hosting.finalizers import (
+from paxos_des.hosting.gaps import RUNNING, Abandoned
+from paxos_des.hosting.isolation.finalizers import (
     GROWN,
     SPARED,
     Remains,
@@ -19,11 +20,10 @@ from paxos_des.hosting.finalizers import (
     keep_remains,
     mark,
 )
-from paxos_des.hosting.gaps import RUNNING, Abandoned
-from paxos_des.hosting.known_calls import watch_real_calls
-from paxos_des.hosting.logged_exceptions import LOG_WATCH
-from paxos_des.hosting.process_settings import SETTINGS, Values
-from paxos_des.hosting.standard_library import FUNCTIONS
+from paxos_des.hosting.isolation.known_calls import watch_real_calls
+from paxos_des.hosting.isolation.logged_exceptions import LOG_WATCH
+from paxos_des.hosting.isolation.process_settings import SETTINGS, Values
+from paxos_des.hosting.stand_ins.standard_library import FUNCTIONS
 from paxos_des.support.signals import Signals
 
 FREE_EVERY, GROWTH = 32, 1.25

@@ -17,7 +17,7 @@ from programs import outcome, results_of, scenario_of
 
 from paxos_des import Program, Scenario, simulate
 from paxos_des.errors import NotSimulatedError
-from paxos_des.hosting import inodes
+from paxos_des.hosting.files import inodes
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.untried import untried_faults

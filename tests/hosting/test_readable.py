@@ -14,8 +14,8 @@ from shell import in_process
 from ticket_office import CarefulOffice, Office
 
 from paxos_des import Program, simulate
-from paxos_des.hosting.payloads import content_in_words, values_in
-from paxos_des.hosting.stream_reader import StreamReader
+from paxos_des.hosting.network.payloads import content_in_words, values_in
+from paxos_des.hosting.network.stream_reader import StreamReader
 from paxos_des.report.page.page import page_of, tell
 from paxos_des.search.failures import Failure
 

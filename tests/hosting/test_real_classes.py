@@ -85,6 +85,17 @@ def test_the_pickle_of_a_set_is_that_of_saved_failures(host):
     assert pickle.loads(data) == {7}  # noqa: S301
 
 
+def test_the_name_of_a_stand_in_does_not_depend_on_its_folder(host):
+    source = """
+        import pickle, socket
+        def main():
+            return repr(socket.socket()), pickle.loads(pickle.dumps(socket.socket)) is socket.socket
+    """
+    text, is_same = host(source)
+    assert text.startswith("<paxos_des.hosting.socket_objects.Socket fd=")
+    assert is_same
+
+
 def test_a_reply_keeps_the_order_of_a_set_and_of_its_subclass(host):
     source = "class Sub(set): pass\ndef main(): return set('qwertz'), Sub('qwertz')"
     assert list(map("".join, copy_of(host(source)))) == ["qwertz"] * 2

@@ -21,7 +21,7 @@ from pages import blocks
 from programs import outcome, results_of
 
 from paxos_des.errors import NotSimulatedError
-from paxos_des.hosting.real_objects import REAL_OBJECTS
+from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS
 
 ROOT = Path(__file__).parents[2]
 FINALIZERS = """

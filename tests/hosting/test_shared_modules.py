@@ -15,7 +15,7 @@ import pytest
 from programs import results_of, scenario_of
 
 from paxos_des import Node, Program, simulate
-from paxos_des.hosting import switches
+from paxos_des.hosting.stand_ins import switches
 
 GUESTS = Path(__file__).with_name("guests")
 SOURCE = """

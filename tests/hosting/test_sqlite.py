@@ -16,8 +16,8 @@ from programs import results_of, scenario_of
 
 from paxos_des import Program, Scenario, simulate
 from paxos_des.errors import NotSimulatedError
-from paxos_des.hosting.file_system import FileSystem
-from paxos_des.hosting.file_words import change_in_words
+from paxos_des.hosting.files.file_system import FileSystem
+from paxos_des.hosting.files.file_words import change_in_words
 
 STATEMENTS = (
     "BEGIN", "BEGIN IMMEDIATE", "BEGIN EXCLUSIVE", "COMMIT", "COMMIT", "ROLLBACK", "SAVEPOINT s",

@@ -24,7 +24,7 @@ from programs import scenario_of
 from threaded_code import PROGRAMS
 
 from paxos_des import Program, simulate
-from paxos_des.hosting.threads import Strand
+from paxos_des.hosting.threads.threads import Strand
 
 CRASH = [{"at": "1s", "crash": "node-0", "duration": "1s"}]
 

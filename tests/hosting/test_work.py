@@ -4,7 +4,7 @@ import gc
 import sys
 from importlib import import_module
 
-from paxos_des.hosting import finalizers
+from paxos_des.hosting.isolation import finalizers
 from paxos_des.hosting.process import NEW_OBJECTS_MAX, whole_run
 from paxos_des.support.lazy_imports import lazy_getattr, without_bytecode
 

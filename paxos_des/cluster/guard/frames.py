@@ -35,10 +35,10 @@ def handler_stack(frame: FrameType | None) -> list[FrameType]:
         if frame.f_globals is vars(processes) or frame.f_code in HANDLER_CALLERS:
             depth = len(frames)
         frames.append(frame)
-        if frame.f_code.co_name == "_on_collection":  # of `hosting.finalizers`
+        if frame.f_code.co_name == "_on_collection":  # of `hosting.isolation.finalizers`
             frames.clear()  # a sample of these frames would keep alive the garbage that they list
         frame = frame.f_back
-    if frames and frames[-1].f_globals.get("__name__") == "paxos_des.hosting.threads":
+    if frames and frames[-1].f_globals.get("__name__") == "paxos_des.hosting.threads.threads":
         depth = len(frames)  # a simulated thread has a stack of its own
     return frames[:depth][::-1]
 

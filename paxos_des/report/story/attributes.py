@@ -5,7 +5,7 @@ from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.hosting.thread_words import ThreadState
+from paxos_des.hosting.threads.thread_words import ThreadState
 from paxos_des.names import NodeId, group_of
 from paxos_des.node import Node
 from paxos_des.node.runtime.commands import Slot

@@ -1,0 +1,248 @@
+"""The modules of hosted packages, of which each life of a node has its own copies."""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import ast
+import builtins
+import marshal
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import lru_cache
+from importlib import import_module
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec
+from itertools import repeat
+from pathlib import PurePath
+from types import CodeType, ModuleType
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from paxos_des.hosting.gaps import gap, outside_node
+from paxos_des.hosting.imports.optional_imports import is_import_optional
+from paxos_des.hosting.imports.rewriting import HELPERS, rewritten
+from paxos_des.hosting.threads.stalls import EveryLine, StableIds, add_stalls
+
+if TYPE_CHECKING:
+    from paxos_des.hosting.system import System
+    from paxos_des.hosting.threads.threads import Strand
+
+
+@lru_cache(maxsize=4096)
+def _spec_of(name: str, folders: tuple[str, ...]) -> ModuleSpec | None:
+    path = list(folders) if "." in name else None
+    return next(filter(None, (finder.find_spec(name, path) for finder in sys.meta_path)), None)
+
+
+@lru_cache(maxsize=4096)
+def _first_names(name: str, folders: tuple[str, ...]) -> dict[str, Any]:
+    """Return those that a new module has. A copy is faster than `module_from_spec`."""
+    spec = _spec_of(name, folders)
+    assert spec is not None, name
+    return vars(module_from_spec(spec)).copy()
+
+
+@lru_cache(maxsize=4096)
+def _compiled(file: str, has_threads: bool) -> tuple[bytes, tuple[str, ...]]:  # noqa: FBT001
+    """Return the code of a file, and the lines at which its threads may stall."""
+    source = SourceFileLoader("", file).get_data(file)
+    tree = rewritten(ast.parse(source, file))
+    lines = add_stalls(tree, PurePath(file).name) if has_threads else ()
+    return marshal.dumps(compile(tree, file, "exec", dont_inherit=True)), lines
+
+
+@lru_cache(maxsize=4096)
+def _code_of(file: str, _node: str, has_threads: bool) -> CodeType:  # noqa: FBT001
+    """Python adapts code to the classes that it meets, so nodes that share it slow each other."""
+    code: CodeType = marshal.loads(_compiled(file, has_threads)[0])  # noqa: S302 - compiled above
+    return code
+
+
+class ModuleCopies:
+    """They are in `sys.modules` while their node runs, so `import` and `pickle` find them."""
+
+    def __init__(self, system: "System", packages: tuple[str, ...]) -> None:
+        self._system, self._packages = system, packages
+        self._copies: dict[str, ModuleType] = {}
+        self._originals: dict[str, ModuleType] = {}
+        self._known = -1  # the size of `sys.modules` when the originals were looked for
+        self.time = system.clock.module()
+        self._builtins: dict[str, Any] = {}
+        self._stalling: set[str] = set()
+        self._loading: dict[str, Strand | None] = {}  # modules, each with the thread that runs it
+        self.left_out: list[str] = []  # compiled modules
+        self.script: ModuleType | None = None
+        self._other_argv: list[str] = []  # the script's or the real one, whichever is hidden
+
+    def hosts(self, name: str) -> bool:
+        return name.partition(".")[0] in self._packages
+
+    def show(self) -> None:
+        modules = sys.modules
+        if len(modules) != self._known:
+            self._known = len(modules)
+            names = list(modules) if modules.keys() & self._packages else []
+            names = [name for name in names if name.startswith(self._packages)]  # `hosts` is slower
+            self._originals = {name: modules[name] for name in names if self.hosts(name)}
+        for name in self._originals:
+            modules.pop(name, None)
+        modules.update(self._copies)
+        if self.script is not None:
+            sys.argv, self._other_argv = self._other_argv, sys.argv
+
+    def hide(self) -> None:
+        [*map(sys.modules.pop, self._copies, repeat(None))]  # faster than a loop
+        sys.modules.update(self._originals)
+        if self.script is not None:
+            sys.argv, self._other_argv = self._other_argv, sys.argv
+
+    def load(self, name: str) -> ModuleType:
+        """Import a module of a hosted package."""
+        parent, _, last = name.rpartition(".")
+        package = (sys.modules.get(parent) or import_module(parent)) if parent else None
+        if name in sys.modules:
+            return sys.modules[name]
+        folders = tuple(getattr(package, "__path__", ()) if parent else sys.path)
+        spec, code = self._find(name, folders), None
+        if spec.origin is not None:
+            if not spec.origin.endswith(".py"):
+                self._refuse_compiled(name)
+            code = self.code_of(spec.origin)
+        module = self._copies[name] = sys.modules[name] = ModuleType(name)
+        vars(module).update(outside_node(_first_names, name, folders))
+        vars(module)["__builtins__"] = self._own_builtins()
+        self._loading[name] = self._system.threads.current
+        try:
+            exec(code or "", vars(module))  # noqa: S102 - this is an import
+        except BaseException:
+            del self._copies[name], sys.modules[name]
+            raise
+        finally:
+            del self._loading[name]
+        module = self._copies[name] = sys.modules[name]  # a module may replace itself
+        if parent:
+            setattr(package, last, module)
+        return module
+
+    def find_script(self, name: str) -> ModuleSpec | None:
+        """Return the source that `python -m` would run, and import the packages above it."""
+        spec, folders = None, tuple(sys.path)
+        for part in (*name.split("."), "__main__"):
+            if spec is not None:
+                if spec.submodule_search_locations is None:
+                    return spec if spec.name == name and str(spec.origin).endswith(".py") else None
+                folders = tuple(import_module(spec.name).__path__)
+            spec = outside_node(_spec_of, f"{spec.name}.{part}" if spec else part, folders)
+            if spec is None:
+                return None
+        return spec if spec and str(spec.origin).endswith("__main__.py") else None
+
+    def begin_script(self, spec: ModuleSpec, arguments: list[str]) -> ModuleType:
+        """Give this life its own `__main__`, which is still empty, and its own `sys.argv`."""
+        self.hide()
+        module = self.script = self._copies["__main__"] = ModuleType("__main__")
+        names = {"__spec__": spec, "__loader__": spec.loader, "__package__": spec.parent}
+        vars(module).update(names, __file__=spec.origin, __builtins__=self._own_builtins())
+        self._packages, self._known = (*self._packages, "__main__"), -1
+        self._other_argv = [str(spec.origin), *arguments]
+        self.show()
+        return module
+
+    def code_of(self, file: str) -> CodeType:
+        """Return the rewritten code of a file, and choose the lines at which it may stall."""
+        system, threads = self._system, self._system.threads
+        code = outside_node(_code_of, file, system.name, threads.is_enabled)
+        if threads.is_enabled and threads.stall_max_us:
+            lines = outside_node(_compiled, file, threads.is_enabled)[1]
+            system.machine.roster.may_stall |= bool(lines)
+            self._stalling.update(system.machine.choices.stalling_lines(system.name, lines))
+        return code
+
+    @contextmanager
+    def halted(self) -> Iterator[None]:
+        """Let no statement of a library with threads run: not in `except`, nor in `finally`."""
+        self._builtins["__stalling__"] = EveryLine()
+        try:
+            yield
+        finally:
+            self._builtins["__stalling__"] = ()
+
+    def _refuse_compiled(self, name: str) -> NoReturn:
+        """Leave the module out if the library can do without it. It cannot be copied."""
+        if not is_import_optional(sys._getframe()):
+            advice = f"to share it, remove {name.partition('.')[0]} from packages"
+            gap(f"a copy of the compiled module {name} ({advice})")
+        self.left_out.append(name)
+        message = f"No module named {name!r}"
+        raise ModuleNotFoundError(message, name=name)
+
+    def require_found(self, name: str) -> None:
+        """Refuse a shared module that does not exist. Libraries try such imports in each life."""
+        if (package := name.partition(".")[0]) not in sys.modules:
+            if self._system.files.has_module(package):
+                gap(f"the module {package} among its own files")
+            self._find(package, tuple(sys.path))
+
+    def _find(self, name: str, folders: tuple[str, ...]) -> ModuleSpec:
+        spec = outside_node(_spec_of, name, folders)
+        if spec is None:
+            message = f"No module named {name!r}"
+            raise ModuleNotFoundError(message, name=name)
+        return spec
+
+    def clear(self) -> None:
+        """Remove all global names, so that code which still runs cannot reach real files."""
+        for module in self._copies.values():
+            if getattr(module, "__builtins__", None) is self._builtins:
+                vars(module).clear()
+        self._builtins.pop("open", None)
+
+    def _own_builtins(self) -> dict[str, Any]:
+        self._builtins = self._builtins or vars(builtins) | {
+            **HELPERS,
+            "__finalizer__": self._finalizer,
+            "__import__": self._import,
+            "__stalling__": self._stalling,
+            "__stall__": self._system.threads.stall,
+            "__spin__": self._system.threads.spin,
+            "id": StableIds() if self._system.threads.is_enabled else id,
+        }
+        return self._builtins
+
+    def _import(
+        self,
+        name: str,
+        globals: Any = None,  # noqa: A002
+        locals: Any = None,  # noqa: A002
+        fromlist: Any = (),
+        level: int = 0,
+    ) -> ModuleType:
+        """Stand for `__import__`, which is slow even if it has nothing to load."""
+        if self._loading and self._system.threads.alive:
+            self._wait_for_import(name)
+        is_relative = level == 1 and globals
+        module = sys.modules.get(f"{globals.get('__package__')}.{name}" if is_relative else name)
+        is_found = type(module) is ModuleType and (not level or (is_relative and fromlist))
+        if not (module and is_found) or (
+            "__path__" in module.__dict__ if fromlist else "." in name
+        ):
+            module = __import__(name, globals, locals, fromlist, level)
+        return self.time if name == "time" and module is time else module
+
+    def _wait_for_import(self, name: str) -> None:
+        """Let a thread that wants a module wait for the one that runs it, as Python does."""
+        threads = self._system.threads
+        me = threads.current
+
+        def is_complete() -> bool:
+            return all(
+                thread is me or not f"{name}.".startswith(f"{other}.")
+                for other, thread in self._loading.items()
+            )
+
+        # One that imports something itself may be what the other waits for.
+        while me is not None and me not in self._loading.values() and not is_complete():
+            threads.wait("an import", None, is_complete, needs_news=False)
+
+    def _finalizer(self, function: Callable[[Any], None]) -> Callable[[Any], None]:
+        return lambda one: function(one) if self._system.is_running else None

@@ -1,0 +1,1 @@
+"""Keeps nodes from changing the real process. Start with `known_calls`."""

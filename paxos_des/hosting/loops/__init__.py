@@ -1,0 +1,1 @@
+"""The event loops of asyncio in a node. Start with `loops`."""

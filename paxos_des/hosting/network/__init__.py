@@ -1,0 +1,1 @@
+"""The sockets and pipes of a node, and the messages that show their data. Start with `sockets`."""

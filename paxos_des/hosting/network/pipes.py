@@ -1,0 +1,191 @@
+"""Pipes and pairs of sockets within a node, and its standard input. All are local connections."""
+
+# ruff: noqa: ANN401, A002, FBT001 - the signatures are Python's
+
+import errno
+import io
+import os
+import socket
+import sys
+from traceback import walk_stack
+from typing import Any, NoReturn
+
+from paxos_des.hosting.gaps import RUNNING, gap, os_error, running_system, stand_in
+from paxos_des.hosting.network.host_names import LOOPBACK
+from paxos_des.hosting.network.socket_objects import Socket
+from paxos_des.hosting.network.sockets import TCP, UDP, Endpoint
+
+_GET_INHERITING, _SET_INHERITING, _GET_FLAGS, _SET_FLAGS = 1, 2, 3, 4
+_NOT_BLOCKING = getattr(os, "O_NONBLOCK", 0)
+_OF_SYS = vars(sys)
+
+
+class _End(Endpoint):
+    """One of a pair. Unlike with TCP, the first write after the other has closed fails."""
+
+    access = os.O_RDWR
+    other: "_End | None" = None
+
+    def send(self, data: bytes) -> None:
+        if self.other is None and self.kind == TCP:
+            raise os_error(errno.EPIPE)
+        super().send(data)
+
+    def close(self) -> None:
+        super().close()
+        if (other := self.other) is not None:
+            other.other = self.other = None
+
+
+def _pair(kind: socket.SocketKind) -> tuple[_End, _End]:
+    table = running_system().sockets
+    first, second = _End(table, kind), _End(table, kind)
+    for one in (first, second):
+        one.bind(LOOPBACK, 0)
+    for one, other in ((first, second), (second, first)):
+        one._attach(one.local[1], other.local)
+        one.other = other
+    return first, second
+
+
+def socketpair(family: int | None = None, type: int = TCP, proto: int = 0) -> tuple[Any, ...]:
+    if family not in (None, getattr(socket, "AF_UNIX", None)) or type not in (TCP, UDP) or proto:
+        gap("socket.socketpair with these arguments")
+    return tuple(Socket(fileno=one.table.open(one)) for one in _pair(socket.SocketKind(type)))
+
+
+def _pipe(flags: int = 0) -> tuple[int, ...]:
+    reader, writer = ends = _pair(TCP)
+    reader.access, writer.access = os.O_RDONLY, os.O_WRONLY
+    reader.is_blocking = writer.is_blocking = not flags & _NOT_BLOCKING
+    return tuple(one.table.open(one) for one in ends)
+
+
+def _end_of(number: Any) -> _End | None:
+    found = running_system().sockets.by_number.get(number)
+    return found if isinstance(found, _End) else None
+
+
+def _read(number: int, size: int) -> bytes:
+    system = running_system()
+    if (end := _end_of(number)) is None:
+        return system.files.read(number, size)
+    if end.access == os.O_WRONLY or size < 0:
+        raise os_error(errno.EINVAL if size < 0 else errno.EBADF)
+    if not end.is_blocking:
+        system.threads.spin(0 if end.stream else 100)
+    elif size:
+        what = "a blocking read of a pipe"
+        system.threads.wait_until(what, None, lambda: end.stream or end.waiting or end.has_read_end)
+    return end.receive(size, is_peek=False)[0] if size else b""
+
+
+def _write(number: int, data: Any) -> int:
+    if (end := _end_of(number)) is None:
+        return running_system().files.write(number, data)
+    if end.access == os.O_RDONLY:
+        raise os_error(errno.EBADF)
+    end.send(data := bytes(memoryview(data)))
+    return len(data)
+
+
+def _close(fd: int) -> None:
+    system = running_system()
+    (system.files if _end_of(fd) is None else system.sockets).close(fd)
+
+
+def _endpoint(file: Any, call: str) -> Endpoint:
+    number = file if isinstance(file, int) else file.fileno()
+    return running_system().sockets.by_number.get(number) or gap(call)
+
+
+def _set_blocking(number: int, is_blocking: bool) -> None:
+    _endpoint(number, "os.set_blocking").is_blocking = bool(is_blocking)
+
+
+def _fcntl(file: Any, command: int, value: Any = 0) -> int:
+    end = _endpoint(file, "fcntl.fcntl")
+    if command == _GET_FLAGS:
+        return getattr(end, "access", os.O_RDWR) | (0 if end.is_blocking else _NOT_BLOCKING)
+    if command == _SET_FLAGS and not value & ~(_NOT_BLOCKING | os.O_RDWR | os.O_WRONLY):
+        end.is_blocking = not value & _NOT_BLOCKING
+    elif command not in (_GET_INHERITING, _SET_INHERITING):  # a node starts no other program
+        gap("fcntl.fcntl")
+    return int(command == _GET_INHERITING)
+
+
+_OF_OS = {
+    "pipe": _pipe,
+    "pipe2": _pipe,
+    "read": _read,
+    "write": _write,
+    "close": _close,
+    "set_blocking": _set_blocking,
+    "get_blocking": lambda number: _endpoint(number, "os.get_blocking").is_blocking,
+}
+PIPE_FUNCTIONS: dict[str, dict[str, Any]] = {
+    "os": _OF_OS,
+    os.name: _OF_OS,
+    "socket": {"socketpair": socketpair},
+    "fcntl": {"fcntl": _fcntl},
+}
+"""The simulated functions, by module and name."""
+
+
+@stand_in
+class StandardInput:
+    """Stands for `sys.stdin` in a node: it stays open, and nobody types. Debuggers and other real
+    threads get the real one.
+    """
+
+    def __init__(self) -> None:
+        self._outer: tuple[Any, Any] = None, None
+        self._assigned: Any = None  # to `sys.stdin`, by the node
+        self._silent = _Silent()
+
+    def show(self) -> None:
+        self._outer = sys.stdin, sys.__stdin__
+        _OF_SYS["stdin"], _OF_SYS["__stdin__"] = self._assigned or self, self
+
+    def hide(self) -> None:
+        self._assigned = None if sys.stdin is self else sys.stdin
+        _OF_SYS["stdin"], _OF_SYS["__stdin__"] = self._outer
+
+    def __getattr__(self, name: str) -> Any:
+        modules = (frame.f_globals.get("__name__") for frame, _ in walk_stack(sys._getframe()))
+        is_real = RUNNING.system is None or "bdb" in modules
+        return getattr(self._outer[0] if is_real else self._silent, name)
+
+    def __iter__(self) -> "StandardInput":
+        return self
+
+    def __next__(self) -> Any:
+        return self.__getattr__("__next__")()
+
+
+class _Silent(io.TextIOBase):
+    name, encoding, errors = "<stdin>", "utf-8", "strict"
+    buffer = property(lambda self: self)
+    _number: int | None = None
+
+    def fileno(self) -> int:
+        """Return a descriptor that `select` never finds ready."""
+        if self._number is None:
+            self._number = _pipe()[0]
+        return self._number
+
+    def readable(self) -> bool:
+        return True
+
+    def reconfigure(self, **_: object) -> None:
+        pass
+
+    def read(self, size: int | None = -1, /) -> str:
+        return "" if size == 0 else wait_for_good("standard input")
+
+    readline = read1 = read  # type: ignore[assignment]
+
+
+def wait_for_good(what: str) -> NoReturn:
+    while True:
+        running_system().threads.wait(what)

@@ -1,0 +1,1 @@
+"""The real SQLite, on the files of a node. Start with `databases`."""

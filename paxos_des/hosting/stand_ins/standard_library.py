@@ -1,0 +1,261 @@
+"""Replaces the lowest functions of the standard library while a node's code runs.
+
+Modules that build on them, such as `pathlib`, `shutil`, `gzip` and `uuid`, then work unchanged.
+Other threads still get the real functions.
+"""
+
+# ruff: noqa: ANN401 - arguments are passed on
+
+import atexit
+import os
+import posixpath
+import queue
+import random
+import sys
+import time
+import weakref
+from collections.abc import Callable, Iterator
+from functools import partial
+from importlib import import_module, metadata
+from importlib.util import find_spec, spec_from_file_location
+from operator import attrgetter
+from typing import Any
+
+from paxos_des.hosting.files.failed_fsync import exit_process
+from paxos_des.hosting.files.file_objects import FolderScan, LogFile, MappedFile, open_simulated
+from paxos_des.hosting.files.file_system import FileSystem
+from paxos_des.hosting.files.file_tree import TEMPORARY
+from paxos_des.hosting.files.inodes import HOME
+from paxos_des.hosting.gaps import RUNNING, gap, gap_function, outside_node, running_system
+from paxos_des.hosting.imports.real_sets import marshal_functions
+from paxos_des.hosting.isolation.known_calls import (
+    SOURCE_READERS,
+    is_for_imports,
+    unknown_functions,
+)
+from paxos_des.hosting.isolation.log_handlers import add_log_handler
+from paxos_des.hosting.isolation.logged_exceptions import parse_traceback
+from paxos_des.hosting.isolation.process_settings import SETTINGS
+from paxos_des.hosting.loops.loop_functions import LOOP_FUNCTIONS
+from paxos_des.hosting.network.host_names import LOOKUPS
+from paxos_des.hosting.network.pipes import PIPE_FUNCTIONS, wait_for_good
+from paxos_des.hosting.network.polling import Poll, Selector, select_simulated
+from paxos_des.hosting.network.socket_objects import Socket, create_server
+from paxos_des.hosting.stable_set import StableSet
+from paxos_des.hosting.stand_ins.identifiers import uuid_functions
+from paxos_des.hosting.stand_ins.switches import Functions, Table, names_of
+from paxos_des.hosting.threads.thread_functions import THREAD_FUNCTIONS
+from paxos_des.hosting.threads.thread_locals import Local
+from paxos_des.hosting.time_functions import time_functions
+
+_FIND_AND_LOAD = vars(import_module("importlib._bootstrap"))["_find_and_load"]
+_SPEC_FROM_FILE = (spec_from_file_location,)
+_REGISTER, _PROXY = (atexit.register,), weakref.proxy  # no function in a tuple is replaced
+
+
+def _import(name: str, *further: Any) -> Any:
+    """Import a module that is not loaded yet. One that all nodes share can read the real system."""
+    system = running_system()
+    if system.modules.hosts(name):
+        return system.loops.call_import(partial(system.modules.load, name))
+    system.modules.require_found(name)
+    system.leave()
+    FUNCTIONS.restore(is_for_import=True)
+    try:
+        with SETTINGS.importing():
+            RUNNING.importer = system
+            return _import_shared(name, *further)
+    finally:
+        RUNNING.importer = None
+        system.enter()
+
+
+def _import_shared(name: str, *further: Any) -> Any:
+    module = _FIND_AND_LOAD(name, *further)
+    FUNCTIONS.add_module(name)
+    return module
+
+
+def _register_in_import(function: Any, /, *arguments: Any, **options: Any) -> Any:
+    """Stand for `atexit.register`. The process may need the standard library's functions later."""
+    if sys._getframe(1).f_globals["__name__"].partition(".")[0] in sys.stdlib_module_names:
+        _REGISTER[0](function, *arguments, **options)
+    return function
+
+
+def _weak_proxy(target: object, callback: Any = None, /) -> Any:
+    """Stand for `weakref.proxy`, whose target `finalizers` cannot find."""
+    system = running_system()
+    return _PROXY(target, callback and (lambda proxy: system.is_running and callback(proxy)))
+
+
+def _expand_home(path: Any, real: Any = posixpath.expanduser) -> Any:
+    text = os.fsdecode(path)
+    if text.partition("/")[0] != "~":
+        return real(path)
+    return (os.fsencode if isinstance(os.fspath(path), bytes) else str)(HOME + text[1:])
+
+
+def _spec_from_file(name: str, location: Any = None, **options: Any) -> Any:
+    """Stand for `spec_from_file_location`, whose loader reads only real files."""
+    path = "/" if location is None else os.fsdecode(location)
+    if location is not None and (running_system().files.is_own(path) or not posixpath.isabs(path)):
+        gap(f"the module {path} among its own files")
+    return _SPEC_FROM_FILE[0](name, location, **options)
+
+
+def _of_system(path: str) -> Callable[..., Any]:
+    method = attrgetter(path)
+    return lambda *arguments, **options: method(RUNNING.system)(*arguments, **options)  # noqa: PLW0108
+
+
+def _constant(value: object) -> Callable[..., Any]:
+    return lambda *_, **__: value
+
+
+def _random_bytes(size: int, *_: int) -> bytes:
+    return running_system().entropy.randbytes(size)
+
+
+def _temporary_names() -> Iterator[str]:
+    while True:
+        yield _random_bytes(8).hex()
+
+
+def _os_functions() -> dict[str, Any]:
+    """Return those that are simulated, or refused."""
+    return {
+        name: _of_system(f"files.{name}")
+        if name in vars(FileSystem)
+        else gap_function(f"os.{name}")
+        for name in unknown_functions(os.name)
+    } | {"scandir": FolderScan, "listxattr": _constant(())}
+
+
+def _real_for_python(name: str) -> Callable[..., Any]:
+    """Return a function of `posix` with which Python looks for modules."""
+
+    def function(*arguments: Any, **options: Any) -> Any:
+        if sys._getframe(1).f_globals.get("__name__") in SOURCE_READERS:
+            return outside_node(vars(os)[name], *arguments)
+        return vars(os)[name](*arguments, **options)
+
+    return function
+
+
+def _ignored() -> Table:
+    """Return the functions that have no effect, as they would have one on the whole process."""
+    nothing = _constant(None)
+    return {
+        "os": {"umask": _constant(0o022)},
+        os.name: {"umask": _constant(0o022)},
+        "signal": {"signal": nothing},
+        "_signal": {"signal": nothing, "siginterrupt": nothing, "set_wakeup_fd": _constant(-1)},
+        "resource": {"setrlimit": nothing},
+        "faulthandler": dict.fromkeys(("enable", "disable", "register", "unregister"), nothing),
+        "gc": {"freeze": nothing, "unfreeze": nothing},
+        "threading": {"stack_size": _constant(0)},
+        "logging": {"shutdown": nothing},
+    }
+
+
+def _sqlite() -> Table:
+    if not find_spec("_sqlite3"):  # Python can be built without it
+        return {}
+    return {"sqlite3": import_module("paxos_des.hosting.sqlite.databases").sqlite_functions()}
+
+
+def _merged(*tables: Table) -> Table:
+    merged: Table = {}
+    for table in tables:
+        for module, functions in table.items():
+            merged.setdefault(module, {}).update(functions)
+    return merged
+
+
+def _in_imports() -> Table:
+    """Return what replaces functions while a node imports a shared module."""
+    refused = {
+        name: gap_function(f"os.{name}")
+        for name in unknown_functions(os.name)
+        if not is_for_imports(name)
+    }
+    own: Table = {
+        "importlib._bootstrap": {"_find_and_load": _import_shared},
+        "atexit": {"register": _register_in_import},
+        "os": refused,
+        os.name: refused,
+    }
+    return _merged(own, _ignored())
+
+
+def _functions() -> Table:
+    """Return the simulated functions, by module and name."""
+    draws = [name for name in random.__all__ if name.islower()]
+    selectors = ("Default", "Select", "Poll", "Epoll", "Kqueue")
+    of_os = _os_functions() | {
+        "urandom": _random_bytes,
+        "getrandom": _random_bytes,
+        "getpid": lambda: running_system().pid,
+        "register_at_fork": _constant(None),
+        **{name: partial(exit_process, f"os.{name}") for name in ("_exit", "abort")},
+    }
+    return {
+        "importlib._bootstrap": {"_find_and_load": _import},
+        "builtins": {"open": open_simulated},
+        "io": {"open": open_simulated},
+        "posixpath": {"expanduser": _expand_home},
+        "importlib.util": {"spec_from_file_location": _spec_from_file},
+        "os": of_os,
+        os.name: of_os | {name: _real_for_python(name) for name in ("stat", "listdir", "getcwd")},
+        "fcntl": {name: _of_system(f"files.{name}") for name in ("flock", "lockf")},
+        "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
+        # These reads take no time, as the level of `logging` must not change a run.
+        "time": time_functions(
+            lambda: running_system().clock.steady_us, lambda: running_system().clock.wall_us
+        ),
+        "timeit": {"default_timer": lambda: time.perf_counter()},  # noqa: PLW0108 - the replaced one
+        "importlib.metadata": {"version": partial(outside_node, metadata.version)},
+        "logging": {
+            "open": LogFile,
+            "_addHandlerRef": add_log_handler,
+        },
+        "traceback": {"_parse_value_tb": parse_traceback},
+        "random": {name: _of_system(f"random.{name}") for name in draws}
+        | {"_urandom": _random_bytes},
+        "uuid": uuid_functions(),
+        "socket": {name: _of_system(f"sockets.hosts.{name}") for name in LOOKUPS}
+        | {"create_server": create_server},
+        "select": {"select": select_simulated, "poll": Poll}
+        | {name: gap_function(f"select.{name}") for name in ("epoll", "kqueue")},
+        "selectors": {f"{name}Selector": Selector for name in selectors},
+        "socketserver": {"_ServerSelector": Selector},
+        "signal": {
+            name: gap_function(f"signal.{name}") for name in ("alarm", "setitimer", "raise_signal")
+        }
+        | {"pause": partial(wait_for_good, "signal.pause")},
+        "atexit": {"register": lambda function, *_, **__: function, "unregister": _constant(None)},
+        "marshal": marshal_functions(),
+        "weakref": {"proxy": _weak_proxy},
+    }
+
+
+CLASSES = [
+    (names_of(module, [name]), name, kind)
+    for module, name, kind in (
+        ("socket", "socket", Socket),
+        ("mmap", "mmap", MappedFile),
+        ("asyncio.tasks", "set", StableSet),  # tasks are hashed by their addresses
+        ("asyncio.taskgroups", "set", StableSet),
+        ("_weakrefset", "set", StableSet),
+        ("concurrent.futures.thread", "set", StableSet),
+        ("threading", "local", Local),
+        ("queue", "SimpleQueue", vars(queue)["_PySimpleQueue"]),
+    )
+]
+"""They are replaced only during events."""
+FUNCTIONS = Functions(
+    _merged(_ignored(), _functions(), _sqlite(), PIPE_FUNCTIONS, THREAD_FUNCTIONS, LOOP_FUNCTIONS),
+    _in_imports(),
+    CLASSES,
+)

@@ -1,0 +1,1 @@
+"""The threads and locks of a node. Start with `threads`."""

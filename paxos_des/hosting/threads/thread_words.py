@@ -1,0 +1,87 @@
+"""Says where the threads of a node are, for pages. It only reads, between two events."""
+
+from pathlib import Path
+from types import FrameType
+from typing import TYPE_CHECKING, NamedTuple
+
+from paxos_des.hosting.gaps import first_foreign
+from paxos_des.hosting.threads.locks import WAIT
+from paxos_des.hosting.threads.threads import Strand
+from paxos_des.hosting.time_functions import UPTIME_US
+
+if TYPE_CHECKING:
+    from paxos_des.hosting.system import System
+
+_BY_CALL = {
+    "Barrier.wait": "waits at a barrier",
+    "Condition.wait": "waits for a condition",
+    "Event.wait": "waits for an event",
+    "Future.exception": "waits for a future",
+    "Future.result": "waits for a future",
+    "Queue.get": "waits for a queue",
+    "Queue.join": "waits for a queue",
+    "Queue.put": "waits for a queue",
+    "Semaphore.acquire": "waits for a semaphore",
+    "Timer.run": "waits for its timer",
+    "_PySimpleQueue.get": "waits for a queue",
+    "_worker": "waits for work",
+}
+"""By function of the standard library. The outermost one counts: a queue uses a condition."""
+_BY_REASON = {"a blocking time.sleep": "sleeps", "a busy loop": "runs", "a stall": "is stalled"}
+
+
+class ThreadState(NamedTuple):
+    """What a thread does between two events."""
+
+    name: str
+    activity: str
+    place: str
+    """The innermost line outside the standard library, and its function; or empty."""
+    stalled_until_us: int | None
+
+    @property
+    def subject(self) -> str:
+        return f"thread {self.name} ({self.place})".removesuffix(" ()")
+
+    def __str__(self) -> str:
+        return f"{self.subject} {self.activity}"
+
+
+def thread_states(system: "System") -> list[ThreadState]:
+    """Return the threads that have not ended, the oldest first."""
+    deadlines = {ticket: due_us - UPTIME_US for due_us, ticket, _ in system.threads._timers}
+    states = []
+    for strand in system.threads.alive:
+        place, inner = "", list[FrameType]()
+        for frame, line in strand.calls():
+            if first_foreign([(frame, line)])[0]:
+                place = f"{Path(frame.f_code.co_filename).name}:{line}"
+                if strand.name.partition("#")[0] != frame.f_code.co_name:
+                    place += f" in {frame.f_code.co_name}"
+                break
+            inner.append(frame)
+        activity = _activity(system, strand, inner)
+        until_us = deadlines.get(strand.ticket) if activity == "is stalled" else None
+        states.append(ThreadState(strand.name, activity, place, until_us))
+    return states
+
+
+def _activity(system: "System", strand: Strand, inner: list[FrameType]) -> str:
+    reason = strand.waits_for if strand.is_waiting else "a busy loop"
+    if reason in _BY_REASON:
+        return _BY_REASON[reason]
+    if reason != WAIT:
+        call = reason.removeprefix("a blocking ").removesuffix(" with a timeout other than 0")
+        if call != reason:
+            return f"waits in {call.removeprefix('a ')}"
+        return f"waits for {reason.removeprefix('a wait for ')}"
+    for lock, waiters in system.locks.waiters.items():
+        if strand in waiters and lock in system.locks.held:
+            holder = system.locks.held[lock][0]
+            who = "the node" if holder is None else "it" if holder is strand else holder.name
+            return f"waits for a lock that {who} holds"
+    for other in system.threads.alive:
+        if strand in other.joiners:
+            return f"waits for the end of {other.name}"
+    found = (_BY_CALL.get(frame.f_code.co_qualname) for frame in reversed(inner))
+    return next(filter(None, found), "waits for another thread")
