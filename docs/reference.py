@@ -11,12 +11,13 @@ from paxos_des.checks import CHECKS, Check
 from paxos_des.cli.commands import PROGRAM
 from paxos_des.paxos import MULTI_PAXOS
 from paxos_des.paxos.adapter.partitions import ROLE_SHAPES
-from paxos_des.scenario.faults import OPTIONS, RULES, Fault
+from paxos_des.scenario.faults import OPTIONS, Fault
 from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
 from paxos_des.scenario.protocol.partitions import SHAPES
 from paxos_des.scenario.rules import Table, unparse
 from paxos_des.search.fuzzing.strategies import STRATEGIES
 from paxos_des.sim.events import TraceEvent, event_types
+from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sweep.metrics import COLUMNS
 
 

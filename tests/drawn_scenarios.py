@@ -10,11 +10,12 @@ from paxos_des.cluster.faults.nemesis import PERMANENT, random_fault
 from paxos_des.names import acceptor_name, leader_name
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.settings import Change
-from paxos_des.scenario.faults import RULES, Fault, FaultKind, LastingState
+from paxos_des.scenario.faults import Fault, LastingState
 from paxos_des.scenario.nemesis_config import DRAWN, Bounded, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.scenario.topology import has_link
+from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 Keys = dict[str, Any]
 """Keys of a scenario, or of a table in it."""

@@ -161,9 +161,9 @@ GROWTH = (
     ),
     ("paxos/messages.py", "Gossip | ", "AcceptorMessage | LeaderMessage"),
     ("sim/choices.py", '"vane", ', '"drop", "duplicate", "delay"'),
-    ("scenario/faults.py", '"melt", ', '"fail", "heal", "crash", "restart"'),
+    ("sim/fault_kinds.py", '"melt", ', '"fail", "heal", "crash", "restart"'),
     (
-        "scenario/faults.py",
+        "sim/fault_kinds.py",
         '"melt": Rule("melt", "node", "The node melts."),\n    ',
         '"fail": Rule(',
     ),

@@ -17,8 +17,9 @@ from docs import reference
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
-from paxos_des.scenario.faults import OPTIONS, RULES
+from paxos_des.scenario.faults import OPTIONS
 from paxos_des.sim.delays import Constant, Empirical
+from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sweep.plan import PlanFile
 from tests.scenario_keys import FIELDS
 

@@ -18,7 +18,7 @@ from hypothesis import HealthCheck, given, seed, settings
 from hypothesis import strategies as st
 
 from paxos_des import Scenario, simulate
-from paxos_des.scenario.faults import FaultKind
+from paxos_des.sim.fault_kinds import FaultKind
 from tests.scenario_keys import FIELDS
 
 SEEDS = range(20)

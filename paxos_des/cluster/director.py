@@ -17,10 +17,11 @@ from paxos_des.cluster.faults.nemesis import FaultBudget
 from paxos_des.cluster.faults.steps import SendStep, watch_steps
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.timers import Timer
-from paxos_des.scenario.faults import RULES, Fault, FaultKind
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.sim.choices import Choice, Random
 from paxos_des.sim.events import CompleteEvent, SendEvent
+from paxos_des.sim.fault_kinds import RULES, FaultKind
 from paxos_des.sim.storage import StableStorage
 
 BRIEF = 5
@@ -196,7 +197,7 @@ class Director:
         duration_us = min(duration_us, self._plan.nemesis.until_us - at_us)
         if duration_us < self._plan.nemesis.lasts_us[0]:
             return
-        lasts_us = None if fault.kind == "reset" else duration_us
+        lasts_us = duration_us if fault.rule.has_duration else None
         self._faults.append(replace(fault, at_us=at_us, duration_us=lasts_us))
         if at_us == self._env.now:
             self._begin(len(self._faults) - 1)
@@ -259,4 +260,4 @@ class Director:
 
 
 def _stops(fault: Fault) -> bool:
-    return RULES[fault.kind].aim == "node"
+    return fault.rule.aim == "node"

@@ -16,7 +16,6 @@ _AT_LINKS = {
     "partition": ("is cut off", "from"), "cut": ("is not heard", "by"),
     "hold": ("is heard late", "by"),
 }  # fmt: skip
-_STOPPING = ("crash", "pause", "fail", "power-loss", "wipe")
 
 _Begun = tuple[Fault, int]
 """A fault, and when it has begun."""
@@ -46,7 +45,7 @@ class FaultSteps:
             is_apart = fault.kind == "partition"  # a node of the smaller side loses most links
             links = {one for one in places if not is_apart or sources.count(one[0]) == most}
             self._waiting[begun] = links
-        elif fault.kind in _STOPPING and fault.when == "now" and len(places) == 1:
+        elif fault.rule.stops and not (fault.waits_for_write or fault.count) and len(places) == 1:
             ((node,),) = places
             if node in self._last:
                 self.steps[begun] = self._last[node]

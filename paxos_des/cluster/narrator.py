@@ -42,19 +42,18 @@ from paxos_des.sim.events import (
     TimerEvent,
     TraceEvent,
 )
+from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sim.link_words import describe_links, join_names
 from paxos_des.sim.storage import RESTART_US, LostWrite
 from paxos_des.sim.trace import observe_all_data
 
 _LINKS_MAX = 200
 """Characters in which a sentence lists the links of a partition."""
-_STATE_AFTER = {
-    "crash": "down", "wipe": "down", "power-loss": "down", "fsync-fails": "down",
-    "pause": "paused", "fail": "failed",
-}  # fmt: skip
+_STATE_AFTER: dict[str, str] = {
+    kind: rule.stops for kind, rule in RULES.items() if rule.stops and not rule.repeats
+}
 _ENDED_BY = {"restart": "down", "resume": "paused", "heal": "failed"}
 _ENDING = {state: event for event, state in _ENDED_BY.items()}
-_INSTANT = ("reset", "clock-jump", "request", "heal-all", "heal-link", "release", *_ENDED_BY)
 _END_OF_LINK = {"cut": "heal", "partition": "heal", "hold": "release"}
 _ADDED_BY = {"fsync": "disk-latency", "cost": "slow"}
 
@@ -102,7 +101,7 @@ class _Applied(NamedTuple):
         fault, duration_us = self.fault, self.fault.duration_us
         if fault.count:
             duration_us = (fault.count - 1) * fault.interval_us + fault.interval_us // 2
-        elif fault.kind in ("wipe", "power-loss"):
+        elif fault.rule.restarts:
             duration_us = duration_us or RESTART_US
         return None if duration_us is None else self.at_us + duration_us
 
@@ -283,7 +282,7 @@ class Narrator:
 
     def _on_apply(self, fault: Fault, injector: FaultInjector, index: int) -> None:
         now_us, primary = injector.env.now, injector.primary
-        places = [] if fault.kind == "heal-all" else injector.places(fault)
+        places = injector.places(fault)
         applied = _Applied(fault, now_us, index, primary, primary in self._leading, places)
         self._applied.setdefault((fault, now_us), applied)
         if self._steps is not None:
@@ -346,9 +345,10 @@ class Narrator:
     def _lost_writes(self, applied: _Applied) -> Iterator[str]:
         """Yield which writes the first crash of a fault loses after a message has left."""
         fault = applied.fault
-        waits = fault.when != "now" or fault.kind == "fsync-fails"
         for entry in self._lost if _STATE_AFTER.get(fault.kind) == "down" else ():
-            latest_us = (applied.due_us or entry.time_us) if waits else applied.at_us
+            latest_us = (
+                (applied.due_us or entry.time_us) if fault.waits_for_write else applied.at_us
+            )
             span = next(self._spans(entry.node, "down", applied.next_event), (-1, None))
             is_own = (entry.node,) in applied.places and entry.index >= applied.next_event
             if is_own and applied.at_us <= span[0] == entry.time_us <= latest_us:
@@ -361,7 +361,7 @@ class Narrator:
     def _stops(self, applied: _Applied, end_us: int) -> str:
         """Return when nodes were down, paused or failed; empty if it was as the fault says."""
         fault, due_us = applied.fault, applied.due_us
-        state, waits = _STATE_AFTER[fault.kind], fault.when != "now" or fault.kind == "fsync-fails"
+        state, waits = _STATE_AFTER[fault.kind], fault.waits_for_write
         latest_us = applied.at_us if not waits else end_us if due_us is None else due_us
         spans: dict[tuple[int, int | None] | None, list[NodeId]] = {}
         for (node,) in applied.places:
@@ -427,7 +427,7 @@ class Narrator:
 
     def _other_result(self, applied: _Applied) -> str:
         """Return that a fault which stops no node has no effect, or ends early; or nothing."""
-        kind, due_us = applied.fault.kind, applied.due_us
+        kind, rule, due_us = applied.fault.kind, applied.fault.rule, applied.due_us
         if kind in ("corrupt", *_ENDED_BY) and not any(
             kind in (one.event, getattr(one, "action", None)) and one.time_us == applied.at_us
             for (node,) in applied.places
@@ -435,8 +435,7 @@ class Narrator:
             if one.index >= applied.next_event
         ):
             return "; this has no effect"
-        is_damage = kind in ("corrupt", "misdirected-write")
-        if kind in _INSTANT or (is_damage and due_us is None):
+        if due_us is None and not (rule.lasts or kind == "leave"):
             return ""
         ends_us = [one.time_us for one in self._healed if one.index >= applied.next_event][:1]
         by_place = [self._end_at(place, applied) for place in applied.places]
@@ -444,7 +443,7 @@ class Narrator:
             ends_us.append(max(one or 0 for one in by_place))
         if not ends_us or (due_us is not None and min(ends_us) >= due_us):
             return ""
-        what = "the restart is cancelled" if is_damage else "this ends"
+        what = "the restart is cancelled" if rule.corrupts else "this ends"
         return f"; {what} at {self._end_in_words(min(ends_us))}"
 
     def _end_at(self, place: tuple[NodeId, ...], applied: _Applied) -> int | None:

@@ -7,7 +7,7 @@ from paxos_des.cluster.cluster import prepare
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING
 from paxos_des.errors import ScenarioError, ScheduleError, mismatch, short_repr
 from paxos_des.names import did_you_mean
-from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import check_fault_target
 from paxos_des.sim.choices import Choice
@@ -57,12 +57,12 @@ def _check_fault(choice: Choice, scenario: Scenario, where: str) -> None:
         check_fault_target(fault, scenario.roles, where)
     except ScenarioError as error:
         raise ScheduleError(str(error)) from None
-    for kinds, is_there, missing in (
-        (NEEDS_DISK, scenario.has_disks, 'disks (set disks = "on")'),
-        ({"reset"}, scenario.transport == "ordered", 'connections (set transport = "ordered")'),
-        (NEEDS_CLOCK, scenario.has_clocks, "clocks of their own (set clocks)"),
+    for need, is_there, missing in (
+        ("disk", scenario.has_disks, 'disks (set disks = "on")'),
+        ("connection", scenario.transport == "ordered", 'connections (set transport = "ordered")'),
+        ("clock", scenario.has_clocks, "clocks of their own (set clocks)"),
     ):
-        if fault.kind in kinds and not is_there:
+        if fault.rule.needs == need and not is_there:
             _reject(where, f"cannot inject fault {fault.kind!r}: the nodes have no {missing}")
 
 

@@ -6,11 +6,12 @@
 Each table has a time, one fault with its target, and options. Names may be patterns
 (`acceptor-*`) or regions, and `primary` is the leader that believes it is primary at that time.
 In a *script*, a fault may begin or end at a step of a node: see `triggers`.
+`sim.fault_kinds` has the rule of each kind.
 """
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple, get_args
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -26,30 +27,13 @@ from paxos_des.scenario.triggers import AnyValue, Trigger
 from paxos_des.sim.choices import canonical_json
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
 from paxos_des.sim.describe import describe_fault
+from paxos_des.sim.fault_kinds import ACTIONS, RULES, FaultKind, Rule, kind_written
 from paxos_des.sim.storage import When
 
-FaultKind = Literal[
-    "fail", "heal", "crash", "restart", "pause", "resume", "slow", "crash-loop",
-    "cut", "heal-link", "latency", "hold", "release", "filter", "bandwidth", "flap", "partition",
-    "corrupt", "fsync-fails", "misdirected-write", "disk-latency", "clock-rate", "clock-jump",
-    "heal-all", "request", "reset", "wipe", "power-loss", "leave", "timeout", "hold-timers",
-]  # fmt: skip
-NEEDS_DISK: frozenset["FaultKind"] = frozenset(
-    (
-        "crash",
-        "crash-loop",
-        "corrupt",
-        "fsync-fails",
-        "misdirected-write",
-        "disk-latency",
-        "wipe",
-        "power-loss",
-        "leave",
-    )
+NEEDS_DISK, NEEDS_CLOCK, OF_TIMERS = (
+    frozenset(kind for kind, rule in RULES.items() if rule.needs == need)
+    for need in ("disk", "clock", "script")
 )
-NEEDS_CLOCK: frozenset["FaultKind"] = frozenset(("clock-rate", "clock-jump"))
-"""Kinds of fault for which nodes need a disk, or a clock of their own."""
-OF_TIMERS: frozenset["FaultKind"] = frozenset(("timeout", "hold-timers"))
 STEP_KEYS = ("on", "after", "until")
 IT = "it"
 """In place of a node's name: the node that has taken the step at which the fault begins."""
@@ -114,6 +98,18 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     """The step at which a fault that lasts ends, just before the step's message leaves."""
 
     @property
+    def rule(self) -> Rule:
+        return RULES[self.kind]
+
+    @property
+    def ends_like(self) -> FaultKind:
+        return self.rule.ends_like or self.kind
+
+    @property
+    def waits_for_write(self) -> bool:
+        return self.when != "now" or self.rule.at_write
+
+    @property
     def trigger(self) -> Trigger | None:
         """The step at which it begins. Then `at_us` is the time from which steps count."""
         return self.on or self.after
@@ -152,7 +148,7 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
 
     def to_dict(self) -> dict[str, Any]:
         """Return the table that says it, without options that have their default value."""
-        rule = RULES[self.kind]
+        rule = self.rule
         target = {
             "node": self.nodes[:1] and self.nodes[0],
             "link": list(self.nodes),
@@ -188,90 +184,12 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
         return describe_fault(self.to_dict())
 
 
-class Rule(NamedTuple):
-    """How a kind is written: its action's key, what it is done to, and its options."""
-
-    action: str
-    aim: Literal["node", "link", "parts", "all"]
-    description: str
-    required: tuple[str, ...] = ()
-    optional: tuple[str, ...] = ()
-
-
-_END = ("duration",)
-_LINK = ("ways", "duration")
-_LOOP = ("count", "interval")
-_DAMAGE = ("records_back", "duration")
-RULES: dict[FaultKind, Rule] = {
-    "fail": Rule("fail", "node", "The node ignores all messages, but keeps its state.", (), _END),
-    "heal": Rule("heal", "node", "The node handles messages again."),
-    "crash": Rule("crash", "node", "The node stops, and loses what is not on disk.",
-                  (), ("when", "duration")),
-    "restart": Rule("restart", "node", "The node starts again with what is on its disk."),
-    "pause": Rule("pause", "node", "The node does nothing; its messages wait.", (), _END),
-    "resume": Rule("resume", "node", "The node continues after a pause."),
-    "slow": Rule("slow", "node", "The node needs more time for each message.", ("amount",), _END),
-    "crash-loop": Rule("crash-loop", "node", "The node crashes and restarts repeatedly.", _LOOP),
-    "cut": Rule("cut", "link", "All messages on the link are lost.", (), _LINK),
-    "heal-link": Rule("heal", "link", "Ends all faults of the link.", (), ("ways",)),
-    "latency": Rule("latency", "link", "Messages on the link take longer.", ("amount",), _LINK),
-    "hold": Rule("hold", "link", "Messages on the link wait until they are released.", (), _LINK),
-    "release": Rule("release", "link", "Waiting messages are delivered in order.", (), ("ways",)),
-    "filter": Rule("filter", "link", "Messages of some types are lost on the link.",
-                   ("types",), _LINK),
-    "bandwidth": Rule("bandwidth", "link", "The link carries one message at a time.",
-                      ("amount",), _LINK),
-    "flap": Rule("flap", "link", "The link fails and recovers repeatedly.", _LOOP, ("ways",)),
-    "reset": Rule("reset", "link",
-                  "The connection ends, and loses its messages. Needs ordered links."),
-    "partition": Rule("partition", "parts", "Nodes in different groups cannot exchange messages.",
-                      (), ("draw", "duration")),
-    "power-loss": Rule("power-loss", "node",
-                       "The node crashes and restarts. Files of a `Program` lose unsynced data.",
-                       (), _END),
-    "wipe": Rule("wipe", "node",
-                 "The node crashes, and restarts with an empty disk, by default after 1 ms.",
-                 (), _END),
-    "corrupt": Rule("corrupt", "node", "A record on the node's disk is damaged.", (), _DAMAGE),
-    "fsync-fails": Rule("fsync-fails", "node",
-                        "The node's next fsync fails, and the node crashes. A `Program` gets an "
-                        "`OSError` instead.", (), _END),
-    "misdirected-write": Rule("misdirected-write", "node",
-                              "The node's next write goes to the place of an older record.",
-                              (), _DAMAGE),
-    "disk-latency": Rule("disk-latency", "node", "Each fsync of the node takes longer.",
-                         ("amount",), _END),
-    "clock-rate": Rule("clock-rate", "node", "The node's clock runs faster or slower.",
-                       ("to",), _END),
-    "clock-jump": Rule("clock-jump", "node", "The node's clock jumps forward or back.",
-                       ("amount",)),
-    "heal-all": Rule("heal", "all", "Ends all faults and restarts all stopped nodes."),
-    "request": Rule("request", "node",
-                    "The node, a client, sends one more request, which can make the run longer.",
-                    (), ("asks", "operation")),
-    "leave": Rule("leave", "node",
-                  "The node stays in a state for good, and need not make progress. Each client "
-                  "then asks again, until it gets an answer.", ("state",), ("peer",)),
-    "timeout": Rule("timeout", "node", "The node's next timer fires now, even if it is held.",
-                    (), ("timer",)),
-    "hold-timers": Rule("hold-timers", "node",
-                        "The node's timers do not fire by themselves until the fault ends.",
-                        (), ("timer", "duration")),
-}  # fmt: skip
-assert set(RULES) == set(get_args(FaultKind)), "a kind without a rule"
-
 OPTIONS = {
     field.encode_name: field
     for field in msgspec.structs.fields(Fault)
     if any(field.encode_name in (*rule.required, *rule.optional) for rule in RULES.values())
     or field.encode_name in STEP_KEYS
 }
-_LASTING = (
-    "fail", "crash", "pause", "slow", "cut", "latency", "hold", "filter", "bandwidth", "partition",
-    "disk-latency", "clock-rate", "hold-timers",
-)  # fmt: skip
-"""Kinds that `until` can end."""
-_ACTIONS = tuple(dict.fromkeys(rule.action for rule in RULES.values()))
 _Group = Annotated[tuple[Text, ...], Meta(min_length=1)]
 _TARGETS: dict[str, tuple[Any, str]] = {
     "node": (tuple[Text], "the name of a node"),
@@ -285,16 +203,14 @@ _TARGETS: dict[str, tuple[Any, str]] = {
 
 def fault(found: object, where: str) -> Fault:
     table: Mapping[Any, Any] = found if isinstance(found, Mapping) else {}
-    actions = [action for action in _ACTIONS if action in table]
+    actions = [action for action in ACTIONS if action in table]
     if len(actions) != 1 or not table.keys() & {"at", "on", "after"}:
-        parse.reject(
-            where, found, f"a table with at, on or after, and one of {', '.join(_ACTIONS)}"
-        )
+        parse.reject(where, found, f"a table with at, on or after, and one of {', '.join(ACTIONS)}")
     action = actions[0]
     target = table[action]
     kind, place = _kind_and_target(action, target, f"{where}, {action}" if where else action)
     rule = RULES[kind]
-    options = rule.required + rule.optional + (STEP_KEYS if kind in _LASTING else ("on", "after"))
+    options = rule.required + rule.optional + (STEP_KEYS if rule.lasts else ("on", "after"))
     if not isinstance(target, str):
         options = tuple(key for key in options if key != "draw")
     given = {key: value for key, value in table.items() if key != action}
@@ -326,12 +242,11 @@ def _check_options(made: Fault, found: Mapping[Any, Any], where: str) -> None:
 
 def _kind_and_target(action: str, target: object, where: str) -> tuple[FaultKind, dict[str, Any]]:
     """Return the kind of a fault, and the attributes that say what is affected."""
-    if action == "heal" and isinstance(target, str) and target == "all":
-        return "heal-all", {}
-    if action == "partition" and isinstance(target, str) and target in SHAPES:
-        return "partition", {"shape": target}
-    kinds = [kind for kind, rule in RULES.items() if rule.action == action]
-    kind = "heal-link" if action == "heal" and not isinstance(target, str) else kinds[0]
+    kind = kind_written(action, target)
+    if kind == "heal-all":
+        return kind, {}
+    if kind == "partition" and isinstance(target, str) and target in SHAPES:
+        return kind, {"shape": target}
     expected, allowed = _TARGETS[RULES[kind].aim]
     try:
         names = parse.convert([target] if RULES[kind].aim == "node" else target, expected, "")

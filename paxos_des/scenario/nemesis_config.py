@@ -6,10 +6,11 @@ from msgspec import Meta
 from msgspec.structs import force_setattr
 
 from paxos_des.scenario import parse
-from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault, FaultKind, LastingState
+from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault, LastingState
 from paxos_des.scenario.parse import Duration, DurationOrZero, unparse_duration
 from paxos_des.scenario.protocol.partitions import SHAPES
 from paxos_des.scenario.rules import Table
+from paxos_des.sim.fault_kinds import FaultKind
 
 DrawnKind = Literal[
     "crash", "crash-loop", "pause", "slow", "fail",

@@ -22,7 +22,7 @@ from paxos_des.names import NodeId, did_you_mean
 from paxos_des.scenario import parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED
 from paxos_des.scenario.delay_syntax import format_delay
-from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, OF_TIMERS, FaultKind
+from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, OF_TIMERS
 from paxos_des.scenario.groups import failed_in, fit_groups
 from paxos_des.scenario.keys import (
     FIELDS,
@@ -47,6 +47,7 @@ from paxos_des.scenario.user_code import homes_of
 from paxos_des.scenario.validate import validate
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
 from paxos_des.sim.delays import Constant, median_us
+from paxos_des.sim.fault_kinds import FaultKind
 from paxos_des.sim.network import LinkConfig
 from paxos_des.support.first_release import compat
 

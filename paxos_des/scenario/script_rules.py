@@ -83,7 +83,7 @@ def _check_targets(it: "Scenario", fault: Fault) -> None:
             require_known("faults", fault.nodes[0], usual)
     if fault.asks and len(it.roles.targets(fault.asks, it.names_asked, PRIMARY)) != 1:
         require_known("faults, asks", fault.asks, it.names_asked)
-    if fault.kind in ("timeout", "hold-timers"):
+    if fault.rule.needs == "script":
         kinds = it.definition.kinds
         programs = (group for group, one in kinds.items() if hasattr(one, "_hosted_packages"))
         hosted = {name for group in programs for name in it.groups[group]}

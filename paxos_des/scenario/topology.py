@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 
 from paxos_des.names import NodeId, did_you_mean
 from paxos_des.scenario import parse
-from paxos_des.scenario.faults import RULES, Fault
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.message_types import is_message_type
 from paxos_des.scenario.protocol.topology import Topology
@@ -31,7 +31,7 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
         is_primary = nodes == (PRIMARY_OF_NONE,)
         peers = (one for one in known if is_primary or all(roles.has_link(it, one) for it in nodes))
         require_known(f"{where}, peer", fault.peer, tuple(peers))
-    aim = RULES[fault.kind].aim
+    aim = fault.rule.aim
     if aim == "link" and not has_link(fault, roles):
         parse.reject(where, " → ".join(fault.nodes), "a link with a leader's end")
     if aim == "parts" and not has_link(fault, roles):

@@ -14,7 +14,7 @@ from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.commands import freeze
 from paxos_des.node.values import same_value
 from paxos_des.scenario.costs import patterns_of
-from paxos_des.scenario.faults import RULES, Fault
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.keys import CommonKeys
 from paxos_des.scenario.latency_matrix import region_of_nodes
 from paxos_des.scenario.node_params import check_params
@@ -178,17 +178,12 @@ def _check_faults(it: "Scenario") -> None:
         _check_horizon(it, it.liveness_deadline_us)
 
 
-_LASTS = (
-    "fail", "crash", "pause", "fsync-fails", "cut", "partition", "hold", "leave",
-    "hold-timers",
-)  # fmt: skip
-_UNDOES = {
-    "heal": ("fail",),
-    "restart": ("crash", "fsync-fails"),
-    "resume": ("pause",),
-    "heal-link": ("cut", "partition", "hold"),
-    "release": ("hold",),
-}
+def _may_block(fault: Fault) -> bool:
+    """Return whether a fault stops nodes, messages or timers until it is ended."""
+    rule = fault.rule
+    if rule.stops:
+        return not (rule.restarts or rule.repeats)
+    return fault.kind in ("cut", "partition", "hold", "leave", "hold-timers")
 
 
 def endless_faults(
@@ -205,26 +200,21 @@ def endless_faults(
     healed = () if it.nemesis is None else (Fault(it.nemesis.until_us, "heal-all"),)
     timed = (*failures, *(one for one in it.faults if one.trigger is None), *healed)
     for fault in (*sorted(timed, key=lambda one: one.at_us), *_at_steps(it, turn)):
-        kind = fault.kind
-        if kind == "heal-all":
+        if fault.kind == "heal-all":
             lasting.clear()
-        elif kind in _UNDOES or (kind in _LASTS and fault.duration_us is None):
-            places: Iterable[tuple[NodeId, ...]] = (
-                zip(roles.nodes(fault, primary))
-                if RULES[kind].aim == "node"
-                else roles.links(fault, primary)
-            )
-            for place in places:
-                for undone in _UNDOES.get(kind, ()):
-                    lasting.pop((undone, place), None)
-                if kind in _LASTS:
-                    lasting[kind, place] = fault
+        elif ends := fault.rule.ends:
+            places = set(roles.places(fault, primary))
+            for (kind, place), one in tuple(lasting.items()):
+                if place in places and one.ends_like in ends and kind != "leave":
+                    del lasting[kind, place]
+        elif _may_block(fault) and fault.duration_us is None:
+            lasting |= {(fault.kind, place): fault for place in roles.places(fault, primary)}
     return lasting
 
 
 def _at_steps(it: "Scenario", turn: int) -> Iterator[Fault]:
     """Yield the lasting faults that steps may begin. The nodes take these steps in turn."""
-    stepped = (one for one in it.faults if one.trigger is not None and one.kind in _LASTS)
+    stepped = (one for one in it.faults if one.trigger is not None and _may_block(one))
     for number, fault in enumerate(stepped, turn):
         assert fault.trigger is not None
         nodes = possible_takers(it, fault.trigger)

@@ -6,7 +6,8 @@ import pytest
 
 from paxos_des.errors import ScenarioError
 from paxos_des.paxos.adapter.topology import RoleTopology
-from paxos_des.scenario.faults import RULES, Fault, fault
+from paxos_des.scenario.faults import Fault, fault
+from paxos_des.sim.fault_kinds import RULES
 
 ROLES = RoleTopology(
     ("leader-0", "leader-1"), tuple(f"acceptor-{place}" for place in range(5)), ("client-0",)

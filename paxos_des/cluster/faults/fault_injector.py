@@ -11,7 +11,7 @@ from itertools import chain
 from typing import Any
 
 from paxos_des.names import NodeId
-from paxos_des.scenario.faults import RULES, Fault, FaultKind, Ways
+from paxos_des.scenario.faults import Fault, Ways
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, NemesisEvent, PrimaryEvent
@@ -66,11 +66,6 @@ _ON_LINKS = {
 """Faults of links, and the attribute of `LinkFaults` that each sets."""
 _OVER = {"cut": "heal", "hold": "release"}
 """What the trace says when it is over."""
-ENDS = {
-    "heal": ("fail",), "restart": ("crash",), "resume": ("pause",), "release": ("hold",),
-    "heal-link": tuple(_ON_LINKS),
-}  # fmt: skip
-"""Which faults another one ends."""
 _STATES = ("crash", "pause", "fail")
 """Faults of nodes that may be there without a hold: from the start, or by a user's process."""
 _BRIEF = object()
@@ -150,10 +145,12 @@ class FaultInjector:
         self.on_apply(fault)
         self._applied += 1
         match fault.kind:
+            case _ if fault.rule.lasts:
+                return self._begin(fault, self._applied)
+            case _ if fault.rule.ends:
+                self._undo(fault)
             case "heal-all":
                 self.heal_all()
-            case "heal" | "restart" | "resume" | "release" | "heal-link":
-                self._undo(fault)
             case "reset":
                 self._reset(fault)
             case "wipe" | "power-loss":
@@ -162,10 +159,8 @@ class FaultInjector:
                 self._leave(fault, self._applied)
             case "crash-loop" | "flap":
                 return self._repeat(fault)
-            case "corrupt" | "misdirected-write" | "fsync-fails" | "clock-jump" | "request":
-                return self._apply_once(fault, self._applied)
             case _:
-                return self._begin(fault, self._applied)
+                return self._apply_once(fault, self._applied)
         return True
 
     def begin(self, fault: Fault) -> Callable[[], None] | None:
@@ -249,10 +244,7 @@ class FaultInjector:
 
     def places(self, fault: Fault) -> list[Place]:
         """Return the nodes, or the directed links, that a fault affects if it happens now."""
-        primary = self.primary
-        if RULES[fault.kind].aim == "node":
-            return [(name,) for name in self._roles.nodes(fault, primary)]
-        return list(self._roles.links(fault, primary))
+        return self._roles.places(fault, self.primary)
 
     def _begin(self, fault: Fault, number: int) -> bool:
         """Hold all places of a fault for its time."""
@@ -280,7 +272,7 @@ class FaultInjector:
 
     def _undo(self, fault: Fault) -> None:
         for place in self.places(fault):
-            for kind in ENDS[fault.kind]:
+            for kind in fault.rule.ends:
                 self._end((kind, place))
             if fault.kind == "heal-link":
                 self._network.heal(*place)  # a user's own process may have cut it too
@@ -374,14 +366,14 @@ class FaultInjector:
                 usual_ppm = self._rates_ppm.setdefault(machine.name, machine.clock.rate_ppm)
                 machine.clock.set_rate(amounts[-1] if amounts else usual_ppm)
                 self.note(machine.name, None, kind, machine.clock.rate_ppm)
+            case "slow":
+                machine.slow(sum(amounts))
+                self.note(machine.name, None, kind, sum(amounts))
             case _:
-                by_us = sum(amounts)
-                if kind == "slow":
-                    machine.slow(by_us)
-                else:
-                    assert machine.disk is not None, machine.name
-                    machine.disk.slow_by(by_us)
-                self.note(machine.name, None, kind, by_us)
+                assert kind == "disk-latency", f"a lasting fault without a case: {kind}"
+                assert machine.disk is not None, machine.name
+                machine.disk.slow_by(sum(amounts))
+                self.note(machine.name, None, kind, sum(amounts))
 
     def _set_on_link(self, kind: str, link: Place, amounts: tuple[Any, ...]) -> None:
         """Let a link be as its holds say, and note what has changed."""
@@ -434,12 +426,13 @@ class FaultInjector:
                 if not machine.disk.corrupt(detail):
                     return False
                 self.corrupted.add((name, detail))
-            if fault.kind != "fsync-fails":
-                self.damaged.add(name)
-            if fault.kind == "misdirected-write":
+            elif fault.kind == "misdirected-write":
                 machine.disk.misdirect_next_write(detail)
-            if fault.kind == "fsync-fails":
+            else:
+                assert fault.kind == "fsync-fails", f"a fault without a case: {fault.kind}"
                 machine.fail_next_fsync()
+            if fault.rule.corrupts:
+                self.damaged.add(name)
         self.note(name, None, fault.kind, detail)
         return True
 
@@ -467,8 +460,7 @@ class FaultInjector:
         places = self.places(fault)
         for time in range(fault.count):
             for place in places:
-                kind: FaultKind = "crash" if fault.kind == "crash-loop" else "cut"
-                one = Fault(0, kind, place, duration_us=fault.interval_us // 2)
+                one = Fault(0, fault.ends_like, place, duration_us=fault.interval_us // 2)
                 self._later(time * fault.interval_us, self.apply, one)
         return bool(places)
 

@@ -26,7 +26,7 @@ from paxos_des.checks.check import VoterSet
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, FaultInjector
 from paxos_des.cluster.faults.lasting_faults import draw_lasting_faults
 from paxos_des.names import NodeId, group_of
-from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig, is_left_out, label_of
 from paxos_des.scenario.protocol.definition import FaultMix, ProtocolDefinition
 from paxos_des.scenario.protocol.partitions import SHAPES
@@ -34,6 +34,7 @@ from paxos_des.scenario.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import has_link
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json, stream_id
+from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 EVERYONE = "*"
 """All nodes and clients."""
@@ -61,10 +62,10 @@ def random_fault(
     nodes = _aim(kind, roles, mix, below)
     duration_us = _duration_us(model.lasts_us, below)
     said: dict[str, Any] = {}
-    if kind in ("crash-loop", "flap"):
+    if RULES[kind].repeats:
         said["count"] = 2 + below("count", _TIMES_MAX - 1)
         said["interval_us"] = max(_EVERY_MIN_US, duration_us // said["count"])
-    elif kind not in ("clock-jump", "reset"):
+    elif RULES[kind].has_duration:
         said["duration_us"] = duration_us
     if kind in ("cut", "flap", "latency", "hold", "bandwidth"):
         said["ways"] = ("one", "both")[below("ways", 2)]
@@ -91,8 +92,6 @@ def _particulars(
                 said["duration_us"] = _between(below, "duration", *model.lasts_us)
         case "slow" | "bandwidth":
             said["amount_us"] = max(1, amount_us // _SHARE_OF_A_MESSAGE)
-        case "latency" | "disk-latency":
-            said["amount_us"] = amount_us
         case "clock-jump":
             said["amount_us"] = -amount_us if below("back or forth", 2) else amount_us
         case "clock-rate":
@@ -106,6 +105,8 @@ def _particulars(
         case "partition":
             said["shape"] = tuple(SHAPES)[below("shape", len(SHAPES))]
             said["draw"] = below("draw", _VARIANTS)
+        case _ if "amount" in RULES[kind].required:
+            said["amount_us"] = amount_us
     return said
 
 
@@ -163,17 +164,8 @@ def _between(below: Below, name: str, low: int, high: int) -> int:
     return low + below(name, high - low + 1)
 
 
-PERMANENT: tuple[str, ...] = ("corrupt", "misdirected-write")
-WHILE_IT_LASTS: tuple[str, ...] = (
-    "crash",
-    "fail",
-    "pause",
-    "fsync-fails",
-    "crash-loop",
-    "wipe",
-    "power-loss",
-)
-_OF_VOTERS = frozenset((*PERMANENT, *WHILE_IT_LASTS))
+PERMANENT = tuple(kind for kind, rule in RULES.items() if rule.corrupts)
+_OF_VOTERS = frozenset(kind for kind, rule in RULES.items() if rule.corrupts or rule.stops)
 
 
 class FaultTolerance(NamedTuple):

@@ -20,7 +20,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import Client, ScriptedRequest
 from paxos_des.node.runtime.timers import Timer
-from paxos_des.scenario.faults import RULES, Fault
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import PRIMARY
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.script_rules import operation_meant, scripted_clients
@@ -43,11 +43,6 @@ _BEFORE_ARRIVALS = ARRIVALS // 2
 """The order of a call after the timers and fsyncs of its instant, and before its messages."""
 _MANY = 500
 """A fault that has begun so often may be the cause of a storm."""
-_CRASHES = ("crash", "crash-loop", "wipe", "power-loss")
-_SETTINGS = (
-    "slow", "disk-latency", "fsync-fails", "misdirected-write", "clock-rate", "clock-jump",
-    "hold-timers",
-)  # fmt: skip
 
 
 @dataclass
@@ -124,7 +119,8 @@ class Script:
     def refuse_own_storm(self) -> None:
         """Raise an error if a storm of messages may be the script's, and not the protocol's."""
         for fault, found in self.occurrences.items():
-            if len(found) >= _MANY and fault.kind in ("timeout", "request", "reset", *_CRASHES):
+            is_crash = fault.rule.stops == "down" and not fault.rule.at_write
+            if len(found) >= _MANY and (is_crash or fault.kind in ("timeout", "request", "reset")):
                 message = (
                     f"faults: '{fault}' causes a storm of messages, as it has begun {len(found):,} "
                     "times; give its step a number as nth, in place of 'every'"
@@ -167,11 +163,11 @@ class Script:
         outbox = self._machines[node].outbox
         if not self._machines[node].is_up:  # another fault has crashed it since its step
             return
-        if fault.kind in _CRASHES or (fault.kind, fault.state) == ("leave", "crash"):
+        if fault.rule.stops == "down" or (fault.kind, fault.state) == ("leave", "crash"):
             assert outbox is not None, node
             outbox.close()
             self._crashing.add(node)
-        elif fault.kind in ("pause", "fail"):
+        elif fault.rule.stops:
             self._stopped.setdefault(node, {})
 
     def _on_change(self, event: TraceEvent) -> None:
@@ -244,7 +240,7 @@ class Script:
             injector.apply(Fault(0, "heal-link", (node, "*")))
         elif now.nodes == (PRIMARY,):  # it may be another node when the handler has returned
             occurrence.fault = replace(now, nodes=(injector.primary,))
-        if fault.kind != "heal-all" and (node,) in injector.places(now):
+        if (node,) in injector.places(now):
             self._stop_output(node, now)
         self._env.call_at(self._env.now, self._apply, (fault, occurrence))
 
@@ -316,8 +312,9 @@ class Script:
 
 def _is_safe_in_handler(fault: Fault) -> bool:
     """Return whether a fault begins without stopping a node, or running any code of one."""
-    is_of_links = RULES[fault.kind].aim in ("link", "parts")
-    return is_of_links or fault.kind in _SETTINGS or fault.when != "now"
+    rule = fault.rule
+    is_setting = rule.needs == "clock" or (rule.lasts and not rule.stops)
+    return rule.aim in ("link", "parts") or is_setting or fault.waits_for_write
 
 
 def _follow(requests: dict[int, ScriptedRequest], node: object) -> None:

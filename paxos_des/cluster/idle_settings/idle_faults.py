@@ -8,7 +8,6 @@ from itertools import chain
 from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, assumptions_of
-from paxos_des.cluster.faults.fault_injector import ENDS
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.cluster.faults.nemesis import FaultBudget
 from paxos_des.cluster.idle_settings.idle_keys import (
@@ -20,7 +19,7 @@ from paxos_des.cluster.idle_settings.idle_keys import (
 )
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import Client
-from paxos_des.scenario.faults import NEEDS_DISK, RULES, TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.partitions import Link
@@ -30,12 +29,9 @@ from paxos_des.scenario.script_rules import possible_takers, scripted_clients
 from paxos_des.scenario.topology import life_of
 from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.describe import describe_moment
+from paxos_des.sim.fault_kinds import RULES, FaultKind
 from paxos_des.sim.scripted_timers import ScriptedTimers
 
-_DAMAGES = ("corrupt", "misdirected-write")
-_CRASHES = NEEDS_DISK - {*_DAMAGES, "disk-latency", "leave"}
-_COUNTS_AS = {"partition": "cut", "flap": "cut", **dict.fromkeys(NEEDS_DISK, "crash")}
-"""Kinds of fault that end like another kind."""
 _DRAWS_TRIED = 6
 _ENDED_BEFORE = 'the run ended before (set stop_when = "horizon", or more requests)'
 _NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
@@ -144,8 +140,9 @@ def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
 def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
     """Return whether a fault begins up to a time, and the scenario lets it go on after that."""
     length_us = fault.length_us
-    stays = fault.kind == "leave" or "duration" in RULES[fault.kind].optional
-    stays &= fault.kind not in (*_DAMAGES, "wipe", "power-loss") and fault.when != "after-send"
+    stays = (
+        fault.rule.lasts or fault.kind in ("leave", "fsync-fails")
+    ) and fault.when != "after-send"
     if fault.at_us > time_us or not (fault.at_us + length_us > time_us if length_us else stays):
         return False
     places = set(_places_of(it, fault))
@@ -153,7 +150,7 @@ def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
         if fault.at_us <= other.at_us <= time_us:
             if other.kind == "heal-all":
                 return False
-            if _COUNTS_AS.get(fault.kind, fault.kind) in ENDS.get(other.kind, ()):
+            if fault.ends_like in other.rule.ends:
                 places -= set(_places_of(it, other))
     return bool(places)
 
@@ -189,7 +186,7 @@ def _failed_key(it: Scenario) -> str:
 
 
 def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
-    rule, places = RULES[fault.kind], _places_of(it, fault)
+    rule, places = fault.rule, _places_of(it, fault)
     yield Doubt(subject, "the run ends before, at its horizon", fault.at_us < it.horizon_us)
     if "amount" in rule.required:
         yield Doubt(subject, "its amount is 0", bool(fault.amount_us))
@@ -224,7 +221,7 @@ def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[D
     why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
     if fault.when != "now":
         yield Doubt(f"when of {subject}", why, is_written)
-    elif fault.kind in ("fsync-fails", "misdirected-write", "disk-latency"):
+    elif fault.rule.at_write:
         yield Doubt(subject, why, is_written)
     elif fault.kind == "corrupt":
         records = {(name, fault.records_back) for name in names}
@@ -233,20 +230,16 @@ def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[D
 
 def _places_of(it: Scenario, fault: Fault) -> list[tuple[NodeId, ...]]:
     """Return the nodes or links that a fault may affect, whoever is the primary."""
-    aim, roles = RULES[fault.kind].aim, it.roles
     named = (*fault.nodes, *(name for group in fault.groups for name in group))
     leaders = it.leader_names if fault.shape or PRIMARY in named else it.leader_names[-1:]
-    found: dict[tuple[NodeId, ...], None] = {}
-    for one in leaders if aim != "all" else ():
-        found |= dict.fromkeys(
-            zip(roles.nodes(fault, one)) if aim == "node" else roles.links(fault, one)
-        )
-    return list(found)
+    return list(dict.fromkeys(place for one in leaders for place in it.roles.places(fault, one)))
 
 
-def _doubts_about_kind(it: Scenario, kind: str, names: Names, subject: str) -> Iterator[Doubt]:
+def _doubts_about_kind(
+    it: Scenario, kind: FaultKind, names: Names, subject: str
+) -> Iterator[Doubt]:
     """Yield what a kind of fault needs of the nodes that it hits."""
-    if kind in (*_DAMAGES, "fsync-fails", "disk-latency"):
+    if RULES[kind].corrupts or RULES[kind].at_write:
         yield Doubt(subject, NOTHING_STORED, partial(has_stored, names))
         if kind == "fsync-fails":
             why = "the Program called no fsync while it lasted"
@@ -282,21 +275,21 @@ def _doubts_about_order(it: Scenario, place: int, subject: str) -> Iterator[Doub
             (earlier if (other.at_us, at) < (fault.at_us, place) else later).append(other)
     is_after_failures = it.failed_at_us <= fault.at_us
     failed = {(name,) for names in it.possible_failed for name in names if is_after_failures}
-    if fault.kind in ENDS:
+    if ends := fault.rule.ends:
         lasting = {
-            _COUNTS_AS.get(one.kind, one.kind)
+            one.ends_like
             for one in earlier
             if one.duration_us is None or one.at_us + one.duration_us >= fault.at_us
         }
         lasting |= {"fail"} if places & failed else set()
-        why = f"it ends only {', '.join(ENDS[fault.kind])}, and there is no such fault at that time"
-        yield Doubt(subject, why, not lasting.isdisjoint(ENDS[fault.kind]))
+        why = f"it ends only {', '.join(ends)}, and there is no such fault at that time"
+        yield Doubt(subject, why, not lasting.isdisjoint(ends))
     elif fault.kind == "heal-all":
         yield Doubt(subject, "no fault comes before it", bool(earlier or failed))
-    elif fault.kind in _DAMAGES and fault.duration_us is None:
+    elif fault.rule.corrupts and fault.duration_us is None:
         others = (*earlier, *later)
-        restarts = any(one.kind in _CRASHES for one in others)
-        restarts |= any(one.kind in _DAMAGES and one.duration_us for one in others)
+        restarts = any(one.rule.stops == "down" for one in others)
+        restarts |= any(one.rule.corrupts and one.duration_us for one in others)
         why = "a node reads its disk only after a crash (add a duration)"
         yield Doubt(subject, why, restarts)
 
@@ -324,8 +317,8 @@ def _doubts_about_nemesis(
     it: Scenario, nemesis: NemesisConfig, usual: NemesisConfig
 ) -> Iterator[Doubt]:
     kinds = set(nemesis.may_draw)
-    needs = {
-        "by_us": {"slow", "bandwidth", "latency", "disk-latency", "clock-jump"},
+    needs: dict[str, set[FaultKind]] = {
+        "by_us": {kind for kind in DRAWN if "amount" in RULES[kind].required},
         "drift": {"clock-rate"},
     }
     for name, needed in needs.items():
@@ -333,7 +326,7 @@ def _doubts_about_nemesis(
             why = f"it needs {' or '.join(sorted(needed))} in nemesis.kinds"
             yield Doubt(f"nemesis.{name.removesuffix('_us')}", why, bool(kinds & needed))
     if nemesis.lasts_us != usual.lasts_us:
-        is_used = bool(kinds - {"clock-jump", "reset"})
+        is_used = any(RULES[kind].has_duration or RULES[kind].repeats for kind in kinds)
         yield Doubt("nemesis.lasts", "no fault of nemesis.kinds has a duration", is_used)
     for label in nemesis.without:
         why = "nemesis.kinds does not have it"

@@ -15,17 +15,6 @@ if TYPE_CHECKING:
 Names = tuple[NodeId, ...]
 PRIMARY = "primary"
 """In place of a node's name: the leader that believes itself primary when the fault happens."""
-_NOT_OF_CLIENTS = (
-    "fail",
-    "heal",
-    "corrupt",
-    "fsync-fails",
-    "misdirected-write",
-    "disk-latency",
-    "wipe",
-    "power-loss",
-    "leave",
-)
 _TYPES_OF_CLIENTS = {"to": ("Reply", "Redirect"), "from": ("Request",)}
 
 
@@ -85,6 +74,13 @@ class Topology:
         alike = (nodes for region, nodes in self.regions if fold_name(region) == fold_name(name))
         return tuple(node for node in regions.get(name) or next(alike, ()) if node in known)
 
+    def places(self, fault: "Fault", primary: NodeId) -> list[Names]:
+        """Return the nodes, or the directed links, that a fault affects."""
+        aim = fault.rule.aim
+        if aim == "node":
+            return [(name,) for name in self.nodes(fault, primary)]
+        return [] if aim == "all" else list(self.links(fault, primary))
+
     def nodes(self, fault: "Fault", primary: NodeId) -> tuple[NodeId, ...]:
         return self.targets(fault.nodes[0], self.allowed(fault), primary)
 
@@ -107,11 +103,8 @@ class Topology:
 
     def allowed(self, fault: "Fault") -> tuple[NodeId, ...]:
         """Return the nodes that a fault may name. Some faults cannot affect clients."""
-        if fault.kind == "request":
-            return self.clients
-        if fault.kind in _NOT_OF_CLIENTS:
-            return self.servers
-        return self.all
+        hits = fault.rule.hits
+        return self.all if hits == "all" else self.servers if hits == "servers" else self.clients
 
 
 def matching(name: str, known: tuple[NodeId, ...], primary: NodeId) -> tuple[NodeId, ...]:

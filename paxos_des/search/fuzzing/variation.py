@@ -15,7 +15,6 @@ from typing import Any
 from msgspec.structs import replace
 
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.faults import RULES, FaultKind
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Random
@@ -27,6 +26,7 @@ from paxos_des.sim.delays import (
     median_us,
     quantile_function,
 )
+from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 SMALL_FIRST = 8
 """So many runs at the start of a search have the fewest requests."""

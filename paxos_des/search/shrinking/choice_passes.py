@@ -29,12 +29,13 @@ from msgspec.structs import replace
 from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.names import NODE_NAME, NodeId
-from paxos_des.scenario.faults import RULES, TRUE_RATE_PPM, Fault, FaultKind
+from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.sim.choices import Choice, ChoiceKey, Kind
 from paxos_des.sim.delays import median_us
+from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 _MILLISECOND = 1_000
 

@@ -12,13 +12,13 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.director import Director, StepPlan, StepRule, StepType, type_of_step
 from paxos_des.cluster.fault_steps import FaultSteps
 from paxos_des.errors import InputError
-from paxos_des.scenario.faults import FaultKind
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.possible_runs import WatchedChoices
 from paxos_des.search.shrinking.cuts import DAMAGING, without_nemesis
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.sim.choices import Random
 from paxos_des.sim.delays import Constant, median_us
+from paxos_des.sim.fault_kinds import FaultKind
 
 EVENTS = 60_000
 """Of all runs in one call of a pass."""

@@ -17,7 +17,6 @@ from msgspec import structs
 from paxos_des.cluster.director import BRIEF_KINDS, Director, StepPlan, StepRule, StepType
 from paxos_des.cluster.faults.nemesis import no_random_faults
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.faults import RULES, FaultKind
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.early_sends import aim_at_early_sends
 from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
@@ -25,6 +24,7 @@ from paxos_des.search.fuzzing.variation import alternatives, has_deadline, step_
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Choice, Random
 from paxos_des.sim.delays import Constant, median_us
+from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 RULE_COUNTS = (1, 2, 2, 2, 3)
 FAULT_COUNTS = (2, 4, 4, 6, 12, 12)
