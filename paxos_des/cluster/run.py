@@ -420,18 +420,14 @@ class Run:
             self.extend(cluster)
         if observe is not None:
             observe(cluster, suite.votes)
-        with simulation.repeatable_finalizers():  # one collection afterwards frees all libraries
+        with simulation:
             try:
                 simulation.run()
             except NotSimulatedError:
                 if suite.gap is None:  # it is that of another run, which `extend` has started
                     raise
                 simulation.finish()
-            except BaseException:
-                simulation.close_processes()
-                raise
             histories = cluster.protocol.histories(cluster)
-            simulation.break_cycles()
         return _Finished(
             cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,
             readable,

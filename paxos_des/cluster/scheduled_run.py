@@ -212,8 +212,8 @@ def run_scheduled(
     signature.observe(simulation.cluster)
     if extend is not None:
         extend(simulation.cluster)
-    simulation.run()
-    simulation.break_cycles()
+    with simulation:
+        simulation.run()
     suite = simulation.suite
     violation = next(iter(suite.violations), None)
     operations = tuple(choices.remembered)

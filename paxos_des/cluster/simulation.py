@@ -3,6 +3,8 @@
 from collections.abc import Collection
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
+from types import TracebackType
+from typing import Self
 
 from paxos_des.checks.check import NoErrors
 from paxos_des.checks.eventually import Eventually
@@ -28,6 +30,9 @@ class Simulation:
     By default, the simulation is *timed*: delays determine the order of events. In a
     `ScheduledEnvironment`, any enabled event can be the next one, also a crash or a restart.
     For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
+
+    Do all this in a `with` block. Its end stops all nodes and frees them; the trace and the
+    verdicts remain. Without the block, the garbage collector does so at some later time.
     """
 
     def __init__(
@@ -47,8 +52,30 @@ class Simulation:
         self.env = self.cluster.env
         self.suite.stop_on_violation(self.env.stop, stop_at)
         self._stop_at = stop_at
+        self._has_ended = False  # its `with` block has
         self.no_contact: str | None = None  # see `Run`; `finish` sets it
         self._guard = Guard(self.cluster, is_quiet=is_quiet) if scenario.has_user_code else None
+
+    def __enter__(self) -> Self:
+        self._require_nodes()
+        self._finalizers = self.repeatable_finalizers()
+        self._finalizers.__enter__()
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        calls: TracebackType | None,
+    ) -> None:
+        self._has_ended = True
+        try:
+            if error is None:
+                self.break_cycles()
+            else:
+                self._stop_nodes()
+        finally:
+            self._finalizers.__exit__(kind, error, calls)
 
     def run(self) -> None:
         """Simulate from the start up to a violation, the stop condition or the horizon."""
@@ -77,6 +104,7 @@ class Simulation:
         """Simulate all that happens before a time, unless a violation or the stop condition comes
         first. With `order`, a timed simulation goes on to that place among the calls of the time.
         """
+        self._require_nodes()
         if self.env.has_stopped:
             return
         with self.guarded():
@@ -111,6 +139,7 @@ class Simulation:
 
     def finish(self) -> None:
         """End the trace, and run the checks that need the whole run."""
+        self._require_nodes()
         self.check_invariants()
         self.cluster.end()
         self.suite.finish(self.env.now)
@@ -156,21 +185,35 @@ class Simulation:
                     machine.handle(partial(roster.check_invariants, machine, left_out, AT_END))
                 return
 
-    def close_processes(self) -> None:
-        """End the processes of the built-in protocol after an exception. Python ignores the
-        exception of a signal handler while the garbage collector ends them, as in a later run.
+    def _require_nodes(self) -> None:
+        if self._has_ended:
+            message = "cannot continue a simulation after the end of its `with` block"
+            raise InputError(message)
+
+    def _stop_nodes(self) -> None:
+        """End all processes and libraries after an exception, but keep the nodes for a debugger.
+
+        Otherwise the garbage collector ends them, as in a later run. Meanwhile, Python ignores the
+        exception of a signal handler.
         """
-        for machine in self.cluster.machines.values() if self._guard is None else ():
-            with suppress(Exception):  # it may have been interrupted at any line
-                machine.processes.close()
+        with self._ending():
+            for machine in self.cluster.machines.values():
+                with suppress(Exception):  # it may have been interrupted at any line
+                    machine.processes.close()
+                    if machine.runtime.on_end is not None:
+                        machine.runtime.on_end()
 
     def break_cycles(self) -> None:
-        """Free the nodes. The trace and the verdicts remain."""
-        with nullcontext() if self._guard is None else self._guard.signals:  # `finally` clauses run
+        """Free the nodes, as the end of a `with` block does."""
+        with self._ending():
             self.cluster.break_cycles()
         self.suite.break_cycles()
         if self._guard is not None:
             self._guard.break_cycles()
+
+    def _ending(self) -> AbstractContextManager[None]:
+        """Return the context in which nodes end: their `finally` clauses run."""
+        return nullcontext() if self._guard is None else self._guard.signals
 
     def repeatable_finalizers(self) -> AbstractContextManager[None]:
         """Return the context for a whole run. In it, only a `Program` starts the garbage collector,
@@ -184,6 +227,7 @@ class Simulation:
 
     def guarded(self) -> AbstractContextManager[None]:
         """Return the context for anything that runs code of the protocol: see `Guard`."""
+        self._require_nodes()
         return self._guard or nullcontext()
 
     def _enable_crash(self, env: ScheduledEnvironment, name: NodeId) -> None:

@@ -1,4 +1,4 @@
-"""Copies and compares whole nodes between two events, for a search through their states.
+"""Compares whole nodes between two events, for a search through their states.
 
 Timers, messages on their way, disks and started processes belong to the platform. What nodes have
 learned, and the dicts of invariants, belong to the roster.
@@ -8,7 +8,6 @@ import sys
 from collections import OrderedDict, deque
 from collections.abc import Container, Hashable, Iterator
 from contextlib import suppress
-from copy import deepcopy
 from enum import Enum
 from functools import lru_cache
 from pickle import PickleError
@@ -17,23 +16,10 @@ from typing import Any
 
 from paxos_des.errors import mismatch
 from paxos_des.node import StoredLog, StoredMap
-from paxos_des.node.runtime.platform import Platform
-from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.values import state_key
 from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import CONSTANT_STRUCTS, IS_CONSTANT
-
-
-def copy_runtime(runtime: Runtime, platform: Platform, roster: Roster) -> Runtime:
-    """Return a runtime with a copy of the node, which takes the node's place in a roster. This
-    works for each node that has a `node_key`.
-    """
-    copied = deepcopy(runtime, {id(runtime.platform): platform, id(runtime.roster): roster})
-    roster.runtimes[copied.name] = copied
-    roster.add_invariants(copied.node.invariants)
-    roster.copied_types |= runtime.roster.copied_types
-    return copied
 
 
 def node_key(runtime: Runtime, shared: Container[int] = ()) -> Hashable:

@@ -122,6 +122,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
 
     try:
         with (
+            simulation,
             _few_collections(),
             Path(os.devnull).open("w", encoding="utf-8") as nowhere,
             redirect_stdout(nowhere),

@@ -103,7 +103,6 @@ def is_possible(failure: Failure) -> bool:
         return True
     choices = ChoiceSource(None, failure.schedule)
     simulation = Simulation(scenario, choices, Trace("nothing"), (failure.check,))
-    with suppress(NotSimulatedError):  # a gap after the violation
+    with simulation, suppress(NotSimulatedError):  # a gap after the violation
         simulation.run()
-    simulation.break_cycles()
     return not choices.is_mistimed and could_be_drawn(scenario, failure.schedule)

@@ -177,12 +177,12 @@ class CausalCoreSearch:
         choices.keyed_places = frozenset(one.key.place for one in self._requests)
         simulation = Simulation(self.scenario, choices, trace, (self._check,), env=env)
         try:
-            simulation.run()
+            with simulation:
+                simulation.run()
         except AssertionError:
             # With fewer events, a broken protocol may fail an assertion of its own. That is not the
             # violation that we look for.
             return None
-        simulation.break_cycles()
         violations = (
             one
             for one in simulation.suite.violations

@@ -25,13 +25,11 @@ from paxos_des.sim.trace import Trace
 def executed_events(failure: Failure) -> list[EventName]:
     """Replay a failure, and return the names of the events that happened, in order."""
     choices = ChoiceSource(None, failure.schedule)
-    simulation = Simulation(failure.scenario, choices, Trace("digest"), (failure.check,))
-    recorder = _EventRecorder(simulation.cluster)
-    simulation.run()
-    simulation.trace.flush()
-    names = recorder.names()
-    simulation.break_cycles()
-    return names
+    with Simulation(failure.scenario, choices, Trace("digest"), (failure.check,)) as simulation:
+        recorder = _EventRecorder(simulation.cluster)
+        simulation.run()
+        simulation.trace.flush()
+        return recorder.names()
 
 
 class _EventRecorder:

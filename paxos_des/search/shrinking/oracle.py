@@ -392,8 +392,8 @@ class Oracle:
         bound = BoundWatch(simulation.cluster)
         if extend is not None:
             extend(simulation.cluster)
-        try:
-            with simulation.repeatable_finalizers(), suppress(NotSimulatedError):  # ends the run
+        with simulation:
+            with suppress(NotSimulatedError):  # ends the run
                 simulation.start()
                 while (
                     not env.has_stopped and env.now < scenario.horizon_us and events <= events_max
@@ -412,8 +412,6 @@ class Oracle:
             if self._watch is not None:
                 self._watch.finish(simulation.cluster)
             return next(iter(simulation.suite.violations), None), events
-        finally:
-            simulation.break_cycles()
 
 
 def _bound_of(failure: Failure, used: Schedule) -> NemesisConfig | None:

@@ -1,5 +1,6 @@
 """Every node runs under the same rules, also without the simulator."""
 
+from copy import deepcopy
 from dataclasses import dataclass
 
 import pytest
@@ -8,7 +9,7 @@ from pages import ROOT
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.node import run_loop_once
-from paxos_des.node.runtime.node_copies import copy_runtime, node_key
+from paxos_des.node.runtime.node_copies import node_key
 from paxos_des.node.runtime.outbox import Outbox
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
@@ -65,7 +66,9 @@ def copied(runtime):
     roster = Roster(runtime.roster.names, 10**6)
     roster.runtimes |= runtime.roster.runtimes
     bench = Bench(runtime.name)
-    bench.runtime = copy_runtime(runtime, bench, roster)
+    bench.runtime = deepcopy(runtime, {id(runtime.platform): bench, id(runtime.roster): roster})
+    roster.runtimes[runtime.name] = bench.runtime
+    roster.copied_types |= runtime.roster.copied_types
     return bench.runtime
 
 
