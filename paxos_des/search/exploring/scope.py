@@ -35,6 +35,14 @@ class Budget(NamedTuple):
     duplicates: int = 0
 
 
+def _require_explorable(scenario: Scenario) -> None:
+    if scenario.definition.has_programs:
+        message = "cannot explore a Program: its state cannot be copied; use fuzz"
+        raise InputError(message)
+    if scenario.definition.is_asynchronous:  # it knows which of its settings need clocks
+        scenario.definition.require_schedulable(scenario)
+
+
 @dataclass(frozen=True)
 class Scope:
     """A scenario without timed faults, and the budget of its schedules."""
@@ -49,8 +57,7 @@ class Scope:
         for name, count in budget._asdict().items():
             if type(count) is not int or count < 0:
                 raise InputError(mismatch(name, "an integer from 0", repr(count)))
-        if scenario.definition.is_asynchronous:  # it knows which of its settings need clocks
-            scenario.definition.require_schedulable(scenario)
+        _require_explorable(scenario)
         if requests is None:
             requests = scenario.requests if scenario.requests <= REQUESTS_MAX else REQUESTS
         # Clients need no timer to wait before a request: its message can take any time.

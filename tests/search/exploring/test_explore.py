@@ -12,7 +12,7 @@ from typing import NamedTuple
 import pytest
 from shell import ROOT, assert_refuses, in_process
 
-from paxos_des import Node, Scenario
+from paxos_des import Node, Program, Scenario
 from paxos_des.cluster.scheduled_run import run_scheduled
 from paxos_des.errors import InputError
 from paxos_des.search.exploring import explore
@@ -193,6 +193,17 @@ def test_an_invariant_that_reads_the_time_is_refused():
 
     with pytest.raises(InputError, match=r"is-early: it reads the time \(test_explore.py, line"):
         explore(pair_of(Timed))
+
+
+def test_a_program_is_refused_and_not_blamed():
+    class Idle(Program):
+        packages = ()
+
+        def main(self):
+            pass
+
+    with pytest.raises(InputError, match=r"^cannot explore a Program: .*use fuzz"):
+        explore(pair_of(Idle))
 
 
 def test_the_answer_says_if_no_client_retries():
