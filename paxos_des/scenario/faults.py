@@ -146,6 +146,15 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
             self, on=None, after=None, asks=named(self.asks), peer=named(self.peer), **changes
         )
 
+    def left_on(self, node: str, servers: tuple[str, ...]) -> list["Fault"]:
+        """Return the crash, or the cuts, with which a fault `leave` harms one node."""
+        if self.state == "crash":
+            return [Fault(self.at_us, "crash", (node,))]
+        ways: Ways = "one" if self.state in ("mute", "deaf") else "both"
+        peers = (self.peer,) if self.peer else servers
+        links = ((peer, node) if self.state == "deaf" else (node, peer) for peer in peers)
+        return [Fault(self.at_us, "cut", link, ways=ways) for link in links]
+
     def to_dict(self) -> dict[str, Any]:
         """Return the table that says it, without options that have their default value."""
         rule = self.rule

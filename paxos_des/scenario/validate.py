@@ -205,7 +205,7 @@ def endless_faults(
         elif ends := fault.rule.ends:
             places = set(roles.places(fault, primary))
             for (kind, place), one in tuple(lasting.items()):
-                if place in places and one.ends_like in ends and kind != "leave":
+                if place in places and one.ends_like in ends:
                     del lasting[kind, place]
         elif _may_block(fault) and fault.duration_us is None:
             lasting |= {(fault.kind, place): fault for place in roles.places(fault, primary)}

@@ -133,7 +133,7 @@ RULES: dict[FaultKind, Rule] = {
     "disk-latency": Rule(
         "disk-latency", "node", "Each fsync of the node takes longer.", ("amount",), _END,
         says="add {amount} to each fsync of {aim}",
-        needs="disk", hits="servers", lasts=True, at_write=True, ends_like="crash"),
+        needs="disk", hits="servers", lasts=True, at_write=True),
     "clock-rate": Rule(
         "clock-rate", "node", "The node's clock runs faster or slower.", ("to",), _END,
         says="let {aim}'s clock run {to} times as fast", needs="clock", lasts=True),
@@ -150,7 +150,7 @@ RULES: dict[FaultKind, Rule] = {
         "leave", "node",
         "The node stays in a state for good, and need not make progress. Each client then asks "
         "again, until it gets an answer.", ("state",), ("peer",),
-        says="leave {aim} behind", needs="disk", hits="servers", ends_like="crash"),
+        says="leave {aim} behind", needs="disk", hits="servers"),
     "timeout": Rule(
         "timeout", "node", "The node's next timer fires now, even if it is held.", (), ("timer",),
         says="fire {aim}'s {timer}", needs="script"),

@@ -72,6 +72,7 @@ def nemesis(**keys):
     return {"nemesis": {"until": "80ms", "every": "10ms", **keys}}
 
 
+MUTE = {"leave": "node-0", "state": "mute"}
 FAILURES = {"node": "node-1", "time_to_failure": "30ms", "time_to_repair": "5ms"}
 
 
@@ -120,6 +121,9 @@ OFFSET = {"node": "node-1", "offset": "1s"}
         (faults(CRASH, {"heal": "node-1"}), faults(CRASH, {"restart": "node-1"}), "only fail"),
         (faults({"heal": "node-1"}), faults({"heal": "node-0"}) | {"failed_nodes": 1}, "only fail"),
         (faults(CUT, {"heal": ["node-1", "node-0"]}), faults(CUT, {"heal": CUT["cut"]}), "ends"),
+        (faults(MUTE, {"restart": "node-0"}), faults(MUTE, {"heal": CUT["cut"]}), "only crash"),
+        (faults(MUTE, {"heal": ["node-1", "node-0"]}),
+         faults(MUTE | {"state": "crash"}, {"restart": "node-0"}), "only cut"),
         (faults({"heal": "all"}), faults(CUT, {"heal": "all"}), "no fault comes before"),
         (faults({"cut": ["node-1", "node-0"]}), faults(CUT), "no message was sent there"),
         (faults(FILTER | {"types": ["Quit"]}), faults(FILTER), "no Quit was sent"),
@@ -407,3 +411,9 @@ def test_a_number_of_nodes_does_not_count_for_paxos():
     assert Scenario.from_dict(scenario.to_dict(), where="saved") == scenario
     with pytest.warns(UntestedWarning, match="nodes has no effect: .*set acceptors"):
         simulate(scenario)
+
+
+def test_a_restart_does_not_end_a_slow_disk():
+    slow = {"disk-latency": "node-1", "amount": "1ms"}
+    (said,) = said_by(simulate, own(UsesAll, **faults(slow, {"restart": "node-1"})), seed=0)
+    assert "(restart node-1) has no effect: it ends only crash" in said

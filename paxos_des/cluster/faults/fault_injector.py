@@ -11,7 +11,7 @@ from itertools import chain
 from typing import Any
 
 from paxos_des.names import NodeId
-from paxos_des.scenario.faults import Fault, Ways
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, NemesisEvent, PrimaryEvent
@@ -282,13 +282,8 @@ class FaultInjector:
         self._left[number] = self.places(fault)
         for (name,) in self._left[number]:
             self.note(name, None, OUTSIDE_CORE, fault.state)
-            if fault.state == "crash":
-                self._hold(Fault(0, "crash", (name,)), number)
-                continue
-            for peer in (fault.peer,) if fault.peer else self._roles.servers:
-                link = (peer, name) if fault.state == "deaf" else (name, peer)
-                ways: Ways = "one" if fault.state in ("mute", "deaf") else "both"
-                self._hold(Fault(0, "cut", link, ways=ways), number)
+            for part in fault.left_on(name, self._roles.servers):
+                self._hold(part, number)
         for name in self._roles.clients:
             has_requests = getattr(self._machines[name].node, "count", 0)
             if has_requests and self._harm(Fault(0, "request"), name):

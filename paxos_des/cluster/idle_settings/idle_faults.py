@@ -139,10 +139,10 @@ def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
 
 def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
     """Return whether a fault begins up to a time, and the scenario lets it go on after that."""
+    if fault.kind == "leave":
+        return any(_outlasts(it, part, time_us) for part in _parts_of(it, fault))
     length_us = fault.length_us
-    stays = (
-        fault.rule.lasts or fault.kind in ("leave", "fsync-fails")
-    ) and fault.when != "after-send"
+    stays = (fault.rule.lasts or fault.kind == "fsync-fails") and fault.when != "after-send"
     if fault.at_us > time_us or not (fault.at_us + length_us > time_us if length_us else stays):
         return False
     places = set(_places_of(it, fault))
@@ -235,6 +235,15 @@ def _places_of(it: Scenario, fault: Fault) -> list[tuple[NodeId, ...]]:
     return list(dict.fromkeys(place for one in leaders for place in it.roles.places(fault, one)))
 
 
+def _parts_of(it: Scenario, fault: Fault) -> list[Fault]:
+    """Return what other faults can end of one: of a fault `leave`, its crashes or cuts."""
+    if fault.kind != "leave":
+        return [fault]
+    return [
+        one for (name,) in _places_of(it, fault) for one in fault.left_on(name, it.roles.servers)
+    ]
+
+
 def _doubts_about_kind(
     it: Scenario, kind: FaultKind, names: Names, subject: str
 ) -> Iterator[Doubt]:
@@ -270,9 +279,10 @@ def _doubts_about_order(it: Scenario, place: int, subject: str) -> Iterator[Doub
     places = set(_places_of(it, fault))
     earlier: list[Fault] = []
     later: list[Fault] = []
-    for at, other in enumerate(it.faults):
-        if at != place and (not places or not places.isdisjoint(_places_of(it, other))):
-            (earlier if (other.at_us, at) < (fault.at_us, place) else later).append(other)
+    for at, whole in enumerate(it.faults):
+        for other in _parts_of(it, whole) if fault.rule.ends else (whole,):
+            if at != place and (not places or not places.isdisjoint(_places_of(it, other))):
+                (earlier if (other.at_us, at) < (fault.at_us, place) else later).append(other)
     is_after_failures = it.failed_at_us <= fault.at_us
     failed = {(name,) for names in it.possible_failed for name in names if is_after_failures}
     if ends := fault.rule.ends:
