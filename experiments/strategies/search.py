@@ -7,12 +7,11 @@ from dataclasses import dataclass, replace
 from paxos_des import Choice, Cluster, Scenario, simulate
 from paxos_des.checks import CHECKS, Violation
 from paxos_des.checks.suite import Suite
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import make_check_suite
-from paxos_des.cluster.scheduled_run import ScheduledRun
 from paxos_des.paxos import mutant_named
 from paxos_des.search import Failure, shrink
 from paxos_des.search.fuzzing.strategies import make_strategy
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt
 
 SEEDS_APART = 1_000_000
 """Search k uses the seeds from k times this number on."""
@@ -90,7 +89,7 @@ def search(
 
 def first_failure(
     mutant: str, strategy: str, first_seed: int, *, schedules_max: float, seconds_max: float
-) -> tuple[Attempt | ScheduledRun | None, int, float]:
+) -> tuple[Attempt | None, int, float]:
     """Return the first failing attempt, the number of attempts, and their CPU time."""
     scenario, check = mutant_named(mutant).scenario, mutant_named(mutant).check
     began_s = time.process_time()

@@ -1,7 +1,9 @@
-"""Reads the overrides of a schedule, and rejects those that do not fit the scenario."""
+"""Reads and makes the overrides of a schedule, and rejects those that do not fit the scenario."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NoReturn
+
+from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import prepare
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING
@@ -10,7 +12,7 @@ from paxos_des.names import did_you_mean
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.topology import check_fault_target
-from paxos_des.sim.choices import Choice
+from paxos_des.sim.choices import Choice, ChoiceKey
 
 
 def read_schedule(schedule: Iterable[Choice | dict[str, Any]]) -> tuple[Choice, ...]:
@@ -21,6 +23,29 @@ def read_schedule(schedule: Iterable[Choice | dict[str, Any]]) -> tuple[Choice, 
         one if isinstance(one, Choice) else Choice.from_dict(one, f"schedule, item {index}")
         for index, one in enumerate(schedule)
     )
+
+
+def timing_overrides(
+    key: ChoiceKey,
+    delays_us: Sequence[int | None],
+    default_us: int | None,
+    duplicate_default_us: int | None,
+) -> Iterator[Choice]:
+    """Yield the overrides with which a message, timer or write takes the first of some delays, and
+    a duplicate of the message takes the second. With a delay of None, it is lost.
+
+    `key` is that of its delay. A delay needs no override if it equals its given default.
+    """
+    first_us, *again_us = delays_us
+    if first_us is None:
+        yield Choice(replace(key, kind="drop"), answer=True)
+    elif first_us != default_us:
+        yield Choice(key, first_us)
+    for delay_us in again_us:
+        if delay_us is not None:
+            yield Choice(replace(key, kind="duplicate"), answer=True)
+            if delay_us != duplicate_default_us:
+                yield Choice(replace(key, kind="duplicate-delay"), delay_us)
 
 
 def check_choice(choice: Choice, scenario: Scenario, where: str = "schedule") -> None:

@@ -7,18 +7,19 @@ restarts. Fuzzing strategies use this to explore orders directly.
 `ScheduledRun.schedule` returns a schedule with which `simulate` reproduces the run with delays.
 """
 
-import dataclasses
 from bisect import bisect_right
-from collections.abc import Callable, Collection, Iterable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from msgspec.structs import replace
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.faults.fault_injector import injection
+from paxos_des.cluster.overrides import timing_overrides
 from paxos_des.cluster.result import ExceptionCounts
 from paxos_des.cluster.run import simulate
 from paxos_des.cluster.signature import TraceSignature
@@ -29,7 +30,6 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.rules import OperationMix
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import (
-    Answer,
     Choice,
     ChoiceKey,
     ChoiceSource,
@@ -117,65 +117,34 @@ def steps_of(scenario: Scenario) -> tuple[int, int]:
     return round_below(max(1, step_us)), steps_max
 
 
-@dataclass(frozen=True, eq=False)
-class ScheduledRun:
-    """The result of a scheduled run."""
+class ScheduledRun(Attempt):
+    """The result of a scheduled run. Its scenario is that of `schedulable`.
 
-    scenario: Scenario  # that was simulated: see `schedulable`
-    verdict: Verdict
-    violation: Violation | None  # the first one, without its trace entries
-    behaviour: int  # a hash of what happened: see `TraceSignature`
-    operations: tuple[Choice, ...]  # the overrides for what clients requested, and for chances
-    env: ScheduledEnvironment  # knows which events there were
-    verdicts: dict[str, Verdict] = field(default_factory=dict)
-    ends_in_time: bool = False  # the events that are left after the last step happen, too
-    reached: dict[str, int] = field(default_factory=dict)  # see `Run`
-    no_contact: str | None = None  # likewise
-    tolerated: dict[str, int] = field(default_factory=dict)  # likewise
-    logged: dict[str, int] = field(default_factory=dict)  # likewise
+    `operations` has the overrides for what clients requested, and for chances. `env` knows which
+    events there were. If the run `ends_in_time`, those that are left after the last step happen,
+    too. Further arguments are those of an `Attempt`.
+    """
 
-    @property
-    def end_us(self) -> int:
-        """When the run ended: at a violation, at its stop condition, or at the horizon."""
-        return self.env.now if self.env.has_stopped else self.scenario.horizon_us
-
-    @property
-    def steps(self) -> int:
-        return len(self.env.executed)
-
-    def schedule(self) -> tuple[Choice, ...]:
-        """Return the overrides with which `simulate` reproduces the run.
-
-        The time for which an event was enabled becomes the delay of the message, timer or disk
-        write. An event that did not happen needs an override only if it would happen before the end
-        of the run with its default delay.
-        """
-        env = self.env
-        # By number: how often each event happened, and when; None for a message that was lost.
-        happened: dict[int, list[int | None]] = {}
-        for count, (action, event) in enumerate(env.executed, 1):
-            at_us = None if action == "lose" else count * env.step_us
-            happened.setdefault(env.copies.get(event.number, event.number), []).append(at_us)
-        copies: dict[tuple[tuple[NodeId, ...], str], int] = {}
-        delays: list[Choice] = []
-        for event, since_us, default_us in env.history:
-            place = (event.peer, event.node) if event.kind == "deliver" else (event.node,)
-            what = what_of(event.kind, event.content)
-            copy = copies[place, what] = copies.get((place, what), 0) + 1
-            kind, times_us = _KINDS[event.kind], happened.get(event.number)
-            if times_us is None:
-                gone_us = env.withdrawn_us.get(event.number, self.end_us) - since_us
-                answers = _answers_if_gone(kind, gone_us, default_us, self.scenario.horizon_us)
-                if self.ends_in_time and event.number not in env.withdrawn_us:
-                    after_us = max(default_us, (self.steps + 1) * env.step_us - since_us)
-                    answers = _answers(kind, [after_us], default_us)
-            else:
-                delays_us = [None if at_us is None else at_us - since_us for at_us in times_us]
-                answers = _answers(kind, delays_us, default_us)
-            delays += (
-                Choice(ChoiceKey(kind, place, what, copy), answer) for kind, answer in answers
-            )
-        return (*self.operations, *delays, *_crashes(self))
+    def __init__(
+        self,
+        scenario: Scenario,
+        verdict: Verdict,
+        violation: Violation | None,
+        behaviour: int,
+        operations: tuple[Choice, ...],
+        env: ScheduledEnvironment,
+        verdicts: Mapping[str, Verdict] | None = None,
+        *,
+        ends_in_time: bool = False,
+        **further: Any,  # noqa: ANN401
+    ) -> None:
+        self.operations, self.env, self.ends_in_time = operations, env, ends_in_time
+        self.end_us = _end_us(scenario, env)
+        schedule = partial(_schedule_of, scenario, operations, env, ends_in_time=ends_in_time)
+        super().__init__(
+            verdict, violation, behaviour, len(env.executed), scenario, schedule,
+            verdicts=verdicts or {}, **further,
+        )  # fmt: skip
 
 
 def run_scheduled(
@@ -217,19 +186,18 @@ def run_scheduled(
     suite = simulation.suite
     violation = next(iter(suite.violations), None)
     operations = tuple(choices.remembered)
-    run = ScheduledRun(
-        scenario, suite.verdict, violation, signature.digest(), operations, env, suite.verdicts,
-        reached=simulation.cluster.roster.reached, no_contact=simulation.no_contact,
-        tolerated=exceptions.tolerated, logged=exceptions.logged,
+    verdict, verdicts, ends_in_time = suite.verdict, suite.verdicts, False
+    if violation is not None and is_at_end(violation.message):
+        # The invariant may only have failed because the steps ran out, and events were left undone.
+        ends_in_time = True
+        schedule = _schedule_of(scenario, operations, env, ends_in_time=True)
+        timed = simulate(scenario, schedule=schedule, record="nothing", checks=checks)
+        verdict, verdicts, violation = timed.verdict, timed.verdicts, timed.first_violation
+    return ScheduledRun(
+        scenario, verdict, violation, signature.digest(), operations, env, verdicts,
+        ends_in_time=ends_in_time, reached=simulation.cluster.roster.reached,
+        no_contact=simulation.no_contact, tolerated=exceptions.tolerated, logged=exceptions.logged,
     )  # fmt: skip
-    if violation is None or not is_at_end(violation.message):
-        return run
-    # The invariant may only have failed because the steps ran out, and events were left undone.
-    run = dataclasses.replace(run, ends_in_time=True)
-    timed = simulate(scenario, schedule=run.schedule(), record="nothing", checks=checks)
-    return dataclasses.replace(
-        run, verdict=timed.verdict, violation=timed.first_violation, verdicts=timed.verdicts
-    )
 
 
 def scheduled_choices(
@@ -278,38 +246,61 @@ def what_of(kind: EventKind, content: Any) -> str:  # noqa: ANN401 - a message, 
     return canonical_json(batch_name(content) if kind == "fsync" else content)
 
 
-def _answers(
-    kind: Kind, delays_us: list[int | None], default_us: int
-) -> Iterator[tuple[Kind, Answer]]:
-    """Yield the choices about an event that differ from their defaults."""
-    first_us, *again_us = delays_us
-    if first_us is None:
-        yield "drop", True
-    elif first_us != default_us:
-        yield kind, first_us
-    for duplicate_us in again_us:
-        if duplicate_us is not None:
-            yield "duplicate", True
-            if duplicate_us != default_us:
-                yield "duplicate-delay", duplicate_us
+def _end_us(scenario: Scenario, env: ScheduledEnvironment) -> int:
+    """Return when a run ended: at a violation, at its stop condition, or at the horizon."""
+    return env.now if env.has_stopped else scenario.horizon_us
 
 
-def _answers_if_gone(
-    kind: Kind, gone_us: int, default_us: int, horizon_us: int
-) -> Iterator[tuple[Kind, Answer]]:
-    """Yield the choice that keeps an event from happening before it is gone."""
-    if kind == "fsync" and default_us // 2 <= gone_us:
-        yield kind, 2 * horizon_us  # after a crash in its second half, the data is on disk
-    elif kind != "fsync" and default_us <= gone_us:
-        yield kind, horizon_us
+def _schedule_of(
+    scenario: Scenario,
+    operations: tuple[Choice, ...],
+    env: ScheduledEnvironment,
+    *,
+    ends_in_time: bool,
+) -> tuple[Choice, ...]:
+    """Return the overrides with which `simulate` reproduces a scheduled run.
+
+    The time for which an event was enabled becomes the delay of the message, timer or disk
+    write. An event that did not happen needs an override only if it would happen before the end
+    of the run with its default delay.
+    """
+    # By number: how often each event happened, and when; None for a message that was lost.
+    happened: dict[int, list[int | None]] = {}
+    for count, (action, event) in enumerate(env.executed, 1):
+        at_us = None if action == "lose" else count * env.step_us
+        happened.setdefault(env.copies.get(event.number, event.number), []).append(at_us)
+    copies: dict[tuple[tuple[NodeId, ...], str], int] = {}
+    overrides, end_us = list(operations), _end_us(scenario, env)
+    for event, since_us, default_us in env.history:
+        place = (event.peer, event.node) if event.kind == "deliver" else (event.node,)
+        what = what_of(event.kind, event.content)
+        copy = copies[place, what] = copies.get((place, what), 0) + 1
+        key = ChoiceKey(_KINDS[event.kind], place, what, copy)
+        if (times_us := happened.get(event.number)) is not None:
+            delays_us = [None if at_us is None else at_us - since_us for at_us in times_us]
+        elif ends_in_time and event.number not in env.withdrawn_us:
+            delays_us = [max(default_us, (len(env.executed) + 1) * env.step_us - since_us)]
+        else:
+            gone_us = env.withdrawn_us.get(event.number, end_us) - since_us
+            overrides += _postponed(key, gone_us, default_us, scenario.horizon_us)
+            continue
+        overrides += timing_overrides(key, delays_us, default_us, default_us)
+    return (*overrides, *_crashes(env))
 
 
-def _crashes(run: ScheduledRun) -> tuple[Choice, ...]:
+def _postponed(key: ChoiceKey, gone_us: int, default_us: int, horizon_us: int) -> list[Choice]:
+    """Return the override that keeps an event from happening before it is gone, if it needs one."""
+    if key.kind == "fsync":  # after a crash in its second half, the data is on disk
+        return [Choice(key, 2 * horizon_us)] if default_us // 2 <= gone_us else []
+    return [Choice(key, horizon_us)] if default_us <= gone_us else []
+
+
+def _crashes(env: ScheduledEnvironment) -> tuple[Choice, ...]:
     """Return the crashes of a run, as faults that a schedule injects."""
     faults: list[Fault] = []
     last: dict[NodeId, int] = {}
-    for count, (_, event) in enumerate(run.env.executed, 1):
-        at_us = count * run.env.step_us
+    for count, (_, event) in enumerate(env.executed, 1):
+        at_us = count * env.step_us
         if event.kind == "crash":
             last[event.node] = len(faults)
             faults.append(Fault(at_us, "crash", (event.node,)))

@@ -1,17 +1,16 @@
 """Shortcuts for endless handlers and storms, of which each run takes seconds."""
 
 from paxos_des.checks.check import NoErrors
-from paxos_des.cluster.scheduled_run import ScheduledRun
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.errors import is_runaway
 from paxos_des.search.failures import replay
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt
 from paxos_des.sim.choices import Choice
 
 RUNAWAY_SHRINK_S = 1.5
 _PREFIXES = (300, 3_000)
 
 
-def runaway_schedule(attempt: Attempt | ScheduledRun) -> tuple[Choice, ...]:
+def runaway_schedule(attempt: Attempt) -> tuple[Choice, ...]:
     """Return a short start of the schedule that also runs away, or else all of it. The whole one
     has an override for each message of a storm.
     """

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator, Mapping
 
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt
 
 _OF_FILES = frozenset(("power-loss", "fsync-fails"))
 _LEAVES = """--set 'nemesis.leaves=["crash","isolated","mute"]'"""
@@ -40,17 +40,16 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
         yield f"faults during the deadline: no node was down or cut off then. {advice}"
 
 
-def untried_of_programs(attempt: object, scenario: Scenario) -> Iterator[str]:
+def untried_of_programs(attempt: Attempt, scenario: Scenario) -> Iterator[str]:
     """Yield a sentence for each fault that is off, although a `Program` has used its subject."""
-    if isinstance(attempt, Attempt):
-        yield from _untried_sends(attempt.tcp_senders)
-        if attempt.has_files and (off := sorted(_OF_FILES - scenario.fault_kinds)):
-            own = scenario.nemesis.kinds if scenario.nemesis else ()
-            kinds = ",".join(f'"{kind}"' for kind in (*own, *off))
-            yield (
-                f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
-                f"Add --set 'nemesis.kinds=[{kinds}]'"
-            )
+    yield from _untried_sends(attempt.tcp_senders)
+    if attempt.has_files and (off := sorted(_OF_FILES - scenario.fault_kinds)):
+        own = scenario.nemesis.kinds if scenario.nemesis else ()
+        kinds = ",".join(f'"{kind}"' for kind in (*own, *off))
+        yield (
+            f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
+            f"Add --set 'nemesis.kinds=[{kinds}]'"
+        )
 
 
 def _untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:

@@ -11,11 +11,11 @@ from typing import Annotated, Any
 
 import msgspec
 
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.overrides import read_schedule
-from paxos_des.cluster.scheduled_run import ScheduledRun
 from paxos_des.errors import NotSimulatedError, is_runaway
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of
@@ -26,7 +26,6 @@ from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, runaway_schedule
 from paxos_des.search.fuzzing.strategies import make_strategy
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt
 from paxos_des.search.fuzzing.untried import untried_of_programs
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
@@ -179,7 +178,7 @@ class Worker:
                 self._try(range(seed - done, seed))
         self._next_seed = seed
 
-    def attempt_again(self, seed: int) -> tuple[Attempt | ScheduledRun, tuple[Choice, ...]]:
+    def attempt_again(self, seed: int) -> tuple[Attempt, tuple[Choice, ...]]:
         """Return what a search has tried for a seed, and the schedule that it would save."""
         with quiet_nodes():
             if done := self.place_in_round(seed):
@@ -246,7 +245,7 @@ class Worker:
                 break
             behaviours += attempt.behaviour.to_bytes(BYTES_PER_BEHAVIOUR, "little")
             steps = max(steps, attempt.steps)
-            if isinstance(attempt, Attempt) and attempt.unanswered:
+            if attempt.unanswered:
                 unanswered.add(seed)
             for by_seed, counts in ((tolerated, attempt.tolerated), (logged, attempt.logged)):
                 if counts:
@@ -277,7 +276,7 @@ class Worker:
             skipped={check: _digits(found, seeds) for check, found in skipped.items()},
         )
 
-    def _skipped(self, attempt: Attempt | ScheduledRun) -> list[str]:
+    def _skipped(self, attempt: Attempt) -> list[str]:
         checks, verdicts = self._config.checks, attempt.verdicts
         return [one for one in checks if verdicts.get(one, "not checked") == "not checked"]
 
@@ -291,7 +290,7 @@ class Worker:
         self._files.update(new)
         return new
 
-    def _finding(self, seed: int, attempt: Attempt | ScheduledRun) -> Finding:
+    def _finding(self, seed: int, attempt: Attempt) -> Finding:
         if attempt.violation is None:
             unknown = (check for check, one in attempt.verdicts.items() if one == "unknown")
             return Finding(seed, undecided=tuple(unknown))
@@ -351,7 +350,7 @@ def _digits(found: set[int], seeds: range) -> str:
     return "".join("01"[seed in found] for seed in seeds)
 
 
-def _with_replay(seed: int, check: str | None, attempt: Attempt | ScheduledRun) -> Finding:
+def _with_replay(seed: int, check: str | None, attempt: Attempt) -> Finding:
     schedule = [override.to_dict() for override in attempt.schedule()]
     return Finding(seed, check, (attempt.scenario.to_dict(), schedule))
 

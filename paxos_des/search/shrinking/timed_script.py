@@ -11,7 +11,7 @@ losses may never arrive. So each run is also that of an ordinary schedule.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from heapq import heappop, heappush
@@ -21,6 +21,7 @@ from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario, prepare
 from paxos_des.cluster.faults.fault_injector import NOTHING, injection
+from paxos_des.cluster.overrides import timing_overrides
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.messages import Request
 from paxos_des.scenario.faults import Fault
@@ -226,21 +227,17 @@ class ScriptedRun(DeterministicEnvironment):
         injected = (injection(number, text) for number, text in enumerate(faults, 1))
         return (*injected, *self.choices.remembered, *timed)
 
-    def _overrides_of(self, event: _Pending) -> Iterator[Choice]:
+    def _overrides_of(self, event: _Pending) -> Iterable[Choice]:
         key, (_, default_us, high_us, is_lossy) = event.key, event.limits
         if key is None or (not event.times_us and event.call[0] > self._now):
-            return
-        if not event.times_us and is_lossy:
-            yield Choice(replace(key, kind="drop"), answer=True)
-            return
-        first_us, *again_us = [at_us - event.call[0] + default_us for at_us in event.times_us] or [
-            high_us
-        ]
-        if first_us != default_us:
-            yield Choice(key, event.drift.local_us(first_us) if event.drift else first_us)
-        for delay_us in again_us:
-            yield Choice(replace(key, kind="duplicate"), answer=True)
-            yield Choice(replace(key, kind="duplicate-delay"), delay_us)
+            return ()
+        delays_us = [at_us - event.call[0] + default_us for at_us in event.times_us]
+        if not delays_us and is_lossy:
+            return timing_overrides(key, [None], None, None)
+        delays_us = delays_us or [high_us]
+        if event.drift is not None and delays_us[0] != default_us:  # a timer, on its own clock
+            return timing_overrides(key, [event.drift.local_us(delays_us[0])], None, None)
+        return timing_overrides(key, delays_us, default_us, None)
 
     def _hold(self, call: Call) -> None:
         """Keep an event until its step comes, or its time is up."""

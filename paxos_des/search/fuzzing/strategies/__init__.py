@@ -3,13 +3,13 @@
 from collections.abc import Callable
 from typing import Protocol
 
-from paxos_des.cluster.scheduled_run import ScheduledRun
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.pct import PctStrategy
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 
 
 class Strategy(Protocol):
@@ -19,7 +19,7 @@ class Strategy(Protocol):
     schedule only after the same attempts.
     """
 
-    def attempt(self, seed: int) -> Attempt | ScheduledRun: ...
+    def attempt(self, seed: int) -> Attempt: ...
 
 
 STRATEGIES: dict[str, Callable[[Scenario, tuple[str, ...]], Strategy]] = {

@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.node.runtime.messages import Reply
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.variation import has_deadline
 from paxos_des.sim.choices import Random, SeededRandom
 from paxos_des.sim.events import CrashEvent, TimerEvent, TraceEvent

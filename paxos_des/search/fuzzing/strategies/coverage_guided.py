@@ -18,12 +18,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from paxos_des.cluster.scheduled_run import ScheduledRun, limit_requests, run_scheduled
+from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.scheduled_run import limit_requests, run_scheduled
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.branching import Branching
 from paxos_des.search.fuzzing.strategies.overlapping_rounds import OverlappingRounds
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.search.fuzzing.variation import Variation, step_kinds
 from paxos_des.sim.choices import Random
@@ -177,7 +178,7 @@ class CoverageGuided:
             return self._branching.attempt(scenario, seed)
         return RandomDelays(scenario, self._checks).attempt(seed)
 
-    def attempt(self, seed: int) -> Attempt | ScheduledRun:
+    def attempt(self, seed: int) -> Attempt:
         if self._step_faults is None:
             return self._attempt_by_state(seed)
         if self._runs % TURN == 0:
@@ -188,7 +189,7 @@ class CoverageGuided:
         self._owed += (START_EVENTS + run.steps) * (-1 if self._turns_at_steps else 1)
         return run
 
-    def _attempt_by_state(self, seed: int) -> Attempt | ScheduledRun:
+    def _attempt_by_state(self, seed: int) -> Attempt:
         own_seed, is_guided = divmod(seed, 2)
         if self._scenario is None:
             if is_guided and self._branching.routes:

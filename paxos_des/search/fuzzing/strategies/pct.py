@@ -13,11 +13,12 @@ most bugs do.
 from functools import partial
 
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import checks_of, deadline_checks
-from paxos_des.cluster.scheduled_run import ScheduledRun, limit_requests, run_scheduled, steps_of
+from paxos_des.cluster.scheduled_run import limit_requests, run_scheduled, steps_of
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.timed_pct import prioritize
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
@@ -101,7 +102,7 @@ class PctStrategy:
                 scenario, tuple(one for one in checks if one not in left_out)
             )
 
-    def attempt(self, seed: int) -> Attempt | ScheduledRun:
+    def attempt(self, seed: int) -> Attempt:
         if self._timed is not None:
             return self._timed.attempt(seed, partial(prioritize, seed, DEPTH_MAX))
         scheduler = Pct(seed, self._steps_max)

@@ -1,35 +1,15 @@
 """The strategy `random-delays`: runs each seed in the timed network."""
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass
 
-from paxos_des.checks.check import Verdict, Violation
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
-
-
-@dataclass(frozen=True, slots=True)
-class Attempt:
-    """The result of one schedule, with the attributes of a `ScheduledRun`."""
-
-    verdict: Verdict
-    violation: Violation | None
-    behaviour: int
-    steps: int
-    scenario: Scenario
-    schedule: Callable[[], tuple[Choice, ...]]
-    unanswered: int = 0  # requests
-    verdicts: Mapping[str, Verdict] = field(default_factory=dict)
-    tolerated: Mapping[str, int] = field(default_factory=dict)  # see `Run`
-    reached: Mapping[str, int] = field(default_factory=dict)  # likewise
-    logged: Mapping[str, int] = field(default_factory=dict)  # likewise
-    no_contact: str | None = None  # likewise
-    tcp_senders: Mapping[type, object] = field(default_factory=dict)  # see `Roster`
-    has_files: bool = False  # likewise
 
 
 @dataclass(frozen=True, slots=True)

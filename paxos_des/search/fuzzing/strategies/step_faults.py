@@ -14,12 +14,13 @@ from typing import Any, NamedTuple
 
 from msgspec import structs
 
+from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.director import BRIEF_KINDS, Director, StepPlan, StepRule, StepType
 from paxos_des.cluster.faults.nemesis import no_random_faults
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.early_sends import aim_at_early_sends
-from paxos_des.search.fuzzing.strategies.random_delays import Attempt, RandomDelays
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.variation import alternatives, has_deadline, step_kinds, varies_fsync
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Choice, Random

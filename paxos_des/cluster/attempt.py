@@ -1,0 +1,28 @@
+"""What a search keeps of one run, whether delays or a scheduler have ordered its events."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from paxos_des.checks.check import Verdict, Violation
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice
+
+
+@dataclass(frozen=True, eq=False)
+class Attempt:
+    """The result of one schedule."""
+
+    verdict: Verdict
+    violation: Violation | None  # the first one, without its trace entries
+    behaviour: int  # a hash of what happened: see `TraceSignature`
+    steps: int
+    scenario: Scenario  # that was simulated
+    schedule: Callable[[], tuple[Choice, ...]]  # the overrides with which `simulate` repeats it
+    unanswered: int = 0  # requests; none count if a scheduler may have left them waiting
+    verdicts: Mapping[str, Verdict] = field(default_factory=dict)
+    tolerated: Mapping[str, int] = field(default_factory=dict)  # see `Run`
+    reached: Mapping[str, int] = field(default_factory=dict)  # likewise
+    logged: Mapping[str, int] = field(default_factory=dict)  # likewise
+    no_contact: str | None = None  # likewise
+    tcp_senders: Mapping[type, object] = field(default_factory=dict)  # see `Roster`
+    has_files: bool = False  # likewise
