@@ -170,7 +170,7 @@ class Cluster:
         self.choices = choices
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
-        self.roster.stall_max_us = scenario.stall_max_us
+        self.roster.hosted.stall_max_us = scenario.stall_max_us
         if scenario.has_user_code and protocol.conversion != "all":  # it may have replaced a role
             trace.conversion = "added" if protocol.conversion == "added" else "needed"
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False

@@ -14,7 +14,7 @@ _CAUSES = {
     "unbound": "they send to ports of localhost that no other node has bound, such as {node} to "
     "port {port}",
 }
-"""By what became of a packet, the most telling first: see `Roster.contacts`."""
+"""By what became of a packet, the most telling first: see `HostedState.contacts`."""
 
 
 def why_no_contact(cluster: Cluster) -> str | None:
@@ -22,7 +22,7 @@ def why_no_contact(cluster: Cluster) -> str | None:
     another. A `Program` has to reach a socket; of other nodes, it is enough that they send.
     """
     roster, network, protocol = cluster.roster, cluster.network, cluster.protocol
-    if len(roster.names) <= 1 or not protocol.kinds or "reached" in roster.contacts:
+    if len(roster.names) <= 1 or not protocol.kinds or "reached" in roster.hosted.contacts:
         return None
     has_sent = any(
         target in network.plan.links[source] and network.link(source, target).has_carried
@@ -31,8 +31,8 @@ def why_no_contact(cluster: Cluster) -> str | None:
     if has_sent and not protocol.has_programs:
         return None
     for outcome, cause in _CAUSES.items():
-        if outcome in roster.contacts and not (has_sent and outcome in ("local", "unbound")):
-            node, port = roster.contacts[outcome]
+        if outcome in roster.hosted.contacts and not (has_sent and outcome in ("local", "unbound")):
+            node, port = roster.hosted.contacts[outcome]
             return f"{NO_CONTACT}: {cause.format(node=node, port=port)}"
     if has_sent:
         return f"{NO_CONTACT}: nothing that they sent has arrived"

@@ -40,7 +40,7 @@ class Readable:
         # By the words for a message in the trace: its readable ones, each with its type.
         self._meanings: defaultdict[str, dict[str, str]] = defaultdict(dict)
         observe_all_data(cluster.trace.observers, self._on_data)
-        cluster.roster.on_file_change.append(self._on_file_change)
+        cluster.roster.hosted.on_file_change.append(self._on_file_change)
 
     def entries(self, entries: Iterable[dict[str, Any]]) -> Iterator[dict[str, Any]]:
         """Yield the entries of the run's trace. That of a change of a file has words in `says`."""

@@ -15,6 +15,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node import Write
 from paxos_des.node.runtime.outbox import Outbox
+from paxos_des.node.runtime.programs import is_program
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import NodeFactory, Runtime
 from paxos_des.sim import events
@@ -58,9 +59,6 @@ class Machine:
     _has_started = False
     _lives = 0
     _is_silent = False  # see `stop_kernel`
-    power_losses = 0  # a `Program` applies them to its files when it restarts
-    file_notes: list[tuple[int, Any]] | None = None  # of a `Program`: see `file_tree`
-    has_unrecorded_write = False  # an earlier life of a `Program` had one: see `MappedFile`
     pump: AdversarialPump | None = None
     processor: Processor | None = None  # if messages cost time
     connections: OrderedNetwork | None = None  # the network, if its links are ordered
@@ -377,13 +375,13 @@ class Machine:
         self.crash()
         assert self.stable_storage is not None, self.name
         self.stable_storage.wipe()
-        self.file_notes = None
+        self.roster.hosted.disks[self.name].notes = []
 
     def fail_next_fsync(self) -> None:
         """Crash at the next write. With a seed, a `Program` gets an error from `os.fsync`."""
-        disk, is_hosted = self.disk, hasattr(self.node, "_hosted_packages")
+        disk = self.disk
         assert disk is not None, self.name
-        if is_hosted and self.choices.system(self.name, "fsync-error", "disk", 2, 1):
+        if is_program(self.node) and self.choices.system(self.name, "fsync-error", "disk", 2, 1):
             disk.report_next_error()
         else:
             disk.has_failed = True

@@ -446,7 +446,7 @@ class FaultInjector:
                 self._machines[name].wipe()
                 self.damaged.add(name)
             else:
-                self._machines[name].power_losses += 1
+                self._machines[name].roster.hosted.disks[name].power_losses += 1
             self.note(name, None, fault.kind)
 
     def _repeat(self, fault: Fault) -> bool:

@@ -19,6 +19,7 @@ from paxos_des.cluster.idle_settings.idle_keys import (
 )
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import Client
+from paxos_des.node.runtime.programs import is_program
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
@@ -256,8 +257,7 @@ def _doubts_about_kind(
     elif kind == "wipe":
         yield Doubt(subject, NOTHING_STORED, partial(has_stored, names), " beyond a crash")
     elif kind == "power-loss":
-        is_hosted = any(hasattr(one, "_hosted_packages") for one in it.definition.classes)
-        rest = " beyond a crash"
+        is_hosted, rest = it.definition.has_programs, " beyond a crash"
         yield Doubt(subject, "only a Program has files that are not synced", is_hosted, rest)
         why = "no file was written, and no TCP was used"
         yield Doubt(subject, why, partial(_has_files_or_streams, names), rest)
@@ -420,14 +420,14 @@ def _uses_rate(names: Names, cluster: Cluster) -> bool:
 
 def _has_failed_fsync(names: Names, cluster: Cluster) -> bool:
     machines = [cluster.machines[name] for name in names]
-    disks = [one.disk for one in machines if hasattr(one.node, "_hosted_packages")]
+    disks = [one.disk for one in machines if is_program(one.node)]
     return not disks or any(one.disk is not None and one.disk.has_failed for one in machines)
 
 
 def _has_files_or_streams(names: Names, cluster: Cluster) -> bool:
     nodes = (cluster.machines[name].node for name in names)
-    logs = (one.storage.get("files", ()) for one in nodes if hasattr(one, "_hosted_packages"))
-    return any(logs) or bool(cluster.roster.tcp_senders)
+    logs = (one.storage.get("files", ()) for one in nodes if is_program(one))
+    return any(logs) or bool(cluster.roster.hosted.tcp_senders)
 
 
 def _has_filtered(links: list[Link], types: tuple[str, ...], cluster: Cluster) -> bool:

@@ -13,6 +13,7 @@ from paxos_des.names import NodeId
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime.messages import Request
 from paxos_des.node.runtime.own_methods import eventually_of, uses_name
+from paxos_des.node.runtime.programs import is_program
 from paxos_des.scenario.faults import NEEDS_DISK
 from paxos_des.scenario.protocol.definition import KeyNeed
 from paxos_des.scenario.protocol.nodes_needed import declaration_of, declared_count
@@ -116,7 +117,7 @@ def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
 
 
 def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
-    for kind in (one for one in it.definition.classes if hasattr(one, "_hosted_packages")):
+    for kind in filter(is_program, it.definition.classes):
         subject, value = f"{kind.__name__}.splits_sends", getattr(kind, "splits_sends", None)
         if type(value) is bool:
             why = "it sent no data to another node over TCP"
@@ -129,7 +130,7 @@ def _doubts_about_switch(
     it: Scenario, name: str, why: str, has_effect: Callable[[type, Cluster], bool]
 ) -> Iterator[Doubt]:
     """Doubt an attribute of a `Program` that is True or False."""
-    for kind in (one for one in it.definition.classes if hasattr(one, "_hosted_packages")):
+    for kind in filter(is_program, it.definition.classes):
         subject, value = f"{kind.__name__}.{name}", getattr(kind, name, False)
         if value is True:
             yield Doubt(subject, why, partial(has_effect, kind))
@@ -138,7 +139,7 @@ def _doubts_about_switch(
 
 
 def _doubts_about_threads(it: Scenario, asked: Asked) -> Iterator[Doubt]:
-    programs: list[Any] = [one for one in it.definition.classes if hasattr(one, "_has_threads")]
+    programs: list[Any] = [*filter(is_program, it.definition.classes)]
     needs, unused = (
         "it needs a Program with threads = True",
         "packages has no function that could stall",
@@ -274,19 +275,19 @@ def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> 
 
 
 def _has_used_tcp(kind: type, cluster: Cluster) -> bool:
-    return kind in cluster.roster.tcp_senders
+    return kind in cluster.roster.hosted.tcp_senders
 
 
 def _has_shuffled(kind: type, cluster: Cluster) -> bool:
-    return kind in cluster.roster.shuffled
+    return kind in cluster.roster.hosted.shuffled
 
 
 def _has_shared_localhost(_: type, cluster: Cluster) -> bool:
-    return cluster.roster.has_shared_localhost
+    return cluster.roster.hosted.has_shared_localhost
 
 
 def _may_stall(cluster: Cluster) -> bool:
-    return cluster.roster.may_stall
+    return cluster.roster.hosted.may_stall
 
 
 def _is_bounded(cluster: Cluster) -> bool:

@@ -82,9 +82,9 @@ class FileSystem:
         hosted: tuple[str, ...],
     ) -> None:
         self._system, self._log, self._numbers = system, log, numbers
-        self._tree = recover_files(log, system.machine)
-        self._notes = system.machine.file_notes or []
-        self._watchers = system.machine.roster.on_file_change
+        self._tree = recover_files(log, system.machine, system.disk)
+        self._notes = system.disk.notes
+        self._watchers = system.hosted.on_file_change
         self._packaged = PackageFiles(hosted)
         self._paths = Paths(self._tree, self._packaged)
         self._open: dict[int, Descriptor] = {}
@@ -96,7 +96,7 @@ class FileSystem:
 
     def change(self, *change: Any) -> None:
         self._note_time()
-        self._system.machine.roster.has_files = True
+        self._system.hosted.has_files = True
         if self._watchers:
             inode = self._tree.inode_of(change)
             self._system.later(self._tell, change, *(name_and_size(inode) if inode else ()))

@@ -3,7 +3,7 @@
 A change of content or of a name is one record on the node's disk, and later output waits for it. So
 a crash leaves the files and messages of a process that was killed between two calls.
 
-Times, permissions and what a restart has found are *notes*. The machine keeps each with its place
+Times, permissions and what a restart has found are *notes*. `HostedDisk` keeps each with its place
 among the records. As records, they would take time, and could be lost after they were seen.
 """
 
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.hosting.files.inodes import HOME, Choose, FileChange, Inode, edit, from_home
 from paxos_des.hosting.files.unsynced_names import Entry, UnsyncedNames
 from paxos_des.hosting.time_functions import EPOCH_US
+from paxos_des.node.runtime.programs import HostedDisk
 
 if TYPE_CHECKING:
     from paxos_des.sim.machine import Machine
@@ -164,13 +165,13 @@ def _history(
     yield from log[start:]
 
 
-def recover_files(log: Sequence[FileChange], machine: "Machine") -> FileTree:
+def recover_files(log: Sequence[FileChange], machine: "Machine", disk: HostedDisk) -> FileTree:
     """Return the files that a new life finds, and note for later lives how they came about."""
     storage, answers = machine.stable_storage, []
     tree = FileTree(*(storage.model.torn, storage.model.lost_names) if storage else (0, 0))
     notes = [
         (min(place, len(log)), note)
-        for place, note in machine.file_notes or ()
+        for place, note in disk.notes
         if place <= len(log) or note[0] == "order"
     ]
     for change in _history(log, notes):
@@ -181,6 +182,6 @@ def recover_files(log: Sequence[FileChange], machine: "Machine") -> FileTree:
         answers.append(choose(behaviour, of, size, probability) if size > 1 else 0)
         return answers[-1]
 
-    tree.restart(machine.power_losses, ask)
-    machine.file_notes = [*notes, (len(log), ("restart", machine.power_losses, answers))]
+    tree.restart(disk.power_losses, ask)
+    disk.notes = [*notes, (len(log), ("restart", disk.power_losses, answers))]
     return tree

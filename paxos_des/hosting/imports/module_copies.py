@@ -154,7 +154,7 @@ class ModuleCopies:
         code = outside_node(_code_of, file, system.name, threads.is_enabled)
         if threads.is_enabled and threads.stall_max_us:
             lines = outside_node(_compiled, file, threads.is_enabled)[1]
-            system.machine.roster.may_stall |= bool(lines)
+            system.hosted.may_stall |= bool(lines)
             self._stalling.update(system.machine.choices.stalling_lines(system.name, lines))
         return code
 

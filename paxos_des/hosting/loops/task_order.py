@@ -33,7 +33,7 @@ def shuffle_round(system: "System", ready: deque[Any], sockets: list[Any]) -> No
 
 def _shuffled(system: "System", behaviour: str, named: list[tuple[str, Any]]) -> list[Any]:
     """Let each item overtake some of those before it. Every order is possible."""
-    system.machine.roster.shuffled.add(system.kind)
+    system.hosted.shuffled.add(system.kind)
     order = [named[0][1]]
     for name, item in named[1:]:
         order.insert(len(order) - system.choose(behaviour, name, len(order) + 1), item)

@@ -6,19 +6,19 @@ from weakref import ref
 
 from paxos_des.hosting.gaps import gap_unless_caught, os_error
 from paxos_des.hosting.network.host_names import LOOPBACK, Address
+from paxos_des.node.runtime.programs import HostedState
 
 if TYPE_CHECKING:
     from paxos_des.hosting.network.sockets import SocketTable
-    from paxos_des.node.runtime.roster import Roster
 
 
 class SharedLocalhost:
     """One node's view. Packets still have the addresses of nodes, so they use the links."""
 
-    def __init__(self, roster: "Roster", own: str) -> None:
-        self._roster, self._own = roster, own
+    def __init__(self, hosted: HostedState, own: str) -> None:
+        self._hosted, self._own = hosted, own
         # By type and port: the address and the sockets of the life that has bound it last.
-        self._binders = roster.localhost_ports
+        self._binders = hosted.localhost_ports
 
     def holder(self, kind: int, port: int) -> "SocketTable | None":
         """Return the sockets of the node that has a port open."""
@@ -45,7 +45,7 @@ class SharedLocalhost:
         table = self._live_binder(kind, target[1]) if target[0] == LOOPBACK else None
         if table is None or table.own == self._own:
             return target
-        self._roster.has_shared_localhost = True
+        self._hosted.has_shared_localhost = True
         return table.own, target[1]
 
     def shown(self, kind: int, peer: Address) -> Address:

@@ -46,12 +46,12 @@ class SocketTable:
         self.bound: dict[tuple[int, int], Endpoint] = {}  # by type and port
         self.connections: dict[tuple[int, Address], Endpoint] = {}  # by port and peer
         self.has_news = False  # something has arrived, or was read
-        self.contacts = system.machine.roster.contacts
+        self.contacts = system.hosted.contacts
         self.localhost: SharedLocalhost | None = None
 
     def share_localhost(self) -> None:
         """Each node gets other free ports, so that they do not depend on what the others do."""
-        self.localhost = SharedLocalhost(self.system.machine.roster, self.own)
+        self.localhost = SharedLocalhost(self.system.hosted, self.own)
         addresses = [*self.hosts.addresses.values()]
         self._ports = cycle(_FREE_PORTS[addresses.index(self.own) :: len(addresses)])
 

@@ -39,7 +39,7 @@ class Streams:
         if packet.kind != "Data":
             return [message_for(packet, shown)]
         system, splits = self._system, getattr(self._program, "splits_sends", None)
-        system.machine.roster.tcp_senders[type(self._program)] = splits
+        system.hosted.tcp_senders[type(self._program)] = splits
         batch = None if splits is False else 0 if splits is True else self.event
         packet = Packet("Data", packet.source_port, packet.port, packet.data, batch)
         whole = message_for(packet, shown)

@@ -465,7 +465,7 @@ class Threads:
             me.stalled_us += stall_us
             is_inside = any(holder is me for holder, _ in self._system.locks.held.values())
             machine = self._system.machine
-            stalled: list[Any] = machine.roster.stalled_in_locks if is_inside else []
+            stalled: list[Any] = self._system.hosted.stalled_in_locks if is_inside else []
             stalled.append(machine)
             try:
                 self._stand_still(me, line, stall_us)
@@ -475,7 +475,7 @@ class Threads:
     def delay_job(self, behaviour: str, name: str, before: str) -> None:
         """Let time pass in the thread of a job: see `loop_functions`."""
         system, me = self._system, self.current
-        system.machine.roster.may_stall = True
+        system.hosted.may_stall = True
         # Not in the first event, or requests would meet half of a library.
         if me is None or system.has_ended or system.streams.event == 1:
             return

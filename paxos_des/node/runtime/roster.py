@@ -11,6 +11,7 @@ from paxos_des.names import NodeId, did_you_mean, invariant_name
 from paxos_des.node.runtime.events import ErrorEvent
 from paxos_des.node.runtime.mistakes import refuse_result
 from paxos_des.node.runtime.platform import Platform
+from paxos_des.node.runtime.programs import HostedState
 
 if TYPE_CHECKING:
     from paxos_des.node.runtime.runtime import Runtime
@@ -30,25 +31,13 @@ class Roster:
         self.horizon_us = horizon_us
         self.has_long_timer = False  # a node has set one that a shorter horizon would refuse
         self.has_early_output = False  # a node has sent with `waits=False`
-        # Each `Program` that has sent TCP data to another node, with its `splits_sends`.
-        self.tcp_senders: dict[type, object] = {}
-        self.shuffled: set[type] = set()  # each `Program` whose `shuffles_tasks` had a choice
-        self.has_files = False  # a `Program` has changed one
-        self.stall_max_us: int | None = None  # of the scenario
-        self.may_stall = False  # a `Program` has a job, or a line before which a thread can stall
-        self.stalled_in_locks: list[Platform] = []  # for each such thread: its data may be changing
+        self.hosted = HostedState()
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.
         self.learned: defaultdict[NodeId, dict[Any, Any]] = defaultdict(dict)
         self.reached: dict[str, int] = {}  # how often, by the name of a mark
         self.first_reached_us: dict[str, int] = {}
-        # What became of the packets of hosted libraries, each with a node and a port that got one:
-        # "reached", "refused", "hidden" (the port is open only to the node itself), "local", or
-        # "unbound" (local, although nodes share localhost).
-        self.contacts: dict[str, tuple[NodeId, int]] = {}
-        self.localhost_ports: dict[tuple[int, int], Any] = {}  # see `SharedLocalhost`
-        self.has_shared_localhost = False  # one of these has led to another node
         self.may_have_logs = True  # the checks of Paxos know only one
         self.has_logs = False  # a node has reported a slot that is no integer
         # By index, a value and how it is recorded. Most nodes learn the same constant object.
@@ -57,8 +46,6 @@ class Roster:
         self.copied_types: set[type] = set()
         # Called with a node, and with the name of what it stores.
         self.on_write: Callable[[NodeId, str], object] | None = None
-        # Called with a `Program`, the place of a change in its log of files, and its words.
-        self.on_file_change: list[Callable[[NodeId, int, str], object]] = []
         # Called before a node sends, writes, sets a timer or reports something.
         self.on_action: Callable[[], object] | None = None
         # To whom each node has a link, if that has to be checked before it sends.
@@ -108,7 +95,7 @@ class Roster:
         """Record which invariants do not hold, once all nodes have started that can. `left_out`
         has names of invariants, and `when` follows the text of each error.
         """
-        if self.stalled_in_locks and any(one.is_up for one in self.stalled_in_locks):
+        if (stalled := self.hosted.stalled_in_locks) and any(one.is_up for one in stalled):
             return
         nodes = []
         for name in self.names:

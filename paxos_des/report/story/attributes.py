@@ -9,6 +9,7 @@ from paxos_des.hosting.threads.thread_words import ThreadState
 from paxos_des.names import NodeId, group_of
 from paxos_des.node import Node
 from paxos_des.node.runtime.commands import Slot
+from paxos_des.node.runtime.programs import is_program
 from paxos_des.report.snapshots import ObjectCopy, snapshot_of
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
 from paxos_des.report.value_text import describe_change, describe_data
@@ -36,7 +37,9 @@ class AttributeRecorder(Recorder):
     def watch(self, cluster: Cluster) -> None:
         super().watch(cluster)
         changes = self._file_changes
-        cluster.roster.on_file_change.append(lambda node, _, words: changes[node].append(words))
+        cluster.roster.hosted.on_file_change.append(
+            lambda node, _, words: changes[node].append(words)
+        )
 
     def state_of(self, node: Node, slot: Slot | None) -> tuple[Line, ...]:
         if slot is not None or group_of(node.name) == "client":
@@ -45,10 +48,9 @@ class AttributeRecorder(Recorder):
         stored = {f"stored {key}": one for key, one in node.storage.items() if key not in known}
         files: dict[str, str] = {}
         threads: list[ThreadState] = []
-        if hasattr(node, "_files_in_words"):  # a `Program`
-            files, stored = node._files_in_words(), {}
-        if hasattr(node, "_threads_in_words"):
-            threads = node._threads_in_words()
+        if is_program(node):
+            program: Any = node
+            files, threads, stored = program._files_in_words(), program._threads_in_words(), {}
         life, old = self._last.get(node.name, (None, {}))
         none = _Attribute()
         new = {

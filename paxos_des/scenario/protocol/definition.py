@@ -17,6 +17,7 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, client_name, invariant_name
 from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import eventually_of, must_reach_of
+from paxos_des.node.runtime.programs import is_program
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.protocol.message_types import message_types_beside
 from paxos_des.scenario.protocol.nodes_needed import check_declaration, needed_count, voter_sets_of
@@ -125,15 +126,13 @@ class ProtocolDefinition:
     @property
     def has_programs(self) -> bool:
         """Whether one of its classes is a `Program`, even one without packages."""
-        return any(hasattr(kind, "_hosted_packages") for kind in self.classes)
+        return any(map(is_program, self.classes))
 
     @property
     def hosted_packages(self) -> tuple[str, ...]:
         """The packages that its `Program` classes run."""
-        found: list[tuple[str, ...]] = [
-            getattr(kind, "_hosted_packages", tuple)() for kind in self.classes
-        ]
-        return tuple(sorted({name for names in found for name in names}))
+        programs: list[Any] = [*filter(is_program, self.classes)]
+        return tuple(sorted({name for kind in programs for name in kind._hosted_packages()}))
 
     @property
     def message_types(self) -> tuple[type, ...]:

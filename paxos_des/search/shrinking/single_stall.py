@@ -5,10 +5,12 @@ override can be removed alone. In the default schedule, the same threads often m
 """
 
 from itertools import islice, product
+from typing import Any
 
 import msgspec
 
 from paxos_des.errors import InputError
+from paxos_des.node.runtime.programs import is_program
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import WatchedChoices
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
@@ -31,10 +33,8 @@ def with_single_stall(
 ) -> FailingSchedule:
     """Try a long stall at each node and at early times, at the lines where runs have had one."""
     faults, classes = tuple(filter(fault_of, failing.schedule)), found.scenario.definition.classes
-    has_threads = any(
-        hasattr(one, "_hosted_packages") and getattr(one, "threads", None) is True
-        for one in classes
-    )
+    programs: list[Any] = [*filter(is_program, classes)]
+    has_threads = any(one._has_threads() for one in programs)
     if not has_threads or len(failing.schedule) <= len(faults) + 2:
         return failing
     stalls = _stalls(failing.schedule) + _stalls(found.schedule)

@@ -52,6 +52,6 @@ class RandomDelays:
             run.reached,
             run.logged,
             run.no_contact,
-            rosters[0].tcp_senders,
-            rosters.pop().has_files,
+            rosters[0].hosted.tcp_senders,
+            rosters.pop().hosted.has_files,
         )

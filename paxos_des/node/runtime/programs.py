@@ -1,0 +1,48 @@
+"""What the simulator knows of nodes that host a library. Only runs with such a node import the
+class `Program`, as that takes long.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable
+from typing import Any
+
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.platform import Platform
+
+
+def is_program(node: object) -> bool:
+    """Return whether a node, or a class of nodes, is a `Program`."""
+    return hasattr(node, "_hosted_packages")
+
+
+class HostedDisk:
+    """What the lives of one `Program` pass on, besides the records of their files."""
+
+    def __init__(self) -> None:
+        self.power_losses = 0  # the next life applies them to its files
+        self.notes: list[tuple[int, Any]] = []  # see `file_tree`
+        self.has_unrecorded_write = False  # an earlier life had one: see `MappedFile`
+
+
+class HostedState:
+    """What the programs of one run share, and which settings they have used."""
+
+    def __init__(self) -> None:
+        self.disks: defaultdict[NodeId, HostedDisk] = defaultdict(HostedDisk)
+        self.has_files = False  # a node has changed one
+        # Called with a node, the place of a change in its log of files, and its words.
+        self.on_file_change: list[Callable[[NodeId, int, str], object]] = []
+
+        # Each class that has sent TCP data to another node, with its `splits_sends`.
+        self.tcp_senders: dict[type, object] = {}
+        # What became of packets, each with a node and a port that got one: "reached", "refused",
+        # "hidden" (the port is open only to the node itself), "local", or "unbound" (local,
+        # although nodes share localhost).
+        self.contacts: dict[str, tuple[NodeId, int]] = {}
+        self.localhost_ports: dict[tuple[int, int], Any] = {}  # see `SharedLocalhost`
+        self.has_shared_localhost = False  # one of these has led to another node
+
+        self.shuffled: set[type] = set()  # each class whose `shuffles_tasks` had a choice
+        self.stall_max_us: int | None = None  # of the scenario
+        self.may_stall = False  # a node has a job, or a line before which a thread can stall
+        self.stalled_in_locks: list[Platform] = []  # for each such thread: its data may be changing
