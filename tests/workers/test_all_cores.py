@@ -34,7 +34,7 @@ def test_guided_search_does_not_depend_on_processes_or_interruptions(monkeypatch
     monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.usable_cores", lambda: 3)
     scenario, seeds = BROKEN.replace(drop=0.1), range(3, 55)
     alone = fuzz(scenario, seeds, jobs=None, checks=["agreement"])
-    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.ALONE_S", 0)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.ALONE_S", 0)
     fuzz(scenario, seeds[:22], folder=tmp_path, checks=["agreement"])
     others = [
         fuzz(scenario, seeds, checks=["agreement"], **keys)

@@ -3,17 +3,15 @@
 A failure is repeated, saved and told as soon as it is found; shrinking follows. So nothing is lost
 if the run is interrupted or killed.
 
-Workers try chunks of seeds in any order. Their results are processed in the order of the seeds. So
-bugs, counts and behaviours do not depend on the number of processes, or on how often the run was
-interrupted and continued. `coverage-guided` learns within rounds of seeds, so its workers get whole
-rounds.
+Results are processed in the order of the seeds. So bugs, counts and behaviours do not depend on the
+number of processes, or on how often the run was interrupted and continued.
 """
 
 import sys
 import time
-from collections import Counter, defaultdict, deque
+from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Generator
-from concurrent.futures import Executor, Future
+from concurrent.futures import Executor
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field
 from math import inf
@@ -30,9 +28,9 @@ from paxos_des.cluster.untested import warn_of_no_contact, warn_of_unused_classe
 from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.search.failures import Failure, check_size
 from paxos_des.search.fuzzing.counts import count_chunks
+from paxos_des.search.fuzzing.dispatcher import Dispatcher
 from paxos_des.search.fuzzing.journal import Journal
 from paxos_des.search.fuzzing.report import Bug, FuzzProgress, FuzzReport
 from paxos_des.search.fuzzing.strategies import DEFAULT, STRATEGIES
@@ -40,7 +38,6 @@ from paxos_des.search.fuzzing.worker import (
     Chunk,
     Finding,
     FuzzConfig,
-    RemoteWorker,
     ShrinkReport,
     Worker,
     shrink_within_budget,
@@ -48,13 +45,8 @@ from paxos_des.search.fuzzing.worker import (
 from paxos_des.search.shrinking.shrink import signature
 from paxos_des.sim.trace import Trace
 from paxos_des.support.first_release import compat
-from paxos_des.workers.pool import ALONE_S, forks_workers, usable_cores, worker_pool
-from paxos_des.workers.shipment import OtherRunError, UnsendableError
+from paxos_des.workers.pool import usable_cores
 
-CHUNKS_AHEAD = 4
-"""Chunks per process that are tried while a failure is shrunk."""
-CHUNK_S = 0.2
-"""How long a chunk should take. A failure is told when its chunk has ended."""
 KNOWN_IN_A_ROW_MAX = 4
 """After so many known signatures in a row, failures are skipped."""
 
@@ -159,11 +151,14 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             jobs=min(jobs, len(seeds)), before=min(before, len(seeds)),
             named_checks=() if tuple(checks) in (CHECKS, checks_of(scenario)) else config.checks,
         )  # fmt: skip
+        dispatcher = Dispatcher(
+            config=config, worker=worker, report=report, executor=executor,
+            starts_alone=starts_alone, max_failures=max_failures, tell=tell,
+        )  # fmt: skip
         fuzzer = _Fuzzer(
-            config=config, worker=worker, journal=journal, folder=folder, save=save,
-            on_progress=on_progress, tell=tell, report=report, executor=executor,
-            starts_alone=starts_alone, shrinks=shrink, max_failures=max_failures,
-            deadline_s=began_s + (max_seconds or inf),
+            worker=worker, dispatcher=dispatcher, journal=journal, folder=folder, save=save,
+            on_progress=on_progress, tell=tell, report=report, shrinks=shrink,
+            max_failures=max_failures, deadline_s=began_s + (max_seconds or inf),
         )  # fmt: skip
         report = fuzzer.run()
     if fuzzer.interrupt is not None:
@@ -248,16 +243,14 @@ class ShrinkThrottle:
 class _Fuzzer:
     """The state of one fuzzing run."""
 
-    config: FuzzConfig
     worker: Worker
+    dispatcher: Dispatcher
     journal: Journal | None
     folder: Path | None
     save: Callable[[Failure, Path], object]
     on_progress: Callable[[FuzzProgress], object]
     tell: Callable[[str], object]
     report: FuzzReport
-    executor: Executor | None
-    starts_alone: bool
     shrinks: bool
     max_failures: int | None
     deadline_s: float  # on the clock `time.monotonic`
@@ -329,7 +322,7 @@ class _Fuzzer:
                 self.report.ended = "max-seconds"
                 return
             self.worker.ends_at = time.time() + self.deadline_s - time.monotonic()
-        with closing(self._try(untried)) as new:
+        with closing(self.dispatcher.try_seeds(untried)) as new:
             for chunk in new:
                 if self.journal is not None:
                     self.journal.add(chunk)
@@ -337,72 +330,6 @@ class _Fuzzer:
                 if chunk.stop < seeds.stop and (chunk.is_late or self._is_late):
                     self.report.ended = "max-seconds"
                     return
-
-    def _try(self, seeds: range) -> Generator[Chunk]:
-        """Yield the results of some seeds, from this process or from workers."""
-        jobs, spent_s = self.report.jobs, 0.0
-        if self.executor is not None or (jobs > 1 and not self.starts_alone):
-            yield from self._try_in_workers(seeds)
-            return
-        self.report.jobs = 1
-        # An early failure may end the search. Otherwise, wait only to learn how long it takes.
-        alone_s = ALONE_S / 10 if self.max_failures is None else ALONE_S
-        worth_sharing_s = ALONE_S / 3 if forks_workers() else ALONE_S
-        began_s = time.process_time()  # on a busy machine, a search only seems long
-        for chunk in _try_here(self.worker, seeds):
-            spent_s += time.process_time() - began_s
-            yield chunk
-            began_s = time.process_time()
-            rest = range(chunk.stop, seeds.stop)
-            shared = rest[self._left_in_round(rest.start) :]
-            shared_s = spent_s * len(shared) / (chunk.stop - seeds.start)
-            if jobs > 1 and spent_s > alone_s and shared_s > worth_sharing_s:
-                rounds = -(-len(shared) // len(self.worker.round_of(shared.start)))
-                self.report.jobs = min(jobs, 1 + rounds)
-                yield from self._try_in_workers(rest)
-                return
-
-    def _left_in_round(self, seed: int) -> int:
-        """Return how many seeds there are from this one to the start of a round."""
-        return self.worker.round_of(seed).stop - seed if self.worker.place_in_round(seed) else 0
-
-    def _try_in_workers(self, seeds: range) -> Generator[Chunk]:
-        """Yield the results of some seeds in their order; workers try them in any order."""
-        scenario, jobs = self.config.scenario, self.report.jobs
-        begun = seeds[: self._left_in_round(seeds.start) if self.starts_alone else 0]
-        if self.deadline_s < inf:  # a worker would tell its failures too late to shrink them
-            begun = seeds[: self._left_in_round(seeds.start + 1) + 1]
-        remote = RemoteWorker(self.config, self.worker.ends_at)
-        size, unsent, files = 1, seeds[len(begun) :], hashes_of(scenario.protocol)
-        results: deque[Future[Chunk]] = deque()
-        try:
-            with worker_pool(remote, [scenario], jobs, self.executor) as submit:
-                while seeds:
-                    # While this process tries seeds, it is one of the jobs.
-                    while unsent and len(results) < (jobs - 1 if begun else jobs * CHUNKS_AHEAD):
-                        count = size + self._left_in_round(unsent.start + size)
-                        results.append(submit(unsent[:count]))
-                        unsent = unsent[count:]
-                    if begun:
-                        yield from _try_here(self.worker, begun)
-                        seeds, begun = seeds[len(begun) :], range(0)
-                        continue
-                    chunk = results.popleft().result()
-                    size, seeds = _next_size(chunk), range(chunk.stop, seeds.stop)
-                    # The worker has run the code of this process, whatever its own files hold.
-                    files |= {one: hash_of(Path(one)) for one in chunk.files if Path(one).exists()}
-                    yield msgspec.structs.replace(chunk, files=files)
-                    files = {}
-        except OtherRunError:  # a finding, which the report explains
-            self.tell(
-                "a worker does not reproduce the runs of this process: going on without workers"
-            )
-        except UnsendableError:
-            if not self.starts_alone:
-                raise
-        if seeds:
-            self.report.jobs = 1
-            yield from _try_here(self.worker, seeds)
 
     def _process(self, chunk: Chunk) -> None:
         """Keep the results of a chunk, and process its failures, until one ends the search."""
@@ -544,18 +471,3 @@ class _Fuzzer:
     def _notify(self, *, is_shrinking: bool = False) -> None:
         schedules = self._stop - self.report.seeds.start
         self.on_progress(FuzzProgress(schedules, len(self.bugs), is_shrinking))
-
-
-def _try_here(worker: Worker, seeds: range) -> Generator[Chunk]:
-    """Yield the results of some seeds, which are tried in this process."""
-    size = 1
-    while seeds:
-        chunk = worker.try_seeds(seeds[:size])
-        seeds, size = seeds[size:], _next_size(chunk)
-        yield chunk
-
-
-def _next_size(chunk: Chunk) -> int:
-    """Return how many seeds take `CHUNK_S`. The size grows slowly: the first runs may be short."""
-    count = chunk.stop - chunk.start
-    return max(1, min(4 * count, int(CHUNK_S * count / max(chunk.seconds, 1e-6))))

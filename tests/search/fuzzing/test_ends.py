@@ -30,7 +30,7 @@ def seconds_are_schedules(monkeypatch):
     names = "time", "monotonic", "perf_counter", "process_time"
     clock = SimpleNamespace(**dict.fromkeys(names, lambda: now[0]))
     monkeypatch.setattr(Worker, "_skipped", tick)
-    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.CHUNK_S", 100)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.CHUNK_S", 100)
     for module in ("fuzz", "worker"):
         monkeypatch.setattr(f"paxos_des.search.fuzzing.{module}.time", clock)
 
@@ -82,7 +82,7 @@ def test_an_interrupted_search_prints_what_it_has_done(monkeypatch, tmp_path, ca
         return try_seeds(*arguments)
 
     monkeypatch.setattr(Worker, "try_seeds", interrupted)
-    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.CHUNK_S", 0)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.CHUNK_S", 0)
     arguments = ("fuzz", "duel", "--seeds", "0:5", "--jobs", "1", "--json", "--out", str(tmp_path))
     code, printed, _ = in_process(*arguments)
     found, again = json.loads(printed), json.loads(in_process(*arguments)[1])

@@ -33,7 +33,7 @@ class Killed(BaseException):
 def _small_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make many short lines: chunks have one seed, and shrinking does nothing."""
     monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
-    monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.CHUNK_S", 0.0)
+    monkeypatch.setattr("paxos_des.search.fuzzing.dispatcher.CHUNK_S", 0.0)
 
 
 @pytest.fixture

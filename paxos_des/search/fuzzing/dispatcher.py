@@ -1,0 +1,120 @@
+"""Decides which process tries which seeds of a search, and how many at a time.
+
+Workers try chunks of seeds in any order. Their results come back in the order of the seeds.
+`coverage-guided` learns within rounds of seeds, so its workers get whole rounds.
+"""
+
+import time
+from collections import deque
+from collections.abc import Callable, Generator
+from concurrent.futures import Executor, Future
+from dataclasses import dataclass
+from math import inf
+from pathlib import Path
+
+import msgspec
+
+from paxos_des.scenario.user_code import hash_of, hashes_of
+from paxos_des.search.fuzzing.report import FuzzReport
+from paxos_des.search.fuzzing.worker import Chunk, FuzzConfig, RemoteWorker, Worker
+from paxos_des.workers.pool import ALONE_S, forks_workers, worker_pool
+from paxos_des.workers.shipment import OtherRunError, UnsendableError
+
+CHUNKS_AHEAD = 4
+"""Chunks per process that are tried while a failure is shrunk."""
+CHUNK_S = 0.2
+"""How long a chunk should take. A failure is told when its chunk has ended."""
+
+
+@dataclass(kw_only=True)
+class Dispatcher:
+    """Uses up to `report.jobs` processes, and notes there how many it has used."""
+
+    config: FuzzConfig
+    worker: Worker  # of this process
+    report: FuzzReport
+    executor: Executor | None
+    starts_alone: bool  # other processes join only if the search is long
+    max_failures: int | None
+    tell: Callable[[str], object]
+
+    def try_seeds(self, seeds: range) -> Generator[Chunk]:
+        """Yield the results of some seeds, from this process or from workers."""
+        jobs, spent_s = self.report.jobs, 0.0
+        if self.executor is not None or (jobs > 1 and not self.starts_alone):
+            yield from self._try_in_workers(seeds)
+            return
+        self.report.jobs = 1
+        # An early failure may end the search. Otherwise, wait only to learn how long it takes.
+        alone_s = ALONE_S / 10 if self.max_failures is None else ALONE_S
+        worth_sharing_s = ALONE_S / 3 if forks_workers() else ALONE_S
+        began_s = time.process_time()  # on a busy machine, a search only seems long
+        for chunk in _try_here(self.worker, seeds):
+            spent_s += time.process_time() - began_s
+            yield chunk
+            began_s = time.process_time()
+            rest = range(chunk.stop, seeds.stop)
+            shared = rest[self._left_in_round(rest.start) :]
+            shared_s = spent_s * len(shared) / (chunk.stop - seeds.start)
+            if jobs > 1 and spent_s > alone_s and shared_s > worth_sharing_s:
+                rounds = -(-len(shared) // len(self.worker.round_of(shared.start)))
+                self.report.jobs = min(jobs, 1 + rounds)
+                yield from self._try_in_workers(rest)
+                return
+
+    def _left_in_round(self, seed: int) -> int:
+        """Return how many seeds there are from this one to the start of a round."""
+        return self.worker.round_of(seed).stop - seed if self.worker.place_in_round(seed) else 0
+
+    def _try_in_workers(self, seeds: range) -> Generator[Chunk]:
+        """Yield the results of some seeds in their order; workers try them in any order."""
+        scenario, jobs = self.config.scenario, self.report.jobs
+        begun = seeds[: self._left_in_round(seeds.start) if self.starts_alone else 0]
+        if self.worker.ends_at < inf:  # a worker would tell its failures too late to shrink them
+            begun = seeds[: self._left_in_round(seeds.start + 1) + 1]
+        remote = RemoteWorker(self.config, self.worker.ends_at)
+        size, unsent, files = 1, seeds[len(begun) :], hashes_of(scenario.protocol)
+        results: deque[Future[Chunk]] = deque()
+        try:
+            with worker_pool(remote, [scenario], jobs, self.executor) as submit:
+                while seeds:
+                    # While this process tries seeds, it is one of the jobs.
+                    while unsent and len(results) < (jobs - 1 if begun else jobs * CHUNKS_AHEAD):
+                        count = size + self._left_in_round(unsent.start + size)
+                        results.append(submit(unsent[:count]))
+                        unsent = unsent[count:]
+                    if begun:
+                        yield from _try_here(self.worker, begun)
+                        seeds, begun = seeds[len(begun) :], range(0)
+                        continue
+                    chunk = results.popleft().result()
+                    size, seeds = _next_size(chunk), range(chunk.stop, seeds.stop)
+                    # The worker has run the code of this process, whatever its own files hold.
+                    files |= {one: hash_of(Path(one)) for one in chunk.files if Path(one).exists()}
+                    yield msgspec.structs.replace(chunk, files=files)
+                    files = {}
+        except OtherRunError:  # a finding, which the report explains
+            self.tell(
+                "a worker does not reproduce the runs of this process: going on without workers"
+            )
+        except UnsendableError:
+            if not self.starts_alone:
+                raise
+        if seeds:
+            self.report.jobs = 1
+            yield from _try_here(self.worker, seeds)
+
+
+def _try_here(worker: Worker, seeds: range) -> Generator[Chunk]:
+    """Yield the results of some seeds, which are tried in this process."""
+    size = 1
+    while seeds:
+        chunk = worker.try_seeds(seeds[:size])
+        seeds, size = seeds[size:], _next_size(chunk)
+        yield chunk
+
+
+def _next_size(chunk: Chunk) -> int:
+    """Return how many seeds take `CHUNK_S`. The size grows slowly: the first runs may be short."""
+    count = chunk.stop - chunk.start
+    return max(1, min(4 * count, int(CHUNK_S * count / max(chunk.seconds, 1e-6))))
