@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from paxos_des.checks.agreement import Agreement, LearnedValues, NeverUnlearned, SomethingChosen
 from paxos_des.checks.check import (
@@ -27,21 +27,20 @@ from paxos_des.sim.events import LearnEvent, SendEvent
 from paxos_des.sim.trace import observe_all_data
 from paxos_des.support.lazy_imports import lazy_getattr
 
-CHECKS = (
-    "agreement", "chosen-once", "learned-chosen", "stable-history", "validity", "ballots",
-    "promises", "reported-votes", "proposals", "durability", "exactly-once", "in-order-apply",
-    "linearizability", "liveness", "something-chosen", "no-exceptions",
-)  # fmt: skip
+_BUILT_IN: dict[str, Literal["common", "paxos", "final"]] = {
+    "agreement": "common", "chosen-once": "paxos", "learned-chosen": "paxos",
+    "stable-history": "common", "validity": "paxos", "ballots": "paxos", "promises": "paxos",
+    "reported-votes": "paxos", "proposals": "paxos", "durability": "paxos", "exactly-once": "paxos",
+    "in-order-apply": "paxos", "linearizability": "common", "liveness": "final",
+    "something-chosen": "final", "no-exceptions": "common",
+}  # fmt: skip
+"""A *common* check can judge any protocol. So can a *final* one, which judges progress: its verdict
+depends on when the run ends."""
+
+CHECKS = tuple(_BUILT_IN)
 """The names of all built-in checks."""
-
-COMMON_CHECKS = (
-    "agreement", "stable-history", "linearizability", "liveness", "something-chosen",
-    "no-exceptions",
-)  # fmt: skip
-"""Those that can judge any protocol."""
-
-FINAL_CHECKS = ("liveness", "something-chosen")
-"""Checks whose verdict depends on when the run ends."""
+COMMON_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] != "paxos")
+FINAL_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] == "final")
 
 
 # It was released under this path.

@@ -5,6 +5,7 @@ from contextlib import closing, suppress
 from functools import cached_property, lru_cache
 
 from paxos_des.checks.check import Violation
+from paxos_des.checks.suite import FINAL_CHECKS
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact
@@ -25,7 +26,7 @@ from paxos_des.testing.tally import current_tally
 
 HISTORY_CHECKS = ("agreement", "no-exceptions")
 """What `assert_histories_agree` reports. Only these end a run that Hypothesis draws."""
-NOT_SAFETY = ("liveness", "something-chosen")
+NOT_SAFETY = FINAL_CHECKS
 """Checks of progress: a run that violates them can still be safe."""
 SHRINK_RUNS, SHRINK_SECONDS = 2_000, 30.0
 """Limits for shrinking a failure before it is shown. Mostly the number of runs ends it, so the
