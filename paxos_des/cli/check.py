@@ -15,8 +15,7 @@ from paxos_des.cli.console import (
     print_violations,
     verdict_rows,
 )
-from paxos_des.cli.files import choices_of, scenario_of_trace, suite_without_code
-from paxos_des.cluster.check_selection import make_saved_suite
+from paxos_des.cli.files import choices_of, suite_with_code, suite_without_code
 from paxos_des.cluster.trace_reader import check_lines, read_known_entries, read_trace
 from paxos_des.errors import InputError
 from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
@@ -63,8 +62,7 @@ def _check_trace(
 ) -> int:
     header, lines = read_trace(trace)
     if trust:
-        scenario = scenario_of_trace(trace, header, trust=True)
-        suite = make_saved_suite(scenario, header.checks, header.version, header.eventually)
+        scenario, suite = suite_with_code(trace, header, trust=True)
     else:
         scenario, suite = suite_without_code(trace, header)
     count, digest = check_lines(suite, lines)

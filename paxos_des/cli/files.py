@@ -129,6 +129,12 @@ def choices_of(header: TraceHeader) -> str:
     return f"seed {header.seed} with {overrides}" if header.schedule else f"seed {header.seed}"
 
 
+def suite_with_code(path: Path, header: TraceHeader, *, trust: bool) -> tuple[Scenario, Suite]:
+    """Return the scenario of a saved trace, as `scenario_of_trace` does, and its checks."""
+    scenario = scenario_of_trace(path, header, trust=trust)
+    return scenario, make_saved_suite(scenario, header.checks, header.version, header.eventually)
+
+
 def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite]:
     """Return the scenario of a saved trace, and those of its checks that need no import."""
     scenario = scenario_without_code(header.scenario, f"{short_path(path)}, line 1, scenario")

@@ -36,13 +36,11 @@ from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.fresh_process import RunRequest
 from paxos_des.search.failures.reproducibility import Difference, find_difference
 from paxos_des.search.failures.shell_commands import file_command, shell_command
-from paxos_des.search.failures.tokens import token_of
+from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import MOVED_TIMERS, format_duration
 
 _LOGS_MAX = 10
-_TOKEN_MAX = 100_000
-"""Characters that a shell takes in one argument."""
 
 
 class _Wanted(NamedTuple):
@@ -159,7 +157,7 @@ def _shrink_by_token(done: Run) -> str | None:
     check = done.violations[0].check
     seeded = simulate(done.scenario, seed=0, schedule=(), record="nothing", checks=(check,))
     failure = None if seeded.first_violation else Failure.of(done.scenario, (), check)
-    token = failure and token_of(failure, _TOKEN_MAX)
+    token = failure and token_of(failure, ARGUMENT_MAX)
     return file_command("shrink", token, done.scenario.protocol) if token else None
 
 

@@ -17,9 +17,9 @@ from paxos_des.cli.files import (
     limited_time,
     load_failure,
     scenario_of_trace,
+    suite_with_code,
     suite_without_code,
 )
-from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, require_simulated, simulate
 from paxos_des.cluster.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
@@ -151,11 +151,8 @@ def _failure(path: Path, *, trust: bool) -> Shown:
 def _trace(path: Path, *, trust: bool) -> Shown:
     header, lines = read_trace(path)
     try:
-        scenario = scenario_of_trace(path, header, trust=trust)
-        suite, named = (
-            make_saved_suite(scenario, header.checks, header.version, header.eventually),
-            variation(scenario),
-        )
+        scenario, suite = suite_with_code(path, header, trust=trust)
+        named = variation(scenario)
     except InputError:
         if trust:
             raise

@@ -18,6 +18,8 @@ from paxos_des.search.failures.failure import NOTES, Failure
 PREFIX = "px1-"
 TOKEN_MAX = 700
 """Maximum length of a token. A failure that needs more is shared as a file."""
+ARGUMENT_MAX = 100_000
+"""The same in a command that is only printed: a shell passes on so many characters in one word."""
 _BYTES_MAX = 1_000_000
 
 

@@ -21,15 +21,13 @@ from paxos_des.search.failures.shell_commands import (
     scenario_words,
     shell_command,
 )
-from paxos_des.search.failures.tokens import token_of
+from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable, pct_bound
 from paxos_des.search.fuzzing.untried import untried_faults
 from paxos_des.search.fuzzing.variation import varied_keys
 from paxos_des.search.fuzzing.worker import ShrinkReport
 
 CONFIDENCE = 0.95
-ARGUMENT_MAX = 100_000
-"""Characters of one argument that a shell can pass on."""
 
 
 class FuzzProgress(NamedTuple):
