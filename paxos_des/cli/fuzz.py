@@ -29,6 +29,7 @@ from paxos_des.cli.files import (
     words_of_scenario,
 )
 from paxos_des.cluster.contact import NO_CONTACT
+from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.untested import mark_hint, why_skipped, why_unknown
 from paxos_des.errors import InputError
 from paxos_des.scenario.own_protocol import short_name
@@ -160,10 +161,8 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         yield "unknown", f"{check} in {runs}: {why}{report.about_seed(seeds[0])}"
     yield "behaviours", f"{report.behaviours:,} distinct, {report.once:,} seen once"
     scenario = report.scenario
-    protocol = scenario.definition
-    expects_answers = (
-        protocol.client_habits.gets_answers and protocol.awaited(scenario) == "request"
-    )
+    awaited = summary_of(scenario).awaited(scenario)
+    expects_answers = scenario.definition.client_habits.gets_answers and awaited == "request"
     if report.unanswered and expects_answers and scenario.liveness_deadline_us is None:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"

@@ -26,7 +26,7 @@ from paxos_des.cli.files import new_folder, scenario_of, words_of_scenario
 from paxos_des.cli.run_progress import RunProgress
 from paxos_des.cluster.check_selection import checks_of, current_checks, deadline_checks
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
-from paxos_des.cluster.result import format_counts, quantiles
+from paxos_des.cluster.result import format_counts, quantiles, summary_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import warn_of_unused_classes, why_skipped, why_unknown
 from paxos_des.errors import InputError, mismatch, short_repr
@@ -204,7 +204,7 @@ def _of_strategy(wanted: _Wanted, strategy: str, seeds: range) -> _Wanted:
 
 def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     stats = done.stats
-    rows = done.scenario.definition.summary_rows(done.scenario, stats)
+    rows = summary_of(done.scenario).summary_rows(done.scenario, stats)
     messages = rows.pop("messages", format_counts(stats.messages))
     yield from rows.items()
     if done.scenario.total_requests:
@@ -291,7 +291,7 @@ def _end(done: Run) -> str:
     if done.gap is not None:
         return f"{at}: {done.gap}"
     if done.finished:
-        what = done.scenario.definition.awaited(done.scenario)
+        what = summary_of(done.scenario).awaited(done.scenario)
         rest = " or given up" if done.scenario.client_retries == "off" else ""
         if done.scenario.definition.eventually and done.scenario.liveness_deadline_us:
             rest += ", and eventually was decided"

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial, wraps
 from operator import itemgetter
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar, cast
 
 from paxos_des.cluster.eventually_watch import EventuallyWatch
 from paxos_des.cluster.faults.failed_nodes import FailedNodes
@@ -23,6 +23,7 @@ from paxos_des.node.runtime.runtime import NodeFactory
 from paxos_des.scenario.costs import FREE, cost_of
 from paxos_des.scenario.faults import TRUE_RATE_PPM
 from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
@@ -40,7 +41,7 @@ from paxos_des.sim.processes import ProcessTable
 from paxos_des.sim.pump import AdversarialPump
 from paxos_des.sim.scripted_timers import ScriptedTimers
 from paxos_des.sim.trace import Trace
-from paxos_des.support.first_release import compat, old_attributes
+from paxos_des.support.first_release import compat, has_old_hooks, old_attributes
 from paxos_des.support.lazy_imports import lazy_getattr
 
 T = TypeVar("T")
@@ -74,6 +75,7 @@ class PreparedScenario(NamedTuple):
     params: dict[str, object]
     costs: dict[NodeId, tuple[Delay, Delay]]  # of receiving and sending, if a node has any
     replacements: tuple[Replacement, ...]  # see `forbidden_calls`
+    has_old_hooks: bool
 
 
 @once_per_scenario
@@ -88,6 +90,7 @@ def prepare(scenario: Scenario) -> PreparedScenario:
         dict(scenario.params),
         _costs(scenario),
         replacements_for(scenario.protocol),
+        has_old_hooks(scenario.definition),
     )
 
 
@@ -206,6 +209,12 @@ class Cluster:
         """
         return ProcessTable(self.machines)
 
+    def histories(self) -> dict[NodeId, LeaderHistory]:
+        """Return what each node has learned."""
+        if self._prepared.has_old_hooks:
+            return dict(compat("old_hooks").old_histories(self))
+        return self.protocol.histories_of(self.leaders, self.roster)
+
     def injector(self) -> FaultInjector:
         """Return the fault injector, also if the scenario has no faults. Call it before `start`."""
         if self.fault_injector is None:
@@ -286,7 +295,9 @@ class Cluster:
         scenario = self.scenario
         if name in scenario.client_names:
             return client_of(scenario, None, name, self.choices, self._prepared.client_config)
-        return self.protocol.make_node(self, name)
+        if self._prepared.has_old_hooks:
+            return cast("Node", compat("old_hooks").old_node(self, name))
+        return self.protocol.make_server(scenario, name)
 
     def _add_faults(self, scenario: Scenario) -> None:
         """Schedule the faults of the scenario and of the schedule, and what draws random ones."""

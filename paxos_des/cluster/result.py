@@ -1,21 +1,22 @@
 """The parts of a run's result: leader histories, client history, trace and statistics."""
 
 from array import array
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Literal, cast
+from typing import Any, Literal, NamedTuple, cast
 
 import msgspec
 
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.chosen import ChosenValues
-from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.cluster import Cluster, once_per_scenario
 from paxos_des.cluster.readable import Readable
 from paxos_des.errors import Tolerated
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Command, Slot
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
+from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hashes_of_classes
 from paxos_des.sim.choices import Choice
@@ -169,6 +170,27 @@ class ExceptionCounts:
         counts[error.what] = counts.get(error.what, 0) + 1
 
 
+class Summary(NamedTuple):
+    """What the statistics and `paxos-des run` ask of a protocol. The defaults serve any."""
+
+    counted_messages: tuple[str, ...] = ()
+    """Types of message that the statistics list even if none was sent."""
+    leased_reads: Callable[[Scenario, int], int] = lambda *_, **__: 0
+    """How many of the answers that name no slot were reads under a lease."""
+    summary_rows: Callable[[Scenario, Stats], dict[str, str]] = lambda *_, **__: {}
+    """Rows that `paxos-des run` prints, by heading. They may replace `messages`."""
+    awaited: Callable[[Scenario], str] = lambda *_, **__: "request"
+    """The noun in "the run ended when every … was learned"."""
+
+
+PLAIN_SUMMARY = Summary()
+
+
+@once_per_scenario
+def summary_of(scenario: Scenario) -> Summary:
+    return cast("Summary", hooks_of(scenario.definition, "summary"))
+
+
 class StatsCollector:
     """Collects the statistics while a run goes on."""
 
@@ -187,16 +209,16 @@ class StatsCollector:
         trace.observe(PrimaryEvent, self._on_primary)
 
     def stats(self, cluster: Cluster) -> Stats:
-        protocol = cluster.protocol
+        summary = summary_of(cluster.scenario)
         return Stats(
-            messages=message_counts(cluster.network.sent_by_type, protocol.counted_messages),
+            messages=message_counts(cluster.network.sent_by_type, summary.counted_messages),
             events=cluster.env.executed_calls,
             simulated_us=cluster.env.now,
             chosen=self._votes.commands.count,
             chosen_slots=self._votes.slots,
             answered=len(self._reply_us),
             unanswered=len(self._invoked_at_us),
-            leased_reads=protocol.leased_reads(cluster.scenario, self._leased_reads),
+            leased_reads=summary.leased_reads(cluster.scenario, self._leased_reads),
             choose_us=self._choose_us,
             reply_us=self._reply_us,
             elections=self._elections,

@@ -427,7 +427,7 @@ class Run:
                 if suite.gap is None:  # it is that of another run, which `extend` has started
                     raise
                 simulation.finish()
-            histories = cluster.protocol.histories(cluster)
+            histories = cluster.histories()
         return _Finished(
             cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,
             readable,

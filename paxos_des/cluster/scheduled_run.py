@@ -22,6 +22,7 @@ from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.cluster.overrides import timing_overrides
 from paxos_des.cluster.result import ExceptionCounts
 from paxos_des.cluster.run import simulate
+from paxos_des.cluster.search_hooks import search_hooks_of
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import ScenarioError, is_at_end
@@ -69,7 +70,7 @@ def schedulable(scenario: Scenario) -> Scenario:
     If the nodes have disks, they keep them, and can crash. If safety depends on clocks, it is a
     ScenarioError: a timer may fire at any time.
     """
-    scenario.definition.require_schedulable(scenario)
+    search_hooks_of(scenario).require_schedulable(scenario)
     return without_timed_faults(scenario)
 
 
@@ -106,7 +107,8 @@ def steps_of(scenario: Scenario) -> tuple[int, int]:
     A step is a tenth of the median delay from leaders to acceptors, rounded down to 1, 2 or 5 times
     a power of ten. It is shorter if the steps would not fit into the scenario's horizon.
     """
-    steps_max = 100 + scenario.total_requests * scenario.definition.steps_per_request(scenario)
+    per_request = search_hooks_of(scenario).steps_per_request(scenario)
+    steps_max = 100 + scenario.total_requests * per_request
     delays = sorted(
         median_us(scenario.link_model(leader, voter).delay)
         for leader in scenario.leader_names

@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.search_hooks import search_hooks_of
 from paxos_des.sim.events import CrashEvent, EmitEvent, LearnEvent
 
 
@@ -30,7 +31,7 @@ class TraceSignature:
         trace.observe(LearnEvent, self._on_learn)
         trace.observe(CrashEvent, self._on_crash)
         trace.observe(EmitEvent, self._on_note)
-        cluster.scenario.definition.observe_steps(cluster, self._note)
+        search_hooks_of(cluster.scenario).observe_steps(cluster, self._note)
 
     def digest(self) -> int:
         """Return a 64-bit hash, which is the same in every process."""

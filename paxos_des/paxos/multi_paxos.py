@@ -9,26 +9,20 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from inspect import signature
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 import msgspec
 
 from paxos_des.checks.check import Check, CheckContext, VoterSet
 from paxos_des.checks.suite import CHECKS, Selection
-from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.result import Stats
 from paxos_des.cluster.workload import workload_of
-from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, client_name, index_of
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import Workload
-from paxos_des.node.runtime.commands import NOOP, commands_in
+from paxos_des.node.runtime.roster import Roster
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.adapter.assembly import cluster_config, make_acceptor, make_operator
-from paxos_des.paxos.adapter.coverage import StateCoverage, observe_ballots
 from paxos_des.paxos.adapter.progress import UnlearnedCommands, UnlearnedSlots
-from paxos_des.paxos.adapter.scenario_space import paxos_space
-from paxos_des.paxos.adapter.summary import PAXOS_COLUMNS, consensus_rows
 from paxos_des.paxos.adapter.topology import AcceptorsTalk, RoleTopology
 from paxos_des.paxos.adapter.trace_types import TRACE_TYPES
 from paxos_des.paxos.adapter.validate import needs_of_settings, validate_settings
@@ -36,7 +30,7 @@ from paxos_des.paxos.checks.quorum_rule import has_both_quorums
 from paxos_des.paxos.checks.suite import CheckSuite
 from paxos_des.paxos.config import ClusterConfig
 from paxos_des.paxos.leader import Leader
-from paxos_des.paxos.messages import KINDS, OF_QUORUM_CHECKS
+from paxos_des.paxos.messages import KINDS
 from paxos_des.paxos.settings import PaxosSettings, settings_of
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.parse import reject
@@ -45,20 +39,15 @@ from paxos_des.scenario.protocol.definition import (
     FaultMix,
     KeyNeed,
     ProtocolDefinition,
+    Tools,
 )
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.protocol.progress import LearningProgress
-from paxos_des.scenario.protocol.reductions import Reductions
-from paxos_des.scenario.protocol.scenario_space import Keys, Space, values_of
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.trace import Conversion, Trace
-
-if TYPE_CHECKING:
-    from paxos_des.sweep.leadership import Nodes
-    from paxos_des.sweep.metrics import FurtherColumns
 
 
 @dataclass(frozen=True)
@@ -81,8 +70,13 @@ class Paxos(ProtocolDefinition):
     failed_keys = ("failed_acceptors", "failed_leaders")
     fault_mix = FaultMix(swarms=False, crashes_after_send=False, pauses_everyone=False)
     trace_types = TRACE_TYPES
-    sweep_columns = PAXOS_COLUMNS
-    counted_messages = tuple(kind.__name__ for kind in KINDS if kind not in OF_QUORUM_CHECKS)
+    tools = Tools(
+        summary="paxos_des.paxos.adapter.summary:PAXOS_SUMMARY",
+        search="paxos_des.paxos.adapter.coverage:PAXOS_SEARCH",
+        shrinking="paxos_des.paxos.adapter.reductions:REDUCTIONS",
+        sweep="paxos_des.paxos.adapter.latency_parts:PAXOS_SWEEP",
+        testing="paxos_des.paxos.adapter.scenario_space:PAXOS_PROPERTIES",
+    )
 
     def __post_init__(self) -> None:
         # Each run needs these. Caching them later would change the fingerprint of this object.
@@ -137,8 +131,7 @@ class Paxos(ProtocolDefinition):
     def validate(self, scenario: Scenario) -> None:
         validate_settings(scenario)
 
-    def make_node(self, cluster: Cluster, name: NodeId) -> Node:
-        scenario = cluster.scenario
+    def make_server(self, scenario: Scenario, name: NodeId) -> Node:
         config = cluster_config(scenario)
         if name not in config.leaders:
             return self.acceptor(name, config)
@@ -249,67 +242,17 @@ class Paxos(ProtocolDefinition):
             return UnlearnedSlots(scenario, trace, on_change)
         return UnlearnedCommands(scenario, trace, on_change)
 
-    def awaited(self, scenario: Scenario) -> str:
-        slots = settings_of(scenario).max_slots
-        return "slot" if slots != "unbounded" and slots < scenario.total_requests else "request"
-
-    def histories(self, cluster: Cluster) -> dict[NodeId, LeaderHistory]:
+    def histories_of(
+        self,
+        leaders: Mapping[NodeId, Node],
+        roster: Roster,  # noqa: ARG002 - a leader has its own history
+    ) -> dict[NodeId, LeaderHistory]:
         return {
             name: LeaderHistory(leader.learner.learned, leader.learner.forgotten)
             if isinstance(leader, Leader)
             else LeaderHistory(getattr(leader, "history", {}))
-            for name, leader in cluster.leaders.items()
+            for name, leader in leaders.items()
         }
-
-    def effective_values(self, learned: list[Any]) -> list[Any]:
-        """Leave out no-ops, and requests that were chosen again because a client repeated them."""
-        parts = (part for value in learned for part in commands_in(value) or (value,))
-        return list(dict.fromkeys(value for value in parts if value != NOOP))
-
-    def leased_reads(self, scenario: Scenario, without_slot: int) -> int:
-        return without_slot if settings_of(scenario).reads == "lease" else 0
-
-    def summary_rows(self, scenario: Scenario, stats: Stats) -> dict[str, str]:  # noqa: ARG002
-        return consensus_rows(stats)
-
-    def meter(self, cluster: Cluster, nodes: "Nodes") -> "FurtherColumns":
-        from paxos_des.paxos.adapter.latency_parts import PaxosMeter  # noqa: PLC0415
-
-        return PaxosMeter(cluster, nodes).row
-
-    # Searching.
-
-    def scenario_space(self, fixed: Keys) -> Space:
-        # The roles of a variant may not know the messages of a quorum check.
-        checks = values_of("check_quorum", ("off", "off", "on"))
-        return paxos_space(fixed) | ({"quorum checks": checks} if self is MULTI_PAXOS else {})
-
-    def steps_per_request(self, scenario: Scenario) -> int:
-        """Return enough for three ballots."""
-        settings = settings_of(scenario)
-        return 3 * settings.acceptors * (3 + settings.leaders)
-
-    def require_schedulable(self, scenario: Scenario) -> None:
-        if settings_of(scenario).reads == "lease":
-            message = (
-                "cannot control the scheduling of a scenario with reads = 'lease': leases need "
-                "clocks, but timers may fire at any time (set reads = 'log')"
-            )
-            raise ScenarioError(message)
-
-    @property
-    def reductions(self) -> Reductions:
-        from paxos_des.paxos.adapter.reductions import REDUCTIONS  # noqa: PLC0415
-
-        return REDUCTIONS
-
-    def observe_states(
-        self, cluster: Cluster, on_state: Callable[[int, int], object], is_known: Callable[[], bool]
-    ) -> None:
-        StateCoverage(on_state, is_known).observe(cluster)
-
-    def observe_steps(self, cluster: Cluster, note: Callable[[NodeId, Any], object]) -> None:
-        observe_ballots(cluster.trace, note)
 
 
 def _role_of(kind: type[Node]) -> str | None:

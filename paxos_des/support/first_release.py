@@ -1,4 +1,4 @@
-"""The ways into `paxos_des.compat`, which is imported only if something of version 0.1.0 is met."""
+"""The ways into `paxos_des.compat`, which is imported only if something old is met."""
 
 import sys
 from collections.abc import Callable
@@ -11,6 +11,12 @@ _Class = TypeVar("_Class", bound=type)
 
 OLD_CHECKS = frozenset(("integrity", "order", "progress", "never-unlearned"))
 OLD_PLAN_KEYS = frozenset(("axes", "sample", "cases", "metrics", "measure"))
+OLD_HOOKS = frozenset((
+    "make_node", "histories", "summary_rows", "awaited", "counted_messages", "leased_reads",
+    "observe_states", "observe_steps", "steps_per_request", "require_schedulable", "reductions",
+    "meter", "sweep_columns", "scenario_space", "effective_values",
+))  # fmt: skip
+"""Released members of `ProtocolDefinition` that it no longer has: see `compat.old_hooks`."""
 
 
 def is_old_scenario(keys: object) -> bool:
@@ -48,6 +54,28 @@ def old_attributes(*methods: str, **names: str) -> Callable[[_Class], _Class]:
         return kind
 
     return decorate
+
+
+class _OldHook:
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, instance: object, owner: type) -> object:
+        return compat("old_hooks").default_hook(self._name, instance, owner)
+
+
+class OldHooks:
+    """Has the `OLD_HOOKS`, so that a subclass of `ProtocolDefinition` can still call them."""
+
+
+for _name in OLD_HOOKS:
+    setattr(OldHooks, _name, _OldHook(_name))
+
+
+def has_old_hooks(protocol: OldHooks) -> bool:
+    """Return whether a protocol overrides one of the `OLD_HOOKS`."""
+    holders = (protocol, *type(protocol).__mro__)
+    return any(not OLD_HOOKS.isdisjoint(vars(one)) for one in holders if one is not OldHooks)
 
 
 def old_names(module: str, *names: str) -> Callable[[str], Any]:

@@ -39,6 +39,8 @@ MOVED = {
     "paxos.client": "node.runtime.client",
     "plain_data": "node.values",
     "protocol": "scenario.protocol",
+    "protocol.reductions": "search.shrinking.reductions",
+    "protocol.scenario_space": "testing.scenario_space",
     "report.links": "sim.link_words",
     "report.page.node_state": "paxos.view.node_state",
     "report.page.reader": "report.story.reader",

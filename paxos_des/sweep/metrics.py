@@ -1,8 +1,5 @@
 """What the runs of a sweep measure: the columns of its table."""
 
-from collections.abc import Callable, Sequence
-from typing import Any
-
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
 from paxos_des.names import group_of
@@ -11,7 +8,8 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.sweep.leadership import Nodes, QuorumTime, reports_leaders
-from paxos_des.sweep.service import MeasuredRequest, ServiceMeter, Window
+from paxos_des.sweep.service import ServiceMeter, Window
+from paxos_des.sweep.sweep_hooks import FurtherColumns, Row, sweep_hooks_of
 
 __all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
 # It was released under this path.
@@ -38,14 +36,11 @@ COLUMNS = {
     "quorum_up": "share of time in which enough of the initial voters were up to make progress",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "
     "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
-    **protocol_named(DEFAULT_PROTOCOL).sweep_columns,
+    **sweep_hooks_of(protocol_named(DEFAULT_PROTOCOL)).sweep_columns,
     "simulated_us": "simulated time of the whole run",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.
 Elections, leaders and quorums are measured from the warm-up to the end."""
-
-Row = dict[str, Any]
-FurtherColumns = Callable[[Run, Sequence[MeasuredRequest] | None], Row]
 
 
 class Meter:
@@ -65,7 +60,7 @@ class Meter:
         self._utilisation_until_idle: Row = {}
         if self._processors:
             cluster.trace.observe(CompleteEvent, self._on_complete)
-        self._further = scenario.definition.meter(cluster, self._nodes)
+        self._further = sweep_hooks_of(scenario.definition).meter(cluster, self._nodes)
 
     def row(self, run: Run) -> Row:
         """Return what was measured, by column.

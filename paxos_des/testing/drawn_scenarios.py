@@ -9,11 +9,12 @@ from hypothesis import strategies as st
 
 from paxos_des.cluster.untested import unused_classes
 from paxos_des.errors import ScenarioError
-from paxos_des.scenario.protocol.scenario_space import Keys
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.first_release import compat
 from paxos_des.testing.engine import untimed
+from paxos_des.testing.property_hooks import property_hooks_of
+from paxos_des.testing.scenario_space import Keys
 
 Picks = dict[str, Keys]
 """An option for each aspect."""
@@ -68,7 +69,8 @@ class _Fitter:
         self._taken = {key.removesuffix("_us") for key in self._fixed}
         usual = Scenario()
         parsed = usual.parse(self._fixed, "")
-        self.space = protocol_named(parsed.get("protocol", usual.protocol)).scenario_space(parsed)
+        protocol = protocol_named(parsed.get("protocol", usual.protocol))
+        self.space = property_hooks_of(protocol).scenario_space(protocol, parsed)
         self._legal = self._first_legal()
 
     def nearest(self, wanted: Picks) -> Scenario:

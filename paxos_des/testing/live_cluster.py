@@ -19,6 +19,7 @@ from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.trace import Trace
 from paxos_des.support.first_release import old_attributes
+from paxos_des.testing.property_hooks import property_hooks_of
 
 
 @old_attributes("fail", "heal", "trace", mend="heal_link")
@@ -64,10 +65,10 @@ class LiveCluster:
         A request that was chosen twice, because the client had repeated it, is listed once. No-ops
         are left out. Of a protocol of one's own, these are all values.
         """
-        histories = {}
+        histories, hooks = {}, property_hooks_of(self.scenario.definition)
         for name, learned in self._learned.items():
             values = [learned[slot] for slot in takewhile(learned.__contains__, count())]
-            histories[name] = tuple(self.scenario.definition.effective_values(values))
+            histories[name] = tuple(hooks.effective_values(values))
         return histories
 
     @property

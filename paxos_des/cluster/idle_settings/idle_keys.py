@@ -1,6 +1,6 @@
 """Which keys that a user has set may have no effect. `idle_faults` does the same for faults."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from functools import cache, partial
 from itertools import permutations
@@ -10,12 +10,12 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.untested import UNDECIDED
 from paxos_des.errors import short_repr
 from paxos_des.names import NodeId
+from paxos_des.node import Node
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime.messages import Request
 from paxos_des.node.runtime.own_methods import eventually_of, uses_name
 from paxos_des.node.runtime.programs import is_program
 from paxos_des.scenario.faults import NEEDS_DISK
-from paxos_des.scenario.protocol.definition import KeyNeed
 from paxos_des.scenario.protocol.nodes_needed import declaration_of, declared_count
 from paxos_des.scenario.protocol.partitions import Link
 from paxos_des.scenario.rules import LinkRule
@@ -73,8 +73,14 @@ def _preset_named(name: str) -> Scenario | None:
     return Scenario.named(name) if name in Scenario.names() else None
 
 
+_Rule = tuple[tuple[str, ...], str, bool | Callable[[Cluster], bool]]
+"""Like a `KeyNeed` of a protocol, but its function gets the whole cluster."""
+
+
 def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
-    rules = [*_general_rules(it), *_rules_of_network(it, asked), *it.definition.key_needs(it)]
+    rules = [*_general_rules(it), *_rules_of_network(it, asked)]
+    for keys, why, need in it.definition.key_needs(it):
+        rules.append((keys, why, partial(_of_leaders, need) if callable(need) else need))
     for keys, why, is_wrong in rules:
         yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
@@ -103,6 +109,10 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         )
     for place, rule in asked.items("links"):
         yield from _doubts_about_link_rule(it, place, rule)
+
+
+def _of_leaders(holds: Callable[[Mapping[NodeId, Node]], bool], cluster: Cluster) -> bool:
+    return holds(cluster.leaders)
 
 
 def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
@@ -178,7 +188,7 @@ def _doubts_about_eventually(it: Scenario) -> Iterator[Doubt]:
         yield Doubt("eventually", why, not is_alone, " beyond a single node")
 
 
-def _general_rules(it: Scenario) -> list[KeyNeed]:
+def _general_rules(it: Scenario) -> list[_Rule]:
     kinds = {fault.kind for fault in it.faults} | {rule.fault for rule in it.random_failures}
     kinds |= set(() if it.nemesis is None else it.nemesis.may_inject)
     may_crash = not kinds.isdisjoint(NEEDS_DISK - {"disk-latency"}) or not it.disk_faults.torn
@@ -215,7 +225,7 @@ def _general_rules(it: Scenario) -> list[KeyNeed]:
     ]  # fmt: skip
 
 
-def _rules_of_network(it: Scenario, asked: Asked) -> Iterator[KeyNeed]:
+def _rules_of_network(it: Scenario, asked: Asked) -> Iterator[_Rule]:
     is_ordered = it.transport == "ordered"
     yield ("delay",), "latency_matrix replaces it", it.latency_matrix is None
     yield ("intra_region_delay",), "it needs latency_matrix", it.latency_matrix is not None

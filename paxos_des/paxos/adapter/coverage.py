@@ -1,4 +1,4 @@
-"""Abstractions of runs of Paxos, by which fuzzing recognizes new behaviour."""
+"""How Paxos is searched, and the abstractions by which fuzzing recognizes new behaviour."""
 
 from collections.abc import Callable
 from functools import lru_cache
@@ -9,10 +9,14 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.search_hooks import OnState, SearchHooks
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.records import Promised, Voted
+from paxos_des.paxos.settings import settings_of
 from paxos_des.paxos.types import NULL_BALLOT
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import DurableEvent, LearnEvent
 from paxos_des.sim.trace import Trace
 
@@ -128,3 +132,30 @@ def observe_ballots(trace: Trace, note: Callable[[NodeId, Any], object]) -> None
     trace.observe(Promised, on_durable)
     trace.observe(Voted, on_durable)
     trace.observe(Phase1CompleteEvent, on_adopt)
+
+
+def _observe_states(cluster: Cluster, on_state: OnState, is_known: Callable[[], bool]) -> None:
+    StateCoverage(on_state, is_known).observe(cluster)
+
+
+def _steps_per_request(scenario: Scenario) -> int:
+    """Return enough for three ballots."""
+    settings = settings_of(scenario)
+    return 3 * settings.acceptors * (3 + settings.leaders)
+
+
+def _require_schedulable(scenario: Scenario) -> None:
+    if settings_of(scenario).reads == "lease":
+        message = (
+            "cannot control the scheduling of a scenario with reads = 'lease': leases need "
+            "clocks, but timers may fire at any time (set reads = 'log')"
+        )
+        raise ScenarioError(message)
+
+
+PAXOS_SEARCH = SearchHooks(
+    require_schedulable=_require_schedulable,
+    steps_per_request=_steps_per_request,
+    observe_steps=lambda cluster, note: observe_ballots(cluster.trace, note),
+    observe_states=_observe_states,
+)

@@ -10,7 +10,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import commands_in
-from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS
+from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS, PAXOS_COLUMNS
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
 from paxos_des.paxos.types import Ballot, Slot
@@ -23,6 +23,7 @@ from paxos_des.sim.events import (
 )
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.service import MeasuredRequest, RequestId, request_id
+from paxos_des.sweep.sweep_hooks import SweepHooks
 
 
 class Parts(NamedTuple):
@@ -238,3 +239,6 @@ class PaxosMeter:
             queueing_us=rest_us - phase_1_us,
             network_us=network_us,
         )
+
+
+PAXOS_SWEEP = SweepHooks(lambda cluster, nodes: PaxosMeter(cluster, nodes).row, PAXOS_COLUMNS)

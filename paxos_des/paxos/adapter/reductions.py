@@ -1,13 +1,21 @@
-"""Smaller scenarios of Paxos, for the shrinker."""
+"""Smaller scenarios and earlier ballots of Paxos, for the shrinker."""
 
 from collections.abc import Iterator
+from typing import Any
 
 from msgspec.structs import replace
 
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, index_of, leader_name
 from paxos_des.paxos.settings import settings_of
-from paxos_des.scenario.protocol.reductions import Reductions, Smaller
+from paxos_des.paxos.types import Ballot
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.shrinking.reductions import (
+    Messages,
+    Reductions,
+    Rename,
+    Smaller,
+    count_from_zero,
+)
 from paxos_des.search.shrinking.scenario_passes import (
     NO_STATE_MACHINE,
     Schedule,
@@ -60,6 +68,28 @@ def _count_of(scenario: Scenario, name: NodeId) -> str:
     return "acceptors" if name in settings_of(scenario).member_names else "standby_acceptors"
 
 
+_BALLOTS = ("ballot", "promised")
+"""Fields of messages that hold a ballot: a round, and the index of a leader."""
+
+
+def _is_ballot(field: str, found: object) -> bool:
+    return field in _BALLOTS and isinstance(found, list) and len(found) == len(Ballot._fields)
+
+
+def _renumber(messages: Messages) -> None:
+    """Start with slot 0 and round 1."""
+    count_from_zero(("slot", "from_slot"), messages)
+    ballots = [one[field] for one in messages for field in one if _is_ballot(field, one[field])]
+    down = max(min((ballot[0] for ballot in ballots), default=1) - 1, 0)
+    for ballot in ballots:
+        ballot[0] -= down
+
+
+def _rename_ballot(field: str, found: list[Any], rename: Rename) -> list[Any] | None:
+    """If a leader is removed, the same one as before has the highest ballots."""
+    return [found[0], index_of(rename(leader_name(found[1])))] if _is_ballot(field, found) else None
+
+
 _SIZES = ("leaders", "acceptors", "standby_acceptors", "failed_acceptors", "failed_leaders")
 
 REDUCTIONS = Reductions(
@@ -85,4 +115,10 @@ REDUCTIONS = Reductions(
     ),
     sizes=_SIZES,
     count_of=_count_of,
+    renumber=_renumber,
+    rename_list=_rename_ballot,
+    swapped_groups=(
+        "leader",
+        "client",
+    ),  # in the same round, the higher index has the higher ballot
 )

@@ -4,8 +4,15 @@ All times are multiples of the typical delay of a message. Timeouts are short, s
 few thousand events has many ballots.
 """
 
+from typing import Any
+
 from paxos_des.names import acceptor_name
-from paxos_des.scenario.protocol.scenario_space import (
+from paxos_des.node.runtime.commands import NOOP, commands_in
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
+from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
+from paxos_des.sim.delays import median_us
+from paxos_des.testing.property_hooks import PropertyHooks
+from paxos_des.testing.scenario_space import (
     FAULT_PERIOD,
     Aspect,
     Keys,
@@ -18,7 +25,6 @@ from paxos_des.scenario.protocol.scenario_space import (
     time_range,
     values_of,
 )
-from paxos_des.sim.delays import median_us
 
 _DELAY_US = 5_000
 _STATE_MACHINES = (
@@ -137,3 +143,18 @@ def _faults(fixed: Keys, unit_us: int) -> list[Keys]:
         for mix in mixes
         for every, longest in ((8, 19), (3, 4))
     ]
+
+
+def _space_of_variant(protocol: ProtocolDefinition, fixed: Keys) -> Space:
+    # The roles of a variant may not know the messages of a quorum check.
+    checks = {"quorum checks": values_of("check_quorum", ("off", "off", "on"))}
+    return paxos_space(fixed) | (checks if protocol.name == DEFAULT_PROTOCOL else {})
+
+
+def _effective_values(learned: list[Any]) -> list[Any]:
+    """Leave out no-ops, and requests that were chosen again because a client repeated them."""
+    parts = (part for value in learned for part in commands_in(value) or (value,))
+    return list(dict.fromkeys(value for value in parts if value != NOOP))
+
+
+PAXOS_PROPERTIES = PropertyHooks(_space_of_variant, _effective_values)

@@ -1,7 +1,9 @@
 """What `paxos-des run` says about a run of Paxos, and its columns in a sweep."""
 
-from paxos_des.cluster.result import Stats, format_counts
-from paxos_des.scenario.scenario import pluralize
+from paxos_des.cluster.result import Stats, Summary, format_counts
+from paxos_des.paxos.messages import KINDS, OF_QUORUM_CHECKS
+from paxos_des.paxos.settings import settings_of
+from paxos_des.scenario.scenario import Scenario, pluralize
 
 PARTS = {
     "client_retry_us": "until the client asked the leader that proposed its command",
@@ -38,3 +40,20 @@ def _messages(stats: Stats) -> str:
     others = {kind: count for kind, count in counts.items() if kind not in consensus}
     also = f"; also {format_counts(others)}" if any(others.values()) else ""
     return f"{total:,} for consensus{per_value}: {format_counts(consensus)}{also}"
+
+
+def _leased_reads(scenario: Scenario, without_slot: int) -> int:
+    return without_slot if settings_of(scenario).reads == "lease" else 0
+
+
+def _awaited(scenario: Scenario) -> str:
+    slots = settings_of(scenario).max_slots
+    return "slot" if slots != "unbounded" and slots < scenario.total_requests else "request"
+
+
+PAXOS_SUMMARY = Summary(
+    counted_messages=tuple(kind.__name__ for kind in KINDS if kind not in OF_QUORUM_CHECKS),
+    leased_reads=_leased_reads,
+    summary_rows=lambda scenario, stats: consensus_rows(stats),  # noqa: ARG005 - a hook
+    awaited=_awaited,
+)

@@ -1,6 +1,9 @@
 """Checks of the keys of Paxos against each other, and against the common keys."""
 
-from paxos_des.cluster.cluster import Cluster
+from collections.abc import Mapping
+
+from paxos_des.names import NodeId
+from paxos_des.node import Node
 from paxos_des.paxos.lease import holder_duration_us
 from paxos_des.paxos.settings import PaxosSettings, asked_for, settings_of
 from paxos_des.scenario.parse import reject, unparse_duration
@@ -66,12 +69,12 @@ def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
     ]  # fmt: skip
 
 
-def _checks_quorum(cluster: Cluster) -> bool:
-    return any(hasattr(leader, "_quorum_checker") for leader in cluster.leaders.values())
+def _checks_quorum(leaders: Mapping[NodeId, Node]) -> bool:
+    return any(hasattr(leader, "_quorum_checker") for leader in leaders.values())
 
 
-def _has_snapshot(cluster: Cluster) -> bool:
-    parts = (getattr(leader, "truncation", None) for leader in cluster.leaders.values())
+def _has_snapshot(leaders: Mapping[NodeId, Node]) -> bool:
+    parts = (getattr(leader, "truncation", None) for leader in leaders.values())
     return any(one is not None and one.snapshot is not None for one in parts)
 
 

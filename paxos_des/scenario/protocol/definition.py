@@ -1,44 +1,42 @@
-"""A protocol as one object: everything that the framework asks of the protocol that it runs.
+"""A protocol as one object: its nodes, links, clients, faults and checks.
 
 The defaults serve plain `Node` classes. A protocol that knows more overrides them, as Multi-Paxos
 does in `paxos/multi_paxos.py`. `scenario.definition` is the object of a scenario's protocol.
+
+What only one tool asks of a protocol is in a class of that tool: see `Tools`.
 """
 
 # ruff: noqa: ARG002 - a default does not need all that an override may need
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Self
 
 from paxos_des.checks.check import Check, CheckContext, VoterSet
 from paxos_des.checks.obstacles import SETTINGS_READ
 from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
-from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, client_name, invariant_name
 from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import eventually_of, must_reach_of
 from paxos_des.node.runtime.programs import is_program
+from paxos_des.node.runtime.roster import Roster
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.protocol.message_types import message_types_beside
 from paxos_des.scenario.protocol.nodes_needed import check_declaration, needed_count, voter_sets_of
 from paxos_des.scenario.protocol.progress import LearningProgress, UnlearnedIndexes
-from paxos_des.scenario.protocol.reductions import Reductions
-from paxos_des.scenario.protocol.scenario_space import Keys, Space, space_of_nodes
 from paxos_des.scenario.protocol.topology import Names, Topology
 from paxos_des.scenario.protocol.trace_types import TraceTypes
 from paxos_des.sim.trace import Conversion, Trace
+from paxos_des.support.first_release import OldHooks, compat, has_old_hooks
 
 if TYPE_CHECKING:
-    from paxos_des.cluster.cluster import Cluster
-    from paxos_des.cluster.result import Stats
     from paxos_des.scenario.scenario import Scenario
     from paxos_des.sim.choices import ChoiceSource
-    from paxos_des.sweep.leadership import Nodes
-    from paxos_des.sweep.metrics import FurtherColumns
 
-KeyNeed = tuple[tuple[str, ...], str, bool | Callable[["Cluster"], bool]]
+KeyNeed = tuple[tuple[str, ...], str, bool | Callable[[Mapping[NodeId, Node]], bool]]
 """Some keys, why they may have no effect, and whether they have one all the same. If only a run can
-tell, the last is a function of its cluster at the end."""
+tell, the last is a function of its leaders at the end."""
 
 
 @dataclass(frozen=True)
@@ -66,9 +64,19 @@ class ClientHabits(NamedTuple):
     gets_answers: bool = True
 
 
+class Tools(NamedTuple):
+    """Where each tool finds its hooks for a protocol. A tool imports them when it needs them."""
+
+    summary: str = "paxos_des.cluster.result:PLAIN_SUMMARY"
+    search: str = "paxos_des.cluster.search_hooks:PLAIN_SEARCH"
+    shrinking: str = "paxos_des.search.shrinking.reductions:PLAIN_REDUCTIONS"
+    sweep: str = "paxos_des.sweep.sweep_hooks:PLAIN_SWEEP"
+    testing: str = "paxos_des.testing.property_hooks:PLAIN_PROPERTIES"
+
+
 @dataclass(frozen=True)
-class ProtocolDefinition:
-    """A protocol: its nodes, settings, clients, tolerated faults, checks and views."""
+class ProtocolDefinition(OldHooks):
+    """A protocol: its nodes, settings, clients, tolerated faults and checks."""
 
     name: str
     kinds: Mapping[str, type[Node]] = field(default_factory=dict, kw_only=True, hash=False)
@@ -93,10 +101,7 @@ class ProtocolDefinition:
     """The keys that count the nodes of `failed_at_start`."""
     fault_mix: ClassVar[FaultMix] = FaultMix()
     trace_types: ClassVar[TraceTypes] = TraceTypes()
-    sweep_columns: ClassVar[Mapping[str, str]] = {}
-    """The columns that `meter` adds, and what each holds."""
-    counted_messages: ClassVar[tuple[str, ...]] = ()
-    """Types of message that the statistics list even if none was sent."""
+    tools: ClassVar[Tools] = Tools()
 
     def replace(self, name: str, **changes: Any) -> Self:  # noqa: ANN401 - of any type
         """Return this protocol with another name, and with other values for some attributes."""
@@ -157,7 +162,7 @@ class ProtocolDefinition:
             is_essential = group in self.groups_asked or len(self.kinds) == 1
             check_declaration(kind, len(scenario.groups[group]), int(is_essential))
 
-    def make_node(self, cluster: "Cluster", name: NodeId) -> Node | type[Node]:
+    def make_server(self, scenario: "Scenario", name: NodeId) -> Node | type[Node]:
         """Return a node that is no client, or its class. It is called again for each restart."""
         return self.kinds[name.rpartition("-")[0]]
 
@@ -298,13 +303,11 @@ class ProtocolDefinition:
         """Return what tells `stop_when = "learned"` which nodes lack a value."""
         return UnlearnedIndexes(scenario.leader_names, trace, on_change)
 
-    def awaited(self, scenario: "Scenario") -> str:
-        """Return the noun in "the run ended when every … was learned"."""
-        return "request"
-
-    def histories(self, cluster: "Cluster") -> dict[NodeId, LeaderHistory]:
+    def histories_of(
+        self, leaders: Mapping[NodeId, Node], roster: Roster
+    ) -> dict[NodeId, LeaderHistory]:
         """Return what each node has learned: by default, in any of its lives."""
-        roster, histories = cluster.roster, {}
+        histories = {}
         for name in roster.names:
             learned = roster.learned[name]
             if roster.has_logs:
@@ -312,60 +315,10 @@ class ProtocolDefinition:
             histories[name] = LeaderHistory(learned)
         return histories
 
-    def effective_values(self, learned: list[Any]) -> list[Any]:
-        """Return those of a node's learned values that take effect."""
-        return learned
 
-    def leased_reads(self, scenario: "Scenario", without_slot: int) -> int:
-        """Return how many of the answers that name no slot were reads under a lease."""
-        return 0
-
-    def summary_rows(self, scenario: "Scenario", stats: "Stats") -> dict[str, str]:
-        """Return rows that `paxos-des run` prints, by heading. They may replace `messages`."""
-        return {}
-
-    def meter(self, cluster: "Cluster", nodes: "Nodes") -> "FurtherColumns":
-        """Observe a run of a sweep. Return the function that gives further columns of its row."""
-        return lambda _, __: {}
-
-    # Searching.
-
-    def scenario_space(self, fixed: Keys) -> Space:
-        """Return what `testing.scenarios` draws from, given the values of the fixed attributes."""
-        return space_of_nodes(self.kinds, fixed)
-
-    def steps_per_request(self, scenario: "Scenario") -> int:
-        """Return how many events a request may need if a scheduler picks their order."""
-        return 3 * len(scenario.roles.pairs())
-
-    def require_schedulable(self, scenario: "Scenario") -> None:
-        """Raise a ScenarioError if the protocol needs its timers to fire on time."""
-        name = (
-            " and ".join(kind.__name__ for kind in self.classes) if "=" in self.name else self.name
-        )
-        message = (
-            f"cannot control the scheduling of {name}: timers would fire in any order, and most "
-            "elections would never end"
-        )
-        raise ScenarioError(message)
-
-    @property
-    def reductions(self) -> Reductions:
-        return Reductions()
-
-    def observe_states(
-        self,
-        cluster: "Cluster",
-        on_state: Callable[[int, int], object],
-        is_known: Callable[[], bool],
-    ) -> None:
-        """Report the hash of each abstract state that a run reaches, and how promising it is.
-        Coverage-guided fuzzing continues from new states. While `is_known`, the run repeats an
-        earlier one, and its states may be left out.
-        """
-
-    def observe_steps(self, cluster: "Cluster", note: Callable[[NodeId, Any], object]) -> None:
-        """Report the steps of nodes that tell one behaviour from another: by default, the name of
-        each item that a node stores.
-        """
-        cluster.roster.on_write = note
+def hooks_of(protocol: ProtocolDefinition, tool: str) -> Any:  # noqa: ANN401 - of a higher layer
+    """Return the hooks that a protocol names for one of the `Tools`."""
+    hooks = resolve_name(getattr(protocol.tools, tool))
+    if has_old_hooks(protocol):
+        return compat("old_hooks").with_overrides(protocol, tool, hooks)
+    return hooks

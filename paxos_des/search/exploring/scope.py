@@ -13,6 +13,7 @@ from paxos_des.cluster.scheduled_run import (
     scheduled_choices,
     without_timed_faults,
 )
+from paxos_des.cluster.search_hooks import search_hooks_of
 from paxos_des.cluster.workload import workload_of
 from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
@@ -40,7 +41,7 @@ def _require_explorable(scenario: Scenario) -> None:
         message = "cannot explore a Program: its state cannot be copied; use fuzz"
         raise InputError(message)
     if scenario.definition.is_asynchronous:  # it knows which of its settings need clocks
-        scenario.definition.require_schedulable(scenario)
+        search_hooks_of(scenario).require_schedulable(scenario)
 
 
 @dataclass(frozen=True)

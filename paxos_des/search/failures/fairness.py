@@ -144,12 +144,14 @@ class FaultWatch:
 
 
 class Fairness:
-    """The rules for one failure, whose faults were `watched`."""
+    """The rules for one failure, whose faults were `watched`. The keys in `sizes` count nodes."""
 
-    def __init__(self, failure: Failure, watched: FaultWatch, fails: Fails) -> None:
+    def __init__(
+        self, failure: Failure, watched: FaultWatch, fails: Fails, sizes: Iterable[str]
+    ) -> None:
         scenario, found = failure.scenario, failure.original or failure
         self._scenario, self._watched, self._fails = scenario, watched, fails
-        free = (*_FREE_KEYS, *scenario.definition.reductions.sizes)
+        free = (*_FREE_KEYS, *sizes)
         self._kept = [key for key in scenario.fields if key not in free]
         self._faults = _faults_of(failure.schedule)
         nemesis = found.scenario.nemesis

@@ -20,7 +20,7 @@ from paxos_des.checks.check import Violation
 from paxos_des.cluster.scheduled_run import scheduled_choices, without_timed_faults
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import is_at_end
-from paxos_des.names import NodeId, client_name, index_of, leader_name
+from paxos_des.names import NodeId, index_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import cause_of
@@ -31,13 +31,14 @@ from paxos_des.search.shrinking.event_script import (
     causal_past,
 )
 from paxos_des.search.shrinking.executed_events import executed_events
+from paxos_des.search.shrinking.reductions import reductions_of
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.trace import Trace
 
 RUNS_MAX = 1_000
 """Runs that the search takes by default."""
 PERMUTATIONS_MAX = 6
-"""Number of ways in which leaders are permuted."""
+"""Number of ways in which nodes are permuted."""
 
 
 Core = tuple[EventName, ...]
@@ -153,9 +154,7 @@ class CausalCoreSearch:
         if result is None:
             return
         events = [event for _, event in result[0].executed]
-        for script in scripts_without_detours(
-            events, result[0].names(), self.scenario.leader_names
-        ):
+        for script in scripts_without_detours(events, result[0].names(), self.scenario):
             again = self._run(script) if not self.is_over else None
             if again is not None:
                 yield again[0].names()
@@ -194,23 +193,21 @@ class CausalCoreSearch:
 
 
 def scripts_without_detours(
-    events: Sequence[EnabledEvent], names: Sequence[EventName], leaders: Sequence[NodeId]
+    events: Sequence[EnabledEvent], names: Sequence[EventName], scenario: Scenario
 ) -> Iterator[list[EventName]]:
-    """Yield scripts without the detours of a run, with the leaders permuted in each way.
+    """Yield scripts without the detours of a run, with its `swapped_groups` permuted in each way.
 
-    A leader whose first ballot was rejected tries again with a higher one. Often another leader,
-    whose index is higher, would not have been rejected at all. If the two are swapped, everything
-    that leaders did before their last attempt can be removed at once, but not one by one. Each
-    client is permuted with the leader of the same index.
+    A node whose first attempt was rejected tries again. Often another node would not have been
+    rejected at all. If the two are swapped, everything that nodes did before their last attempt can
+    be removed at once, but not one by one.
     """
+    leaders, groups = scenario.leader_names, reductions_of(scenario).swapped_groups
     left_out = _earlier_attempts(events, leaders)
     rest = [name for place, name in enumerate(names) if place not in left_out]
     indices = sorted({index_of(name.node) for name in rest if name.node in leaders})
     for permuted in islice(permutations(indices), PERMUTATIONS_MAX):
-        new: dict[NodeId, NodeId] = {}
-        for index, other in zip(indices, permuted, strict=True):
-            new[leader_name(index)] = leader_name(other)
-            new[client_name(index)] = client_name(other)
+        pairs = zip(indices, permuted, strict=True)
+        new = {f"{group}-{one}": f"{group}-{other}" for one, other in pairs for group in groups}
         yield [
             name._replace(node=new.get(name.node, name.node), peer=new.get(name.peer, name.peer))
             for name in rest

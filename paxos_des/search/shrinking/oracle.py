@@ -41,6 +41,7 @@ from paxos_des.search.failures.possible_runs import (
 )
 from paxos_des.search.failures.size_limits import ENTRIES_MAX
 from paxos_des.search.shrinking.choice_passes import complexity
+from paxos_des.search.shrinking.reductions import reductions_of
 from paxos_des.search.shrinking.scenario_passes import Schedule, changed_numbers, size_of, with_end
 from paxos_des.search.shrinking.timed_script import ScriptedRun
 from paxos_des.sim.choices import Choice
@@ -172,7 +173,8 @@ class Oracle:
     def begin(self) -> None:
         """Find out what a failure of progress may rely on. That takes some runs."""
         if self._watch is not None:
-            self.fairness = Fairness(self.failure, self._watch, self._fails)
+            sizes = reductions_of(self.failure.scenario).sizes
+            self.fairness = Fairness(self.failure, self._watch, self._fails, sizes)
 
     @contextmanager
     def for_scenario(self, scenario: Scenario) -> Iterator["Oracle"]:

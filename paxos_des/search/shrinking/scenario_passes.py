@@ -13,14 +13,14 @@ simpler, and every other number changes if that makes the run shorter (`other_nu
 Scenarios that are not valid are skipped. Overrides about removed nodes are removed too.
 
 If a node is removed, the later ones of its role are renamed, in the scenario and in the schedule.
-Without leader-1 of three, leader-2 becomes leader-1, also in the ballots that overrides name. So
-overrides still apply to the same messages, and the same leader has the highest ballots.
+Without node-1 of three, node-2 becomes node-1. So overrides still apply to the same messages.
 """
 
 from collections.abc import Collection, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from contextlib import suppress
-from functools import reduce
+from copy import deepcopy
+from functools import partial, reduce
 from itertools import combinations, islice
 from typing import Any
 
@@ -33,7 +33,6 @@ from paxos_des.errors import InputError
 from paxos_des.names import NODE_NAME, NodeId, group_of, index_of
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
 from paxos_des.scenario.keys import FIELDS
-from paxos_des.scenario.protocol.reductions import Pass, Smaller
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.search.shrinking.choice_passes import (
@@ -41,6 +40,7 @@ from paxos_des.search.shrinking.choice_passes import (
     possible_simpler_faults,
     round_above,
 )
+from paxos_des.search.shrinking.reductions import Pass, Smaller, reductions_of
 from paxos_des.sim.choices import Choice, canonical_json
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
 
@@ -50,9 +50,6 @@ SUBSETS_MAX = 20
 """Sets of nodes of one size that are tried for removal."""
 MANY_REQUESTS = 20
 """More requests than this are not removed one by one."""
-_BALLOTS = ("ballot", "promised")
-"""Fields of messages that hold a ballot: a round, and the index of a leader."""
-_SLOTS = ("slot", "from_slot")
 
 
 class _RemovedError(Exception):
@@ -66,8 +63,8 @@ def without_node(scenario: Scenario, name: NodeId) -> Scenario:
     renamed: dict[str, Any] = {}
     for key, value in scenario.to_dict().items():
         with suppress(_RemovedError):
-            renamed[key] = _renamed(value, name)
-    count_of = scenario.definition.reductions.count_of
+            renamed[key] = _renamed(value, name, scenario)
+    count_of = reductions_of(scenario).count_of
     count = "clients" if name in scenario.client_names else count_of(scenario, name)
     if count == "nodes":
         renamed[count] = {group: len(names) for group, names in scenario.groups.items()}
@@ -77,15 +74,15 @@ def without_node(scenario: Scenario, name: NodeId) -> Scenario:
     return Scenario.from_dict(renamed, where="smaller")
 
 
-def schedule_without(schedule: Schedule, name: NodeId) -> Schedule:
+def schedule_without(schedule: Schedule, name: NodeId, scenario: Scenario) -> Schedule:
     found: list[Choice] = []
     for override in schedule:
         key, answer = override.key, override.answer
         with suppress(_RemovedError):
-            place = tuple(_renamed(node, name) for node in key.place)
-            what = canonical_json(_renamed(msgspec.json.decode(key.what), name))
+            place = tuple(_renamed(node, name, scenario) for node in key.place)
+            what = canonical_json(_renamed(msgspec.json.decode(key.what), name, scenario))
             if isinstance(answer, str) and answer.startswith("{"):
-                answer = canonical_json(_renamed(msgspec.json.decode(answer), name))
+                answer = canonical_json(_renamed(msgspec.json.decode(answer), name, scenario))
             found.append(Choice(replace(key, place=place, what=what), answer))
     return tuple(found)
 
@@ -96,34 +93,21 @@ def schedule_within(schedule: Schedule, scenario: Scenario) -> Schedule:
     return tuple(override for override in schedule if known.issuperset(override.key.place))
 
 
-def schedule_earlier(schedule: Schedule) -> Schedule:
-    """Return the same overrides for earlier slots and rounds, starting with slot 0 and round 1.
-
-    The requests and ballots before them may not be needed.
-    """
+def schedule_earlier(schedule: Schedule, scenario: Scenario) -> Schedule:
+    """Return the same overrides for the first requests. Those before them may not be needed."""
     whats = [msgspec.json.decode(override.key.what) for override in schedule]
-    slots = [what[name] for what in whats for name in _SLOTS if type(what.get(name)) is int]
-    rounds = [what[name][0] for what in whats for name in _BALLOTS if _is_ballot(what.get(name))]
-    slots_down, rounds_down = min(slots, default=0), max(min(rounds, default=1) - 1, 0)
-    if not (slots_down or rounds_down):
+    before = deepcopy(whats)
+    reductions_of(scenario).renumber(whats)
+    if whats == before:
         return schedule
-    found: list[Choice] = []
-    for override, what in zip(schedule, whats, strict=True):
-        for name in _SLOTS:
-            if type(what.get(name)) is int:
-                what[name] -= slots_down
-        for name in _BALLOTS:
-            if _is_ballot(what.get(name)):
-                what[name][0] = max(what[name][0] - rounds_down, 0)
-        found.append(Choice(replace(override.key, what=canonical_json(what)), override.answer))
+    found = [
+        Choice(replace(override.key, what=canonical_json(what)), override.answer)
+        for override, what in zip(schedule, whats, strict=True)
+    ]
     return schedule if len({one.key for one in found}) < len(found) else tuple(found)
 
 
-def _is_ballot(found: object) -> bool:
-    return isinstance(found, list) and len(found) == len(("round", "leader"))
-
-
-def _renamed(found: Any, removed: NodeId, field: str = "") -> Any:  # noqa: ANN401 - any JSON
+def _renamed(found: Any, removed: NodeId, scenario: Scenario, field: str = "") -> Any:  # noqa: ANN401 - any JSON
     """Return JSON with the names that nodes have without the removed one; raise a _RemovedError if
     it is about that one.
     """
@@ -133,20 +117,21 @@ def _renamed(found: Any, removed: NodeId, field: str = "") -> Any:  # noqa: ANN4
         group, index = group_of(found), index_of(found)
         is_later = group == group_of(removed) and index > index_of(removed)
         return f"{group}-{index - 1}" if is_later else found
+    rename = partial(_renamed, removed=removed, scenario=scenario)
     if isinstance(found, dict):
         return {
-            _renamed(key, removed): _renamed(value, removed, key)
-            for key, value in found.items()
-            if key != removed
+            rename(key): rename(value, field=key) for key, value in found.items() if key != removed
         }
     if not isinstance(found, list | tuple):
         return found
-    if field in _BALLOTS and _is_ballot(found):
-        return [found[0], index_of(_renamed(f"leader-{found[1]}", removed))]
+    if isinstance(found, list) and (
+        own := reductions_of(scenario).rename_list(field, found, rename)
+    ):
+        return own
     items = []
     for item in found:
         with suppress(_RemovedError):
-            items.append(_renamed(item, removed))
+            items.append(rename(item))
     if found and not items:
         raise _RemovedError  # the list named only the removed node
     return items
@@ -215,7 +200,7 @@ def size_of(scenario: Scenario) -> tuple[Any, ...]:
     return (
         int(scenario.nemesis is not None) + len(scenario.random_failures),
         len(scenario.roles.servers) + scenario.clients,
-        scenario.definition.reductions.size(scenario),
+        reductions_of(scenario).size(scenario),
         scenario.requests,
         sorted(map(fault_complexity, scenario.faults), reverse=True),
         sum(differences),
@@ -314,7 +299,7 @@ def _fewer_of_a_group(scenario: Scenario, schedule: Schedule) -> Iterator[Smalle
                     with suppress(InputError):
                         yield (
                             reduce(without_node, removed, scenario),
-                            reduce(schedule_without, removed, schedule),
+                            reduce(partial(schedule_without, scenario=scenario), removed, schedule),
                         )
 
 
@@ -323,7 +308,7 @@ def _without_each(
 ) -> Iterator[Smaller]:
     for name in reversed(names):
         with suppress(InputError):
-            yield without_node(scenario, name), schedule_without(schedule, name)
+            yield without_node(scenario, name), schedule_without(schedule, name, scenario)
 
 
 def _fewer_requests(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
@@ -332,7 +317,7 @@ def _fewer_requests(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]
     if (count := scenario.requests) > MANY_REQUESTS:
         few += [count - (count >> power) for power in range(2, count.bit_length())]
     fewer = dict.fromkeys((*few, max(scenario.requests - 1, 1)))
-    earlier = schedule_earlier(schedule)
+    earlier = schedule_earlier(schedule, scenario)
     for values in fewer:
         yield from each_change(scenario, schedule, {"requests": values})
         if earlier != schedule:
@@ -345,16 +330,16 @@ def _simpler_settings(scenario: Scenario, schedule: Schedule) -> Iterator[Smalle
 
 
 def _simple(scenario: Scenario) -> tuple[dict[str, Any], ...]:
-    return (*SIMPLE, *scenario.definition.reductions.simple)
+    return (*SIMPLE, *reductions_of(scenario).simple)
 
 
 def _reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    for scenario_pass in scenario.definition.reductions.passes:
+    for scenario_pass in reductions_of(scenario).passes:
         yield from scenario_pass(scenario, schedule)
 
 
 def _shortening_reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    for scenario_pass in scenario.definition.reductions.shortening:
+    for scenario_pass in reductions_of(scenario).shortening:
         yield from scenario_pass(scenario, schedule)
 
 
@@ -379,7 +364,7 @@ _OTHER_PASSES = (
 
 def numeric_keys(scenario: Scenario) -> tuple[str, ...]:
     """Return the keys that hold a number, except for those that have passes of their own."""
-    others = (*_OTHER_PASSES, *scenario.definition.reductions.numbers)
+    others = (*_OTHER_PASSES, *reductions_of(scenario).numbers)
     if scenario.transport != "ordered":
         others += ("transport_retry_us",)
     keys = (key for key in scenario.fields if key not in others)

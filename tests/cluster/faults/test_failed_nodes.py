@@ -14,6 +14,7 @@ from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.errors import ScenarioError
 from paxos_des.search.exploring import explore
 from paxos_des.testing import scenarios
+from paxos_des.testing.property_hooks import property_hooks_of
 
 DOWN = Scenario(failed_acceptors=3, requests=1, horizon="2s")
 BRIEFLY = {"at": "1ms", "fail": "acceptor-*", "duration": "5ms"}
@@ -278,7 +279,8 @@ def test_the_keys_are_drawn_unless_a_test_has_fixed_its_failed_nodes(protocol):
     assert drawn.failed_at_us < drawn.nemesis.until_us
 
     for fixed in ({"failed_nodes": 1}, {"nemesis": "none"}):
-        space = drawn.definition.scenario_space(drawn.parse(fixed, ""))
+        hooks = property_hooks_of(drawn.definition)
+        space = hooks.scenario_space(drawn.definition, drawn.parse(fixed, ""))
         assert "failed" not in str(space)
 
 

@@ -138,6 +138,7 @@ def test_later_nodes_are_renamed_if_a_node_is_removed() -> None:
             Choice(ChoiceKey("drop", ("leader-0", "client-0"), "{}", 1), 1),
         ),
         "leader-0",
+        scenario,
     )
 
     assert smaller.leaders == 2
@@ -153,7 +154,7 @@ def test_later_nodes_are_renamed_if_a_node_is_removed() -> None:
 
 
 def test_a_schedule_can_be_moved_to_the_first_slot_and_round() -> None:
-    (moved,) = schedule_earlier((on_link("drop", answer=True),))
+    (moved,) = schedule_earlier((on_link("drop", answer=True),), DUEL)
 
     assert moved.key.what == '{"type":"Accept","slot":0,"ballot":[1,1]}'
 

@@ -16,10 +16,11 @@ not in seconds, so that the schedules are the same on any machine.
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
 
 from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.scheduled_run import limit_requests, run_scheduled
+from paxos_des.cluster.search_hooks import search_hooks_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.branching import Branching
 from paxos_des.search.fuzzing.strategies.overlapping_rounds import OverlappingRounds
@@ -206,11 +207,11 @@ class CoverageGuided:
             states.setdefault(state, (len(scheduler.recorded), contention))
 
         known = len(prefix) if prefix == self.corpus.latest[: len(prefix)] else 0
-        observe = partial(
-            self._scenario.definition.observe_states,
-            on_state=on_state,
-            is_known=lambda: len(scheduler.recorded) <= known,
-        )
+        hooks = search_hooks_of(self._scenario)
+
+        def observe(cluster: Cluster) -> None:
+            hooks.observe_states(cluster, on_state, lambda: len(scheduler.recorded) <= known)
+
         run = run_scheduled(self._scenario, scheduler, self._checks, seed=own_seed, extend=observe)
         self.corpus.add_run(states, scheduler.recorded)
         return run

@@ -1,0 +1,55 @@
+"""What fuzzing and scheduled runs ask of a protocol. Shrinking and exploring use such runs too."""
+
+from collections.abc import Callable
+from typing import Any, NamedTuple, cast
+
+from paxos_des.cluster.cluster import Cluster, once_per_scenario
+from paxos_des.errors import ScenarioError
+from paxos_des.names import NodeId
+from paxos_des.scenario.protocol.definition import hooks_of
+from paxos_des.scenario.scenario import Scenario
+
+Note = Callable[[NodeId, Any], object]
+OnState = Callable[[int, int], object]
+
+
+def _refuse_scheduling(scenario: Scenario) -> None:
+    protocol = scenario.definition
+    classes = " and ".join(kind.__name__ for kind in protocol.classes)
+    message = (
+        f"cannot control the scheduling of {classes if '=' in protocol.name else protocol.name}: "
+        "timers would fire in any order, and most elections would never end"
+    )
+    raise ScenarioError(message)
+
+
+def _steps_per_link(scenario: Scenario) -> int:
+    return 3 * len(scenario.roles.pairs())
+
+
+def _observe_writes(cluster: Cluster, note: Note) -> None:
+    cluster.roster.on_write = note
+
+
+class SearchHooks(NamedTuple):
+    """The defaults serve any protocol."""
+
+    require_schedulable: Callable[[Scenario], None] = _refuse_scheduling
+    """Raises a ScenarioError if the protocol needs its timers to fire on time."""
+    steps_per_request: Callable[[Scenario], int] = _steps_per_link
+    """How many events a request may need if a scheduler picks their order."""
+    observe_steps: Callable[[Cluster, Note], None] = _observe_writes
+    """Reports the steps of nodes that tell one behaviour from another: by default, the name of each
+    item that a node stores."""
+    observe_states: Callable[[Cluster, OnState, Callable[[], bool]], None] = lambda *_, **__: None
+    """Reports the hash of each abstract state that a run reaches, and how promising it is.
+    Coverage-guided fuzzing continues from new states. While the last argument returns True, the run
+    repeats an earlier one, and its states may be left out."""
+
+
+PLAIN_SEARCH = SearchHooks()
+
+
+@once_per_scenario
+def search_hooks_of(scenario: Scenario) -> SearchHooks:
+    return cast("SearchHooks", hooks_of(scenario.definition, "search"))

@@ -1,0 +1,29 @@
+"""What a sweep asks of a protocol."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple, cast
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
+from paxos_des.scenario.protocol.definition import ProtocolDefinition, hooks_of
+from paxos_des.sweep.leadership import Nodes
+from paxos_des.sweep.service import MeasuredRequest
+
+Row = dict[str, Any]
+FurtherColumns = Callable[[Run, Sequence[MeasuredRequest] | None], Row]
+
+
+class SweepHooks(NamedTuple):
+    """The defaults serve any protocol."""
+
+    meter: Callable[[Cluster, Nodes], FurtherColumns] = lambda *_, **__: lambda _, __: {}
+    """Observes a run. Returns the function that gives further columns of its row."""
+    sweep_columns: Mapping[str, str] = {}
+    """The columns that `meter` adds, and what each holds."""
+
+
+PLAIN_SWEEP = SweepHooks()
+
+
+def sweep_hooks_of(protocol: ProtocolDefinition) -> SweepHooks:
+    return cast("SweepHooks", hooks_of(protocol, "sweep"))
