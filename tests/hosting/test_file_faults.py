@@ -7,6 +7,7 @@ import asyncio
 import errno
 import mmap
 import os
+import shlex
 import sys
 import tracemalloc
 from pathlib import Path
@@ -20,7 +21,8 @@ from paxos_des.errors import NotSimulatedError
 from paxos_des.hosting.files import inodes
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
-from paxos_des.search.fuzzing.untried import untried_faults
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.untried import untried_faults, untried_of_programs
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
 from paxos_des.testing import UntestedWarning
@@ -86,6 +88,15 @@ def test_a_search_names_what_is_off_and_how_to_switch_it_on(key):
     assert is_named("power-loss")
     assert not is_named("power-loss", **{key: 0.5})
     assert not is_named("crash")
+
+
+@pytest.mark.parametrize("kinds", ["all", "swarm"])
+def test_the_advice_to_add_a_loss_of_power_keeps_the_other_kinds(kinds):
+    scenario = with_faults(logs.Appends, kinds)
+    attempt = RandomDelays(scenario, ("no-exceptions",)).attempt(0)
+    (sentence,) = untried_of_programs(attempt, scenario)
+    advised = scenario.with_settings([shlex.split(sentence.partition("--set")[2])[0]])
+    assert advised.fault_kinds == {*scenario.fault_kinds, "power-loss"}
 
 
 @pytest.mark.parametrize(

@@ -44,7 +44,7 @@ def untried_of_programs(attempt: Attempt, scenario: Scenario) -> Iterator[str]:
     """Yield a sentence for each fault that is off, although a `Program` has used its subject."""
     yield from _untried_sends(attempt.tcp_senders)
     if attempt.has_files and (off := sorted(_OF_FILES - scenario.fault_kinds)):
-        own = scenario.nemesis.kinds if scenario.nemesis else ()
+        own = scenario.nemesis.may_draw if scenario.nemesis else ()
         kinds = ",".join(f'"{kind}"' for kind in (*own, *off))
         yield (
             f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
