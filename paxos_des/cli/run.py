@@ -176,7 +176,7 @@ def _difference(done: Run, wanted: _Wanted, *, twice: bool) -> Difference | str 
 
 def _seeds(seed: int, strategy: str | None, first_seed: int | None) -> range:
     """Return the seeds of a search that ends with this run."""
-    if strategy != "coverage-guided":
+    if strategy is None or not _learns(strategy):
         if first_seed is not None:
             message = "--first-seed: it has an effect only with --strategy coverage-guided"
             raise InputError(message)
@@ -184,6 +184,12 @@ def _seeds(seed: int, strategy: str | None, first_seed: int | None) -> range:
     if seed < (first_seed or 0):
         raise InputError(mismatch("--seed", f"at least --first-seed {first_seed or 0}", str(seed)))
     return range(first_seed or 0, seed + 1)
+
+
+def _learns(strategy: str) -> bool:
+    from paxos_des.search.fuzzing.strategies import strategy_class  # noqa: PLC0415 - few runs need it
+
+    return strategy_class(strategy).learns
 
 
 def _of_strategy(wanted: _Wanted, strategy: str, seeds: range) -> _Wanted:

@@ -11,9 +11,9 @@ from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import NotSimulatedError
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.fuzzing.strategies import DEFAULT
+from paxos_des.search.fuzzing.strategies import DEFAULT, varied_keys
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
-from paxos_des.search.fuzzing.variation import step_kinds, varied_keys
+from paxos_des.search.fuzzing.variation import step_kinds
 from paxos_des.sim.choices import Choice
 
 AT_STEPS_ONE_IN = 3

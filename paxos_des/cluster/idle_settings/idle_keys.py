@@ -189,8 +189,7 @@ def _doubts_about_eventually(it: Scenario) -> Iterator[Doubt]:
 
 
 def _general_rules(it: Scenario) -> list[_Rule]:
-    kinds = {fault.kind for fault in it.faults} | {rule.fault for rule in it.random_failures}
-    kinds |= set(() if it.nemesis is None else it.nemesis.may_inject)
+    kinds = it.fault_kinds
     may_crash = not kinds.isdisjoint(NEEDS_DISK - {"disk-latency"}) or not it.disk_faults.torn
     asks = bool(it.total_requests) or "request" in kinds or _has_asked
     is_own, servers = bool(it.definition.kinds), it.roles.servers

@@ -1,7 +1,7 @@
 """Decides which process tries which seeds of a search, and how many at a time.
 
 Workers try chunks of seeds in any order. Their results come back in the order of the seeds.
-`coverage-guided` learns within rounds of seeds, so its workers get whole rounds.
+If a strategy learns within rounds of seeds, its workers get whole rounds.
 """
 
 import time

@@ -20,7 +20,7 @@ import msgspec
 from paxos_des.errors import InputError, short_repr
 from paxos_des.scenario.keys import format_keys
 from paxos_des.scenario.user_code import hash_of
-from paxos_des.search.fuzzing.variation import varied_keys
+from paxos_des.search.fuzzing.strategies import varied_keys
 from paxos_des.search.fuzzing.worker import Chunk, FuzzConfig, ShrinkReport
 from paxos_des.support.files import fsync_directory, lock, reject_os_errors, short_path
 from paxos_des.workers.shipment import hashes_in_memory

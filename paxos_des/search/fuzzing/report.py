@@ -22,9 +22,9 @@ from paxos_des.search.failures.shell_commands import (
     shell_command,
 )
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
+from paxos_des.search.fuzzing.strategies import strategy_class, varied_keys
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable, pct_bound
 from paxos_des.search.fuzzing.untried import untried_faults
-from paxos_des.search.fuzzing.variation import varied_keys
 from paxos_des.search.fuzzing.worker import ShrinkReport
 
 CONFIDENCE = 0.95
@@ -188,7 +188,7 @@ class FuzzReport:
     @property
     def learns(self) -> bool:
         """Whether the strategy learns; then its schedules are not independent."""
-        return self.strategy == "coverage-guided"
+        return strategy_class(self.strategy).learns
 
     @property
     def failure_bound(self) -> float:

@@ -6,7 +6,7 @@ from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
-from paxos_des.search.fuzzing.strategies.pct import is_schedulable
+from paxos_des.search.fuzzing.strategies import strategy_class
 
 _OF_FILES = frozenset(("power-loss", "fsync-fails"))
 _LEAVES = """--set 'nemesis.leaves=["crash","isolated","mute"]'"""
@@ -16,8 +16,7 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
     """Yield a sentence for each kind, with the way to try it."""
     yield from _untried_power_losses(scenario)
     is_own, nemesis = bool(scenario.definition.kinds), scenario.nemesis
-    scheduling = ("pct",) if scenario.has_script else ("pct", "coverage-guided")
-    is_scheduled = strategy in scheduling and is_schedulable(scenario)
+    is_scheduled = strategy_class(strategy).scheduled_runs(scenario) != "none"
     has_faults = any(one.kind != "request" for one in scenario.faults)
     if not (has_faults or nemesis or scenario.random_failures or scenario.failed_names):
         if not (is_scheduled and scenario.has_disks):  # a scheduler crashes such nodes

@@ -27,6 +27,10 @@ from paxos_des.sim.delays import (
     quantile_function,
 )
 from paxos_des.sim.fault_kinds import RULES, FaultKind
+from paxos_des.support.lazy_imports import lazy_getattr
+
+# It was released under this path.
+__getattr__ = lazy_getattr(__name__, {"varied_keys": "paxos_des.search.fuzzing.strategies"})
 
 SMALL_FIRST = 8
 """So many runs at the start of a search have the fewest requests."""
@@ -94,14 +98,6 @@ def varies_fsync(scenario: Scenario) -> bool:
     """Whether runs with faults at steps have other times for writes."""
     is_free = "fsync" not in scenario.given_keys and not has_deadline(scenario)
     return is_free and bool(step_kinds(scenario)) and median_us(scenario.fsync) > 0
-
-
-def varied_keys(scenario: Scenario, strategy: str) -> list[str]:
-    """Return the keys that differ between the runs of a strategy."""
-    if strategy != "coverage-guided":
-        return []
-    varied = [key.removesuffix("_us") for key in alternatives(scenario)]
-    return [*varied, "fsync"] if varies_fsync(scenario) else varied
 
 
 def _think_until_faults_last(scenario: Scenario) -> int:

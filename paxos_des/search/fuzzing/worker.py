@@ -23,9 +23,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
 from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, runaway_schedule
-from paxos_des.search.fuzzing.strategies import make_strategy
-from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
-from paxos_des.search.fuzzing.strategies.pct import is_schedulable
+from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
 from paxos_des.search.fuzzing.untried import untried_of_programs
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
@@ -142,9 +140,9 @@ class Worker:
         self._failures: dict[str, int] = {}
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
-        is_scheduled = config.strategy == "pct" and is_schedulable(config.scenario)
+        is_scheduled = strategy_class(config.strategy).scheduled_runs(config.scenario) == "all"
         self.watch = SettingsWatch(config.scenario, is_scheduled=is_scheduled)
-        self._learner = self._strategy if isinstance(self._strategy, CoverageGuided) else None
+        self._learner = self._strategy if getattr(self._strategy, "learns", False) else None
         self._next_seed = config.first_seed
         self._longest_round = 1 if self._learner is None else self._learner.round_size
         self._files: Hashes = {}

@@ -1,26 +1,14 @@
 """The search strategies, by name."""
 
 from collections.abc import Callable
-from typing import Protocol
 
-from paxos_des.cluster.attempt import Attempt
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.pct import PctStrategy
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
-
-
-class Strategy(Protocol):
-    """Chooses one schedule of a scenario for each seed.
-
-    The same seed gives the same schedule. `coverage-guided` is an exception: it gives the same
-    schedule only after the same attempts.
-    """
-
-    def attempt(self, seed: int) -> Attempt: ...
-
+from paxos_des.search.fuzzing.strategies.strategy import Strategy
 
 STRATEGIES: dict[str, Callable[[Scenario, tuple[str, ...]], Strategy]] = {
     "coverage-guided": CoverageGuided,
@@ -29,6 +17,17 @@ STRATEGIES: dict[str, Callable[[Scenario, tuple[str, ...]], Strategy]] = {
 }
 """Each makes a strategy from a scenario and the names of the checks."""
 DEFAULT = "coverage-guided"
+
+
+def strategy_class(name: str) -> type[Strategy]:
+    """Return the class of a strategy. Any other callable in `STRATEGIES` has the defaults."""
+    found = STRATEGIES.get(name)
+    return found if isinstance(found, type) and issubclass(found, Strategy) else Strategy
+
+
+def varied_keys(scenario: Scenario, strategy: str) -> list[str]:
+    """Return the keys that differ between the runs of a strategy."""
+    return strategy_class(strategy).varied_keys(scenario)
 
 
 def make_strategy(name: str, scenario: Scenario, checks: tuple[str, ...]) -> Strategy:

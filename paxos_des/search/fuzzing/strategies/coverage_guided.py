@@ -27,7 +27,8 @@ from paxos_des.search.fuzzing.strategies.overlapping_rounds import OverlappingRo
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
-from paxos_des.search.fuzzing.variation import Variation, step_kinds
+from paxos_des.search.fuzzing.strategies.strategy import Share, Strategy
+from paxos_des.search.fuzzing.variation import Variation, alternatives, step_kinds, varies_fsync
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action
@@ -147,12 +148,14 @@ def mutate(corpus: Corpus, random: Random) -> Choices:
             return prefix
 
 
-class CoverageGuided:
+class CoverageGuided(Strategy):
     """Mixes random runs, runs that continue from a new state, and runs with faults at steps."""
+
+    learns = True
 
     def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
         self._checks = checks
-        may_schedule = is_schedulable(scenario) and not scenario.has_script  # it would be left out
+        may_schedule = self.scheduled_runs(scenario) != "none"
         self._scenario = limit_requests(scenario) if may_schedule else None
         work = (scenario.total_requests or Scenario.requests) * len(scenario.node_names)
         self.round_size = min(max(ROUND_WORK // work, ROUND_MIN), ROUND_MAX)
@@ -162,8 +165,17 @@ class CoverageGuided:
             self.round_size *= 2  # the other runs learn from half of the seeds
         self.start_round()
 
+    @staticmethod
+    def varied_keys(scenario: Scenario) -> list[str]:
+        varied = [key.removesuffix("_us") for key in alternatives(scenario)]
+        return [*varied, "fsync"] if varies_fsync(scenario) else varied
+
+    @staticmethod
+    def scheduled_runs(scenario: Scenario) -> Share:
+        # A scheduler would leave out a script.
+        return "some" if is_schedulable(scenario) and not scenario.has_script else "none"
+
     def start_round(self) -> None:
-        """Discard what was learned. Rounds are independent, so any process can try any of them."""
         self.corpus = Corpus()
         self._branching = Branching(self._checks)
         self._random_runs = self._runs = 0

@@ -19,6 +19,7 @@ from paxos_des.cluster.scheduled_run import limit_requests, run_scheduled, steps
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.strategies.strategy import Share, Strategy
 from paxos_des.search.fuzzing.strategies.timed_pct import prioritize
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
@@ -86,7 +87,7 @@ class Pct:
         return max(places, key=lambda place: self._priorities[events[place].node])
 
 
-class PctStrategy:
+class PctStrategy(Strategy):
     """Random priorities of nodes, of which some drop at random steps."""
 
     def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
@@ -101,6 +102,10 @@ class PctStrategy:
             self._timed = RandomDelays(
                 scenario, tuple(one for one in checks if one not in left_out)
             )
+
+    @staticmethod
+    def scheduled_runs(scenario: Scenario) -> Share:
+        return "all" if is_schedulable(scenario) else "none"
 
     def attempt(self, seed: int) -> Attempt:
         if self._timed is not None:

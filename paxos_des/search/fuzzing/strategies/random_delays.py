@@ -9,11 +9,12 @@ from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.fuzzing.strategies.strategy import Strategy
 from paxos_des.sim.choices import Choice
 
 
 @dataclass(frozen=True, slots=True)
-class RandomDelays:
+class RandomDelays(Strategy):
     """Random delays, losses, duplicates and faults, as in `run --seed`."""
 
     scenario: Scenario

@@ -11,8 +11,9 @@ from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.fuzzing.fuzz import fuzz
+from paxos_des.search.fuzzing.strategies import varied_keys
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
-from paxos_des.search.fuzzing.variation import step_kinds, varied_keys
+from paxos_des.search.fuzzing.variation import step_kinds
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs
 from paxos_des.testing.step_examples import example_of
