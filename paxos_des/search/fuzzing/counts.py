@@ -25,16 +25,12 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
         report.steps = max(report.steps, chunk.steps)
         report.unanswered += chunk.unanswered.count("1", 0, size)
         _count_exceptions(report, chunk, stop)
-        for why, digits in chunk.no_contact.items():
-            no_contact[why] += digits.count("1", 0, size)
-        report.untried_sends |= {what for what, it in chunk.untried.items() if "1" in it[:size]}
+        no_contact += _count_ones(chunk.no_contact, size)
+        report.untried_sends.update(_count_ones(chunk.untried, size))
+        report.skipped += _count_ones(chunk.skipped, size)
+        report.reached += _count_ones(chunk.reached, size)
         earlier = report.never_ran if report.schedules else chunk.never_ran
         report.never_ran = tuple(one for one in earlier if one in chunk.never_ran)
-        for check, digits in chunk.skipped.items():
-            report.skipped += Counter({check: digits.count("1", 0, size)})
-        for name, digits in chunk.reached.items():
-            if count := digits.count("1", 0, size):
-                report.reached[name] += count
         report.schedules += size
     report.violated = violated.total()
     if 0 < no_contact.total() == report.schedules - len(report.errors):
@@ -43,6 +39,11 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
     report.behaviours = len(counts_of_each)
     report.once = int(np.count_nonzero(counts_of_each == 1))
     return violated
+
+
+def _count_ones(digits: dict[str, str], size: int) -> Counter[str]:
+    """Return for each name how many of the first seeds of a chunk have it, if any has."""
+    return +Counter({name: one.count("1", 0, size) for name, one in digits.items()})
 
 
 def _count_exceptions(report: FuzzReport, chunk: Chunk, stop: int) -> None:
