@@ -2,7 +2,7 @@
 
 `program` is the node. It hands each event to a `system`, which is one life of that node. `process`
 prepares the real process for a run. `gaps` and `blame` end a run without a verdict if the library
-needs something that is not simulated. `aliases` finds what other code has stored before the run.
+needs something that is not simulated.
 
 What a library gets:
 
@@ -16,4 +16,5 @@ How it gets them, and nothing else:
 
 - `stand_ins` replaces functions and methods of the standard library.
 - `isolation` refuses other real calls, and restores the settings of the process.
+- For both, `aliases` finds what other code has stored, and `patches` changes it until the run ends.
 """

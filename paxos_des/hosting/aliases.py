@@ -1,13 +1,17 @@
-"""Finds the places where code has stored a function, as by `from os import remove`."""
+"""Searches the process for what other code has stored, as by `from os import remove`."""
 
 # ruff: noqa: ANN401 - any object can refer to a function
 
 import gc
+import sys
 from collections.abc import Callable, Container, Iterator
 from contextlib import suppress
 from functools import partial
-from types import CellType, FunctionType
+from itertools import compress
+from types import CellType, FunctionType, ModuleType
 from typing import Any, NamedTuple
+
+from paxos_des.hosting.gaps import is_foreign
 
 
 class Alias(NamedTuple):
@@ -15,6 +19,11 @@ class Alias(NamedTuple):
 
     read: Callable[[], Any]
     write: Callable[[Any], object]
+
+    def swap(self, old: object, new: object) -> None:
+        """Write a value, unless other code has replaced the expected one."""
+        if self.read() is old:
+            self.write(new)
 
 
 def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> list[Alias]:
@@ -24,7 +33,7 @@ def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> lis
     them would change the counts of `switches`, so that each run would search again.
     """
     wanted = set(map(id, functions))
-    holders = gc.get_referrers(*functions)
+    holders = gc.get_referrers(*functions) if functions else []
     functions.clear()
     # Those that may be the defaults of a function, or the names of a class. Each one takes time.
     parts: list[Any] = [one for one in holders if type(one) is tuple]
@@ -53,6 +62,30 @@ def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> lis
                     write = partial(type.__setattr__, classes[id(names)], name)
                 found.append(Alias(partial(dict.get, names, name), write))
     return found
+
+
+class _Answers(dict[type, object]):
+    """Asks once about each class. A lookup is faster than a call of `functools.cache`."""
+
+    def __init__(self, ask: Callable[[type], object]) -> None:
+        self._ask = ask
+
+    def __missing__(self, kind: type) -> object:
+        return self.setdefault(kind, self._ask(kind))
+
+
+def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[Any]:
+    """Select objects by their classes. There can be a million. It empties the list, for the same
+    reason as `aliases_of`.
+    """
+    found = list(compress(objects, map(_Answers(is_wanted).__getitem__, map(type, objects))))
+    objects.clear()
+    return found
+
+
+def foreign_modules() -> dict[str, ModuleType]:
+    """Return the loaded modules that are neither of this package nor of the standard library."""
+    return {name: one for name, one in list(sys.modules.items()) if is_foreign(name)}
 
 
 def attributes_of(holder: object) -> dict[str, Any]:

@@ -7,13 +7,13 @@ import marshal
 import pickle
 import sys
 from collections.abc import Callable
-from contextlib import ExitStack
 from functools import wraps
 from operator import methodcaller
 from types import FunctionType
 from typing import Any
 
 from paxos_des.hosting.gaps import RUNNING
+from paxos_des.hosting.patches import patch
 from paxos_des.hosting.stable_set import StableSet
 
 _IN_PICKLES = StableSet.__module__, StableSet.__qualname__
@@ -44,17 +44,14 @@ def _unpicklers() -> list[Any]:
     return [kind for kind in kinds if type(vars(kind).get("find_class")) is FunctionType]
 
 
-def prepare_shared_modules(undo: ExitStack) -> None:
-    """Change them until `undo` is closed. Outside a node, they give the same results as before."""
+def prepare_shared_modules() -> None:
+    """Patch them. Outside a node, they give the same results as before."""
     for kind in _unpicklers():
-        undo.callback(setattr, kind, "find_class", kind.find_class)
-        kind.find_class = knowing_sets(kind.find_class)
+        patch(kind, {"find_class": knowing_sets(kind.find_class)})
     if set in (copiers := vars(copy).get("_copy_dispatch", {})):  # until Python 3.13
-        undo.callback(copiers.update, {set: copiers[set]})
-        copiers[set] = methodcaller("copy")  # `set.copy` would lose the order
-    for names in (vars(sys.modules[name]) for name in sys.modules.keys() & _WITH_SETS_OF_TASKS):
-        undo.callback(names.pop, "set", None)
-        names["set"] = StableSet
+        patch(copiers, {set: methodcaller("copy")})  # `set.copy` would lose the order
+    for name in sys.modules.keys() & _WITH_SETS_OF_TASKS:
+        patch(sys.modules[name], {"set": StableSet})
 
 
 def _with_real_sets(value: Any, copies: dict[int, Any]) -> Any:

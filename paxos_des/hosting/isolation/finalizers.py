@@ -26,9 +26,10 @@ from types import (
 )
 from typing import Any
 
+from paxos_des.hosting.aliases import objects_of
 from paxos_des.hosting.files.file_objects import RawFile
 from paxos_des.hosting.gaps import RUNNING
-from paxos_des.hosting.isolation.real_objects import C_FUNCTION, objects_of
+from paxos_des.hosting.patches import C_FUNCTION
 
 _FRAMES = {GeneratorType: "gi_frame", CoroutineType: "cr_frame", AsyncGeneratorType: "ag_frame"}
 _HARMLESS = ("asyncio.", "paxos_des.hosting.")

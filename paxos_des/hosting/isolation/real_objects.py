@@ -16,17 +16,17 @@ import stat
 import sys
 import weakref
 from collections.abc import Callable, Iterable
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from functools import partial
-from itertools import compress
 from types import MemberDescriptorType
 from typing import Any
 
-from paxos_des.hosting.aliases import attributes_of
+from paxos_des.hosting.aliases import Alias, attributes_of, objects_of
 from paxos_des.hosting.gaps import RUNNING, gap, is_import_restricted, running_system
+from paxos_des.hosting.patches import C_FUNCTION, patch, patch_alias
+from paxos_des.names import is_of_package
 
 FILE_CLASSES = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO)
-C_FUNCTION: Any = vars(ctypes)["_CFuncPtr"]
 _HANDLES = {
     "sqlite3": ("Connection", "Cursor", "Blob"),
     "_dbm": ("dbm",),
@@ -117,29 +117,10 @@ def _open_files(numbers: Iterable[int] | None = None) -> dict[int, int]:
     return found
 
 
-class _Answers(dict[type, object]):
-    """Asks once about each class. A lookup is faster than a call of `functools.cache`."""
-
-    def __init__(self, ask: Callable[[type], object]) -> None:
-        self._ask = ask
-
-    def __missing__(self, kind: type) -> object:
-        return self.setdefault(kind, self._ask(kind))
-
-
-def objects_of(objects: list[Any], is_wanted: Callable[[type], object]) -> list[Any]:
-    """Select objects by their classes. There can be a million. It empties the list, for the same
-    reason as `aliases_of`.
-    """
-    found = list(compress(objects, map(_Answers(is_wanted).__getitem__, map(type, objects))))
-    objects.clear()
-    return found
-
-
 def _is_handle(kind: type) -> bool:
-    names = [(str(getattr(one, "__module__", "")), one.__name__) for one in kind.__mro__]
-    is_simulated = any(module.startswith("paxos_des.") for module, _ in names)
-    return not is_simulated and any(name in _HANDLES.get(module, ()) for module, name in names)
+    names = ((str(getattr(one, "__module__", "")), one.__name__) for one in kind.__mro__)
+    is_handle = any(name in _HANDLES.get(module, ()) for module, name in names)
+    return is_handle and not any(map(is_of_package, kind.__mro__))  # else it is simulated
 
 
 def _is_writable(file: Any, numbers: dict[int, int]) -> bool:
@@ -173,6 +154,10 @@ def _attributes(owner: Any) -> Any:
     return vars(owner) if issubclass(type(owner), type) else attributes_of(owner) | _slots(owner)
 
 
+def _attribute(owner: object, name: str) -> Alias:
+    return Alias(lambda: _attributes(owner).get(name), partial(_store, owner, name))
+
+
 class _RealObjects:
     """Between runs it refers to them weakly, so that they are closed when they are dropped."""
 
@@ -181,7 +166,6 @@ class _RealObjects:
         self._holds_owner = False  # of a handle
         self._files: list[weakref.ref[Any]] = []
         self._handles: list[tuple[Callable[[], Any], str]] = []  # owners and attributes
-        self._undo = ExitStack()
 
     def will_open(self, path: object) -> None:
         """Forget the files whose descriptors a new object may get. A search takes long, so other
@@ -196,31 +180,20 @@ class _RealObjects:
             self._searched, self._files, self._handles = numbers, [], []
             self._search(numbers)
         for file in (one for weak in self._files if (one := weak()) is not None):
-            for name in {"write", "truncate", "close"} - vars(file).keys():
-                vars(file)[name] = _refusing(getattr(file, name))
-                self._undo.callback(vars(file).pop, name, None)
+            names = {"write", "truncate", "close"} - vars(file).keys()
+            patch(file, {name: _refusing(getattr(file, name)) for name in names})
         for weak, name in self._handles:
-            if _is_handle(type(real := _attributes(owner := weak()).get(name))):
-                _store(owner, name, handle := _Handle(real))
-                self._undo.callback(self._put_back, owner, name, handle)
+            alias = _attribute(weak(), name)
+            if _is_handle(type(real := alias.read())):
+                patch_alias(alias, _Handle(real))
         for kind in C_FUNCTION.__subclasses__():
             if "__call__" not in vars(kind):
-                kind.__call__ = _call_c_function
-                self._undo.callback(delattr, kind, "__call__")
-        self._undo.callback(
-            partial(_store, logging.FileHandler, "close", logging.FileHandler.close)
-        )
-        _store(logging.FileHandler, "close", _close_log_file)
+                patch(kind, {"__call__": _call_c_function})
+        patch(logging.FileHandler, {"close": _close_log_file})
 
     def release(self) -> None:
-        self._undo.close()
         if self._holds_owner:
             self._searched, self._handles, self._holds_owner = {}, [], False
-
-    @staticmethod
-    def _put_back(owner: object, name: str, handle: _Handle) -> None:
-        if _attributes(owner).get(name) is handle:
-            _store(owner, name, handle._real)
 
     def _search(self, numbers: dict[int, int]) -> None:
         found = objects_of(gc.get_objects(), lambda kind: kind in FILE_CLASSES or _is_handle(kind))

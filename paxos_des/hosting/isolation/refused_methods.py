@@ -8,20 +8,22 @@ packages is harmless, so a library may offer them as an option.
 
 import sys
 from collections.abc import Callable
-from contextlib import ExitStack
 from functools import partial, wraps
 from traceback import walk_stack
 from types import ModuleType
 from typing import Any
 
-from paxos_des.hosting.gaps import RUNNING, gap, gap_unless_caught, is_import_restricted
+from paxos_des.hosting.gaps import (
+    RUNNING,
+    gap,
+    gap_function,
+    gap_unless_caught,
+    is_import_restricted,
+)
+from paxos_des.hosting.patches import patch
 
 Guard = Callable[..., Any]
 """Stands for a method in a node. Its first argument is the real method."""
-
-
-def _refuse(what: str) -> Guard:
-    return lambda *_, **__: gap(what)
 
 
 def _zeromq(real: Any, *arguments: Any, **options: Any) -> Any:
@@ -58,7 +60,7 @@ def _make_lock(real: Any, lock: Any) -> None:
 
 
 _OF_NOTEBOOKS = "ipykernel.iostream"
-_GRPC, _TLS = _refuse("gRPC"), _refuse("TLS")
+_GRPC, _TLS = gap_function("gRPC"), gap_function("TLS")
 _CALLS = ("UnaryUnary", "UnaryStream", "StreamUnary", "StreamStream")
 _GUARDS: dict[str, dict[str, Guard]] = {
     "ssl": {
@@ -67,7 +69,7 @@ _GUARDS: dict[str, dict[str, Guard]] = {
         "SSLContext.load_cert_chain": _load_certificate,
         "SSLContext.load_verify_locations": _load_certificate,
     },
-    "multiprocessing.process": {"BaseProcess.start": _refuse("a process of multiprocessing")},
+    "multiprocessing.process": {"BaseProcess.start": gap_function("a process of multiprocessing")},
     "multiprocessing.synchronize": {
         "SemLock.__init__": _unnamed_lock,
         "SemLock._make_methods": _make_lock,
@@ -82,24 +84,20 @@ _GUARDS: dict[str, dict[str, Guard]] = {
         f"Socket.{name}": _zeromq for name in ("__init__", "bind", "connect", "send", "recv")
     },
     "zmq.sugar.poll": {"Poller.poll": _zeromq},
-    "uvloop": dict.fromkeys(("Loop.__init__", "run"), _refuse("uvloop")),
-    "gevent.hub": {"Hub.__init__": _refuse("gevent")},
+    "uvloop": dict.fromkeys(("Loop.__init__", "run"), gap_function("uvloop")),
+    "gevent.hub": {"Hub.__init__": gap_function("gevent")},
 }
 """By module, class and method. Sockets and channels may have been made before the run."""
 GUARDED_MODULES = _GUARDS.keys()
 
 
-def guard_methods(module: str, undo: ExitStack) -> None:
+def guard_methods(module: str) -> None:
     """Replace the methods of a module, if it is loaded and has any to refuse."""
     for path, guard in _GUARDS.get(module, {}).items():
         owner, _, name = path.rpartition(".")
         kind = getattr(sys.modules.get(module), owner, None) if owner else sys.modules.get(module)
         if isinstance(kind, type | ModuleType) and hasattr(kind, name):
-            if name in vars(kind):
-                undo.callback(setattr, kind, name, vars(kind)[name])
-            else:
-                undo.callback(delattr, kind, name)
-            setattr(kind, name, _guarded(getattr(kind, name), guard))
+            patch(kind, {name: _guarded(getattr(kind, name), guard)})
 
 
 def _guarded(real: Any, guard: Guard) -> Any:

@@ -5,52 +5,33 @@ Outside a node, each replacement calls the real method.
 
 # ruff: noqa: ANN401 - arguments are passed on
 
-import ctypes
 import datetime as dt
 import gc
 import re
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from random import Random
-from types import BuiltinMethodType, FunctionType
+from threading import Condition
+from types import BuiltinMethodType, FunctionType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of
-from paxos_des.hosting.gaps import RUNNING, running_system
+from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of, foreign_modules, objects_of
+from paxos_des.hosting.gaps import RUNNING, in_node, running_system
 from paxos_des.hosting.imports.real_sets import prepare_shared_modules
-from paxos_des.hosting.isolation.real_objects import C_FUNCTION
 from paxos_des.hosting.isolation.refused_methods import GUARDED_MODULES, guard_methods
 from paxos_des.hosting.loops.loop_functions import LOOP_METHODS
-from paxos_des.hosting.threads.locks import stored_lock_methods
+from paxos_des.hosting.patches import patch, patch_alias
+from paxos_des.hosting.threads.locks import LOCK_METHODS
 from paxos_des.hosting.threads.thread_functions import THREAD_METHODS
 from paxos_des.hosting.threads.thread_locals import SHARED_LOCALS
 
-_TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
-_IMMUTABLE = 1 << 8  # a flag of classes that are written in C
 _OF_GENERATORS = ("random", "getrandbits", "gauss", "seed", "getstate", "setstate")
 """The methods of `Random` that use its state. The others call these."""
 _FIXED_SEED = re.compile(rb"""(Random|\.seed)\((\w+=)?(\d|b?["']|[A-Z_]+\))""")
-
-
-def _set_in_class(kind: type, name: str, value: object) -> None:
-    """Like `setattr`, but also for a class that is written in C."""
-    gc.get_referents(vars(kind))[0][name] = value
-    C_FUNCTION.__call__(_TYPE_MODIFIED, kind)  # Python caches the attributes of classes
-
-
-def _set_members(kind: type, members: dict[str, Any]) -> None:
-    """Set members of any class, and remove those that are None."""
-    names = gc.get_referents(vars(kind))[0] if kind.__flags__ & _IMMUTABLE else None
-    for name, value in members.items():
-        if names is None:
-            delattr(kind, name) if value is None else setattr(kind, name, value)
-        elif name in names:
-            names[name] = value
-    C_FUNCTION.__call__(_TYPE_MODIFIED, kind)
 
 
 def _now(kind: Any, tz: dt.tzinfo | None = None) -> Any:
@@ -63,9 +44,7 @@ def _today(kind: Any) -> Any:
 
 
 def _class_method(real: Any, simulated: Callable[..., Any]) -> Any:
-    def method(kind: type, *arguments: Any, **options: Any) -> Any:
-        return (real if RUNNING.system is None else simulated)(kind, *arguments, **options)
-
+    method = in_node(real, simulated)
     method.__name__, method.__qualname__ = real.__name__, real.__qualname__
     return classmethod(method)
 
@@ -76,27 +55,28 @@ def _seed(generator: Random, a: Any = None, version: int = 2, real: Any = Random
     real(generator, a, version)
 
 
-_CLOCKS = {
-    name: (kind, _class_method(vars(kind)[name], simulated))
-    for kind, name, simulated in (
-        (dt.datetime, "now", _now),
-        (dt.datetime, "utcnow", _now),
-        (dt.date, "today", _today),
-    )
+_CLOCKS: dict[type, dict[str, Any]] = {
+    dt.datetime: {name: _class_method(vars(dt.datetime)[name], _now) for name in ("now", "utcnow")},
+    dt.date: {"today": _class_method(vars(dt.date)["today"], _today)},
 }
+_MEMBERS = _CLOCKS | {Random: {"seed": _seed}} | THREAD_METHODS | LOOP_METHODS
 
 
-def _stored_methods() -> list[tuple[Alias, Any]]:
-    """Find methods that were stored before the run, as by `default_factory=datetime.now`."""
-    found = (
-        tuple(
-            one
-            for one in gc.get_referrers(dt.datetime, dt.date)
-            if type(one) is BuiltinMethodType and one.__name__ in _CLOCKS
-        )
-        + stored_lock_methods()
-    )
-    return [(alias, alias.read()) for alias in aliases_of([*found], ())] if found else []
+def _is_replaced(method: Any) -> bool:
+    owner, name = method.__self__, method.__name__
+    if owner is dt.datetime or owner is dt.date:
+        return any(name in members for members in _CLOCKS.values())
+    return name in LOCK_METHODS.get(type(owner), ())
+
+
+def _stored_methods() -> list[Any]:
+    """Find real methods that were stored before the run, as by `default_factory=datetime.now` or
+    `acquire = LOCK.acquire`. A `Condition` looks its own up again.
+    """
+    found = objects_of(gc.get_objects(), {BuiltinMethodType, Condition}.__contains__)
+    known = {id(method) for one in found if type(one) is Condition for method in vars(one).values()}
+    methods = (one for one in found if type(one) is BuiltinMethodType and id(one) not in known)
+    return list(filter(_is_replaced, methods))
 
 
 def _generators_in(names: Any, *, is_class: bool = False) -> Iterator[Random]:
@@ -138,58 +118,38 @@ def _imports() -> tuple[int, object]:
 
 class _Methods:
     def __init__(self) -> None:
-        self._undo = ExitStack()
         self._modules: object = None  # `_imports` after the last run
-        self._seen: dict[str, object] = {}  # the modules that were searched for generators
+        self._seen: dict[str, ModuleType] = {}  # the modules that were searched for generators
+        self._seen_size = 0  # of `sys.modules`, at that time
         self._stored: list[tuple[Alias, Any]] = []
         self._generators: WeakKeyDictionary[Random, bool] = WeakKeyDictionary()
 
     def replace(self) -> None:
         is_changed = _imports() != self._modules
         if is_changed:
-            self._stored = _stored_methods()
-        for name, (kind, method) in (_CLOCKS | {"seed": (Random, _seed)}).items():
-            self._undo.callback(_set_in_class, kind, name, vars(kind)[name])
-            _set_in_class(kind, name, method)
-        self._replace_for_threads()
+            self._stored = [(one, one.read()) for one in aliases_of(_stored_methods(), ())]
+        for kind, members in _MEMBERS.items():
+            patch(kind, members)
+        SHARED_LOCALS.prepare(_imports())
         for alias, real in self._stored:
             if alias.read() is real:
-                alias.write(method := getattr(real.__self__, real.__name__))
-                self._undo.callback(self._put_back, alias, method, real)
-        prepare_shared_modules(self._undo)
+                patch_alias(alias, getattr(real.__self__, real.__name__))
+        prepare_shared_modules()
         for module in GUARDED_MODULES:
-            self.add_module(module)
-        if is_changed or len(self._seen) != len(sys.modules):
+            guard_methods(module)
+        if is_changed or self._seen_size != len(sys.modules):
             self._find_generators()
         for generator, is_fixed in self._generators.items():
-            for name in _OF_GENERATORS:
-                vars(generator)[name] = partial(_of_own_generator, generator, is_fixed, name)
-                self._undo.callback(vars(generator).pop, name, None)
+            own = partial(_of_own_generator, generator, is_fixed)
+            patch(generator, {name: partial(own, name) for name in _OF_GENERATORS})
 
-    def _replace_for_threads(self) -> None:
-        for kind, members in (THREAD_METHODS | LOOP_METHODS).items():
-            self._undo.callback(_set_members, kind, {one: vars(kind).get(one) for one in members})
-            _set_members(kind, members)
-        SHARED_LOCALS.prepare(self._undo, _imports())
-
-    def add_module(self, module: str) -> None:
-        guard_methods(module, self._undo)
-
-    def restore(self) -> None:
-        self._undo.close()
+    def release(self) -> None:
         self._modules = _imports()  # what was imported meanwhile has stored replacements
 
-    @staticmethod
-    def _put_back(alias: Alias, method: object, real: object) -> None:
-        if alias.read() is method:
-            alias.write(real)
-
     def _find_generators(self) -> None:
-        seen, self._seen = self._seen, dict(sys.modules)
+        seen, self._seen, self._seen_size = self._seen, foreign_modules(), len(sys.modules)
         for name, module in self._seen.items():
-            package = name.partition(".")[0]
-            is_foreign = package != "paxos_des" and package not in sys.stdlib_module_names
-            if is_foreign and seen.get(name) is not module:
+            if seen.get(name) is not module:
                 for generator in _generators_in(names := attributes_of(module)):
                     is_fixed = self._generators.get(generator) or _has_fixed_seed(names)
                     self._generators[generator] = is_fixed

@@ -16,6 +16,8 @@ from paxos_des.hosting.aliases import Alias, aliases_of
 from paxos_des.hosting.gaps import RUNNING, gap_function, is_import_restricted
 from paxos_des.hosting.isolation.known_calls import unknown_functions
 from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS
+from paxos_des.hosting.isolation.refused_methods import guard_methods
+from paxos_des.hosting.patches import undo_patches
 from paxos_des.hosting.stand_ins.methods import METHODS
 
 Table = dict[str, dict[str, Any]]
@@ -131,7 +133,7 @@ class Functions:
 
     def add_module(self, module: str) -> None:
         """Replace the unknown functions of a module that an import has just loaded."""
-        METHODS.add_module(module)
+        guard_methods(module)
         if module in self._unseen:
             before = len(self._entries)
             self._refuse_unknown(module)
@@ -147,8 +149,7 @@ class Functions:
             self._begin_anew()
         for followed in self._stored:
             for alias in followed.aliases:
-                if alias.read() is followed.switch.__wrapped__:
-                    alias.write(followed.switch)
+                alias.swap(followed.switch.__wrapped__, followed.switch)
         for index, (names, name, switch) in enumerate(self._entries):
             if (found := names[name]) is switch:
                 continue
@@ -201,10 +202,10 @@ class Functions:
             if names[name] is switch and not (is_for_import and switch.in_imports):
                 names[name] = switch.__wrapped__
         for followed in self._stored:
-            for alias in followed.aliases:
-                switch = followed.switch
-                if alias.read() is switch and not (is_for_import and switch.in_imports):
-                    alias.write(switch.__wrapped__)
+            if not (is_for_import and followed.switch.in_imports):
+                for alias in followed.aliases:
+                    alias.swap(followed.switch, followed.switch.__wrapped__)
         if not is_for_import:
+            undo_patches()
             REAL_OBJECTS.release()
-            METHODS.restore()
+            METHODS.release()

@@ -9,7 +9,6 @@ itself, and a crash leaves nothing locked.
 
 import _thread
 import dis
-import gc
 import sys
 import threading
 from _queue import SimpleQueue
@@ -21,7 +20,6 @@ from typing import Any
 from weakref import WeakSet
 
 from paxos_des.hosting.gaps import RUNNING, first_foreign, gap, running_system
-from paxos_des.hosting.isolation.real_objects import objects_of
 from paxos_des.hosting.threads.threads import Strand, Threads
 from paxos_des.node.runtime.roster import LockedError, Roster
 
@@ -381,9 +379,12 @@ _SIMULATED_RLOCK: dict[str, Callable[..., Any]] = {
 _STORED = ("acquire", "release")
 LOCK_METHODS: dict[type, dict[str, Any]] = {
     _Lock: {"__enter__": _enter, "__exit__": _exit}
-    | dict.fromkeys(("acquire", "acquire_lock"), _acquire)
-    | dict.fromkeys(("release", "release_lock"), _release)
-    | dict.fromkeys(("locked", "locked_lock"), _locked),
+    | {
+        name + suffix: method
+        for name, method in (("acquire", _acquire), ("release", _release), ("locked", _locked))
+        for suffix in ("", "_lock")
+        if name + suffix in _OF_LOCK
+    },
     _RLock: {
         name: _of_rlock(name, one) for name, one in _SIMULATED_RLOCK.items() if name in _OF_RLOCK
     }
@@ -394,17 +395,3 @@ LOCK_METHODS: dict[type, dict[str, Any]] = {
     SimpleQueue: {"get": _get},
 }
 """What replaces the members of classes while a run lasts."""
-
-
-def stored_lock_methods() -> tuple[Any, ...]:
-    """Find real methods that were stored before the run, as by `acquire = LOCK.acquire`."""
-    found = objects_of(gc.get_objects(), {BuiltinMethodType, threading.Condition}.__contains__)
-    conditions = [vars(one) for one in found if type(one) is threading.Condition]
-    known = {id(method) for names in conditions for method in names.values()}
-    return tuple(
-        one
-        for one in found
-        if type(one) is BuiltinMethodType
-        and id(one) not in known
-        and one.__name__ in LOCK_METHODS.get(type(one.__self__), ())
-    )

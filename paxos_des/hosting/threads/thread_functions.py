@@ -10,7 +10,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from queue import Queue
 from typing import Any
 
-from paxos_des.hosting.gaps import RUNNING, gap, gap_function, outside_node, running_system
+from paxos_des.hosting.gaps import RUNNING, gap, gap_function, in_node, outside_node, running_system
 from paxos_des.hosting.threads.locks import LOCK_METHODS, MAKE_IT_IN_MAIN, Waiter, is_own
 from paxos_des.hosting.threads.threads import ADVICE, ROUND_COST
 
@@ -98,13 +98,6 @@ def _new_future(future: Any, real: Any = Future.__init__) -> None:
     real(future)
 
 
-def _in_node(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[..., Any]:
-    def method(*arguments: Any, **options: Any) -> Any:
-        return (real if RUNNING.system is None else simulated)(*arguments, **options)
-
-    return method
-
-
 def _submit(pool: Any, /, *arguments: Any, **options: Any) -> Any:
     if RUNNING.system is not None and not is_own(pool._idle_semaphore._cond):
         gap("a pool of threads that all nodes share", MAKE_IT_IN_MAIN)
@@ -128,8 +121,8 @@ _NEXT_POOL = vars(ThreadPoolExecutor)["_counter"]
 THREAD_METHODS: dict[type, dict[str, Any]] = {
     **LOCK_METHODS,
     threading.Thread: {
-        "start": _in_node(threading.Thread.start, _start),
-        "join": _in_node(threading.Thread.join, _join),
+        "start": in_node(threading.Thread.start, _start),
+        "join": in_node(threading.Thread.join, _join),
         "is_alive": _is_alive,
     },
     threading.Event: {"is_set": _polling(threading.Event.is_set, goes_on=False)},
@@ -137,7 +130,7 @@ THREAD_METHODS: dict[type, dict[str, Any]] = {
     ThreadPoolExecutor: {
         "submit": _submit,
         "_counter": staticmethod(
-            _in_node(_NEXT_POOL, lambda: next(running_system().threads.pool_numbers))
+            in_node(_NEXT_POOL, lambda: next(running_system().threads.pool_numbers))
         ),
     },
     Future: {

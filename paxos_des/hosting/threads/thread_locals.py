@@ -10,16 +10,14 @@ import _thread
 import gc
 import queue
 import selectors
-import sys
 import threading
 import weakref
-from contextlib import ExitStack
 from types import ModuleType
 from typing import Any
 
-from paxos_des.hosting.aliases import attributes_of
-from paxos_des.hosting.gaps import RUNNING, stand_in
-from paxos_des.hosting.isolation.real_objects import objects_of
+from paxos_des.hosting.aliases import attributes_of, foreign_modules, objects_of
+from paxos_des.hosting.gaps import RUNNING, is_foreign, stand_in
+from paxos_des.hosting.patches import patch
 
 _Real: Any = threading.local
 _ABSENT: Any = object()
@@ -104,11 +102,6 @@ Local = stand_in(type("local", (_Real,), {**_METHODS, "__module__": __name__, "_
 """Stands for `threading.local`."""
 
 
-def _is_foreign(module: object) -> bool:
-    package = str(module).partition(".")[0]
-    return package != "paxos_des" and package not in sys.stdlib_module_names
-
-
 def _swap(plain: list[weakref.ref[Any]], values: Values, *, inherits: bool = False) -> None:
     """Exchange the attributes of objects of the plain class with those in `values`."""
     for weak in plain:
@@ -148,7 +141,6 @@ class _SharedLocals:
         self._is_needed = False
         self._plain: list[weakref.ref[Any]] = []
         self._aliases: list[tuple[dict[str, Any], str]] = []  # see `_BY_NAME`
-        self._undo = ExitStack()
         self._imports: object = None
         self._searched: object = None  # `_imports` at the last search
         self._turn: tuple[Values, bool] | None = None
@@ -156,24 +148,21 @@ class _SharedLocals:
     def require(self) -> None:
         if not self._is_needed:
             self._is_needed = True
-            self.prepare(self._undo, self._imports)
+            self.prepare(self._imports)
 
-    def prepare(self, undo: ExitStack, imports: object) -> None:
-        """Change the subclasses until `undo` is closed. Search again if `imports` has changed."""
-        self._undo, self._imports = undo, imports
+    def prepare(self, imports: object) -> None:
+        """Patch the subclasses. Search again if `imports` has changed."""
+        self._imports = imports
         if not self._is_needed:
             return
         if imports != self._searched:
             self._search()
         for names, name in self._aliases:
             if pair := _BY_NAME.get(id(names.get(name))):
-                names[name] = pair[1]
-                undo.callback(names.__setitem__, name, pair[0])
+                patch(names, {name: pair[1]})
         for kind in _Real.__subclasses__():
-            if _is_foreign(kind.__module__) and not _METHODS.keys() & vars(kind):
-                for name, method in _METHODS.items():
-                    setattr(kind, name, method)
-                    undo.callback(delattr, kind, name)
+            if is_foreign(str(kind.__module__)) and not _METHODS.keys() & vars(kind):
+                patch(kind, _METHODS)
 
     def _search(self) -> None:
         known, self._searched = set(map(id, self._plain)), self._imports
@@ -181,10 +170,9 @@ class _SharedLocals:
         if self._turn is not None:  # its thread has imported a module
             new = [weak for weak in self._plain if id(weak) not in known]
             _swap(new, self._turn[0], inherits=self._turn[1])
-        modules = [one for name, one in list(sys.modules.items()) if _is_foreign(name)]
         self._aliases = [
             (names, name)
-            for names in map(attributes_of, modules)
+            for names in map(attributes_of, foreign_modules().values())
             for name, value in list(names.items())
             if id(value) in _BY_NAME
         ]

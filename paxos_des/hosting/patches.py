@@ -1,0 +1,54 @@
+"""Changes classes, modules and objects that all nodes share, until the run ends."""
+
+# ruff: noqa: ANN401 - members of any class
+
+import ctypes
+import gc
+from collections.abc import Mapping
+from contextlib import ExitStack
+from typing import Any
+
+from paxos_des.hosting.aliases import Alias
+
+C_FUNCTION: Any = vars(ctypes)["_CFuncPtr"]
+"""Its `__call__` reaches a function of C also in a node: see `real_objects`."""
+_TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
+_IMMUTABLE = 1 << 8  # a flag of classes that are written in C
+_ABSENT = object()
+_UNDO = ExitStack()
+
+
+def patch(owner: Any, members: Mapping[Any, object]) -> None:
+    """Set attributes of a class, a module or another object, or items of a dict."""
+    names = owner if type(owner) is dict else vars(owner)
+    _UNDO.callback(_set, owner, {name: names.get(name, _ABSENT) for name in members})
+    _set(owner, members)
+
+
+def patch_alias(alias: Alias, value: object) -> None:
+    """Replace a stored value. If other code assigns another one meanwhile, that stays."""
+    _UNDO.callback(alias.swap, value, alias.read())
+    alias.write(value)
+
+
+def undo_patches() -> None:
+    _UNDO.close()
+
+
+def _set(owner: Any, members: Mapping[Any, object]) -> None:
+    if not isinstance(owner, type):
+        _set_items(owner if type(owner) is dict else vars(owner), members)
+    elif owner.__flags__ & _IMMUTABLE:
+        _set_items(gc.get_referents(vars(owner))[0], members)
+        C_FUNCTION.__call__(_TYPE_MODIFIED, owner)  # Python caches the attributes of classes
+    else:
+        for name, value in members.items():
+            delattr(owner, name) if value is _ABSENT else setattr(owner, name, value)
+
+
+def _set_items(names: dict[Any, Any], members: Mapping[Any, object]) -> None:
+    for name, value in members.items():
+        if value is _ABSENT:
+            names.pop(name, None)
+        else:
+            names[name] = value
