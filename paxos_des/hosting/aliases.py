@@ -11,7 +11,7 @@ from itertools import compress
 from types import CellType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
-from paxos_des.hosting.gaps import is_foreign
+from paxos_des.hosting.callers import is_foreign
 
 
 class Alias(NamedTuple):

@@ -9,7 +9,8 @@ from traceback import walk_tb
 from types import FrameType, FunctionType, ModuleType
 
 from paxos_des.errors import NotSimulatedError
-from paxos_des.hosting.gaps import causes_of, first_foreign
+from paxos_des.hosting.callers import causes_of, raised_at
+from paxos_des.hosting.gaps import gap_error
 from paxos_des.hosting.imports.module_copies import ModuleCopies
 from paxos_des.hosting.imports.rewriting import is_rewritten
 from paxos_des.hosting.stable_set import StableSet
@@ -91,6 +92,5 @@ def gap_of_hosting(
     adapters = {base.__module__ for base in type(program).__mro__}
     for one in causes_of(error):
         if what := _cause_of(one, modules, adapters):
-            _, where = first_foreign(reversed([*walk_tb(one.__traceback__)]))
-            return NotSimulatedError(f"{program.name} uses {what}, which is not simulated{where}")
+            return gap_error(program.name, what, raised_at(one)[1])
     return None

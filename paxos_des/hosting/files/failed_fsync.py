@@ -4,7 +4,8 @@ import errno
 from typing import NoReturn
 
 from paxos_des.errors import describe_exception
-from paxos_des.hosting.gaps import Abandoned, causes_of, gap, os_error, running_system
+from paxos_des.hosting.callers import causes_of
+from paxos_des.hosting.gaps import Abandoned, gap, os_error, running_system
 
 _MARK = "_is_failed_fsync"
 

@@ -5,14 +5,15 @@
 import errno
 import os
 import posixpath
-import sys
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.files.file_tree import FileTree
 from paxos_des.hosting.files.inodes import Inode, from_home
 from paxos_des.hosting.files.package_files import SYSTEM_FOLDERS, PackageFiles
 from paxos_des.hosting.gaps import gap, gap_unless_caught, os_error
+from paxos_des.names import is_of_package
 
 READ, WRITE, SEARCH = 0o400, 0o200, 0o100
 OF_LOG = "the content of a log file of logging"
@@ -125,7 +126,5 @@ def _is_resolving() -> bool:
     """Whether `realpath` asks. To `makedirs`, the folders above a package must be missing: else the
     changes of a node would depend on where its library is installed.
     """
-    frame: Any = sys._getframe()
-    while frame.f_globals.get("__name__", "").startswith("paxos_des."):
-        frame = frame.f_back
-    return bool(frame.f_code.co_name.endswith("realpath"))
+    caller = next(frame for frame in callers() if not is_of_package(module_of(frame)))
+    return caller.f_code.co_name.endswith("realpath")

@@ -8,7 +8,8 @@ from types import MethodType, ModuleType
 from typing import TYPE_CHECKING, NoReturn
 
 from paxos_des.errors import ScenarioError, mismatch, short_repr
-from paxos_des.hosting.gaps import abandon, causes_of
+from paxos_des.hosting.callers import causes_of, module_of
+from paxos_des.hosting.gaps import abandon
 from paxos_des.hosting.threads.threads import Strand
 
 if TYPE_CHECKING:
@@ -70,7 +71,7 @@ def _usage_error(error: SystemExit, *, is_start: bool) -> str | None:
     """Return what a script has said of its arguments, if they have made it exit."""
     causes: list[object] = [*causes_of(error)]
     for frame, _ in walk_tb(error.__traceback__):
-        module = frame.f_globals.get("__name__")
+        module = module_of(frame)
         if module in ("argparse", "optparse") and frame.f_code.co_name == "error":
             return str(frame.f_locals[frame.f_code.co_varnames[1]])
         if module == "click.core":  # it exits after its handler, and keeps a method of the error

@@ -13,9 +13,11 @@ from importlib.machinery import BuiltinImporter, ExtensionFileLoader
 from types import BuiltinFunctionType
 from typing import Any
 
-from paxos_des.hosting.gaps import RUNNING, gap, is_import_restricted
+from paxos_des.hosting.callers import module_of
+from paxos_des.hosting.gaps import RUNNING, gap, is_restricted
 from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS, is_c_library
+from paxos_des.names import is_of_package
 
 _KNOWN_MODULES = re.compile(
     r"_(abc|ast|asyncio|bisect|blake2|bz2|codecs\w*|collections|contextvars|crypt|csv|datetime"
@@ -121,8 +123,8 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         return
     if _is_known(event):
         _passed.add(event)
-    elif RUNNING.system is not None or is_import_restricted():
-        caller = str(sys._getframe(1).f_globals.get("__name__"))
+    elif is_restricted():
+        caller = module_of(sys._getframe(1))
         if not _is_allowed(event, arguments, caller):
             what = _NAMES.get(event, f"the real {event}")
             gap(f"{what}, {arguments[0]}" if event == "open" else what)
@@ -144,7 +146,7 @@ def _is_allowed(event: str, arguments: tuple[Any, ...], caller: str) -> bool:
         case "os.putenv" | "os.unsetenv", (name, *_):
             SETTINGS.will_change(("environ", os.fsdecode(name)))
         case "sys.settrace" | "sys.setprofile", _:
-            if caller.partition(".")[0] not in ("bdb", "paxos_des"):
+            if caller != "bdb" and not is_of_package(caller):
                 SETTINGS.will_change(event)
         case "open", (path, _, flags):  # with these names, Python looks for a SyntaxError's line
             is_source = caller in SOURCE_READERS or path in ("<unknown>", "<string>")

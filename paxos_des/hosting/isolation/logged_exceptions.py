@@ -8,13 +8,14 @@ A library that catches all exceptions of its tasks would else hide its failed as
 import logging
 import sys
 import traceback
+from collections.abc import Iterator
 from contextlib import suppress
-from itertools import chain
+from itertools import takewhile
 from types import FrameType
 from typing import Any
 
-from paxos_des.errors import Tolerated
-from paxos_des.hosting.gaps import RUNNING, first_foreign
+from paxos_des.hosting.callers import callers, first_foreign, module_of
+from paxos_des.hosting.gaps import RUNNING
 from paxos_des.hosting.isolation.log_handlers import call_own_handlers
 
 _OF_LOGGING = vars(logging)
@@ -30,25 +31,19 @@ def note_logged(error: object) -> None:
     if not isinstance(error, BaseException):
         return
     system.logged_count += 1
-    raised = reversed([*traceback.walk_tb(error.__traceback__)])
-    _, where = first_foreign(chain(raised, _calls_in_node(sys._getframe())))
-    for observer in system.machine.network.trace.observers[Tolerated]:
-        system.later(observer, Tolerated(f"{type(error).__name__}{where}", is_logged=True))
+    _, where = first_foreign((frame, frame.f_lineno) for frame in _calls_in_node())
+    system.report(error, where, is_logged=True)
 
 
-def _calls_in_node(frame: FrameType | None) -> list[tuple[FrameType, int]]:
-    calls = []
-    while frame is not None and frame.f_globals.get("__name__") != "paxos_des.hosting.program":
-        calls.append((frame, frame.f_lineno))
-        frame = frame.f_back
-    return calls
+def _calls_in_node() -> Iterator[FrameType]:
+    return takewhile(lambda frame: module_of(frame) != "paxos_des.hosting.program", callers())
 
 
 def parse_traceback(*arguments: Any) -> Any:
     """Stand for the first step of `traceback.print_exc`, `format_exc` and the like."""
     error, calls = _PARSE[0](*arguments)
     # Whether a handler formats a record depends on the level, and the record is counted already.
-    if not any(frame.f_globals is _OF_LOGGING for frame, _ in _calls_in_node(sys._getframe())):
+    if not any(frame.f_globals is _OF_LOGGING for frame in _calls_in_node()):
         note_logged(error)
     return error, calls
 

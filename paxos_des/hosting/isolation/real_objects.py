@@ -22,7 +22,8 @@ from types import MemberDescriptorType
 from typing import Any
 
 from paxos_des.hosting.aliases import Alias, attributes_of, objects_of
-from paxos_des.hosting.gaps import RUNNING, gap, is_import_restricted, running_system
+from paxos_des.hosting.callers import module_of
+from paxos_des.hosting.gaps import RUNNING, gap, is_restricted, running_system
 from paxos_des.hosting.patches import C_FUNCTION, patch, patch_alias
 from paxos_des.names import is_of_package
 
@@ -35,12 +36,6 @@ _HANDLES = {
 }
 """Classes whose objects have no attributes of their own, so that they are replaced as a whole."""
 _C_LIBRARY = re.compile(r"(.*/)?(None|lib(c|System|python[\d.]*)[.-].*)?")
-_OUTPUT = ("logging", "paxos_des")
-"""They write what nodes log and print to the files that the user has chosen."""
-
-
-def _is_restricted() -> bool:
-    return RUNNING.system is not None or is_import_restricted()
 
 
 def is_c_library(library: object) -> bool:
@@ -62,8 +57,9 @@ def _close_log_file(handler: logging.FileHandler, close: Any = logging.FileHandl
 
 def _refusing(method: Callable[..., Any]) -> Callable[..., Any]:
     def refuse(*arguments: Any, **options: Any) -> Any:
-        caller = str(sys._getframe(1).f_globals.get("__name__"))
-        if _is_restricted() and caller.partition(".")[0] not in _OUTPUT:
+        # These two write what nodes log and print to the files that the user has chosen.
+        caller = module_of(sys._getframe(1))
+        if is_restricted() and not (caller.partition(".")[0] == "logging" or is_of_package(caller)):
             gap("a real file that is already open")
         return method(*arguments, **options)
 
@@ -79,7 +75,7 @@ class _Handle:
         vars(self)["_real"] = real
 
     def _use(self, function: Callable[..., Any], *arguments: Any) -> Any:
-        if _is_restricted():
+        if is_restricted():
             gap(f"a real file that is already open, through {type(self._real).__module__}")
         return function(self._real, *arguments)
 

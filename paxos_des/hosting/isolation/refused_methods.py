@@ -9,16 +9,16 @@ packages is harmless, so a library may offer them as an option.
 import sys
 from collections.abc import Callable
 from functools import partial, wraps
-from traceback import walk_stack
 from types import ModuleType
 from typing import Any
 
+from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.gaps import (
     RUNNING,
     gap,
     gap_function,
     gap_unless_caught,
-    is_import_restricted,
+    is_restricted,
 )
 from paxos_des.hosting.patches import patch
 
@@ -28,8 +28,8 @@ Guard = Callable[..., Any]
 
 def _zeromq(real: Any, *arguments: Any, **options: Any) -> Any:
     """Refuse all but the kernel of a notebook, which sends what a node prints."""
-    callers = (str(frame.f_globals.get("__name__")) for frame, _ in walk_stack(sys._getframe()))
-    if next(one for one in callers if not one.startswith(("zmq.", __name__))) != _OF_NOTEBOOKS:
+    modules = map(module_of, callers())
+    if next(one for one in modules if not one.startswith(("zmq.", __name__))) != _OF_NOTEBOOKS:
         gap("ZeroMQ")
     return real(*arguments, **options)
 
@@ -103,7 +103,7 @@ def guard_methods(module: str) -> None:
 def _guarded(real: Any, guard: Guard) -> Any:
     @wraps(real)
     def method(*arguments: Any, **options: Any) -> Any:
-        if RUNNING.system is None and not is_import_restricted():
+        if not is_restricted():
             return real(*arguments, **options)
         return guard(real, *arguments, **options)
 

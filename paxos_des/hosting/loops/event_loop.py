@@ -14,7 +14,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import raise_if_from_outside
-from paxos_des.hosting.gaps import gap, gap_function, running_system, stand_in
+from paxos_des.hosting.gaps import do_nothing, gap, gap_function, running_system, stand_in
 from paxos_des.hosting.isolation.finalizers import finalize
 from paxos_des.hosting.isolation.logged_exceptions import note_logged
 from paxos_des.hosting.loops.late_awaits import coroutines_of, may_be_awaited
@@ -26,10 +26,6 @@ if TYPE_CHECKING:
     from paxos_des.hosting.threads.threads import Strand
 
 _CLOSE_ATTEMPTS = 10
-
-
-def _nothing(*_: Any, **__: Any) -> Any:
-    """Stand for a method that wakes another thread or handles signals."""
 
 
 class _Timer(asyncio.TimerHandle):
@@ -348,8 +344,9 @@ class NodeLoop(BaseSelectorEventLoop):
             gap("TLS")
         return await super().create_connection(*arguments, **options)
 
-    _make_self_pipe = _close_self_pipe = _write_to_self = __del__ = set_debug = _nothing
-    add_signal_handler = remove_signal_handler = _nothing  # type: ignore[assignment]
+    # No other real thread has to be woken, and no signal arrives.
+    _make_self_pipe = _close_self_pipe = _write_to_self = __del__ = set_debug = do_nothing
+    add_signal_handler = remove_signal_handler = do_nothing
     start_tls = _make_ssl_transport = gap_function("TLS")
     subprocess_exec = subprocess_shell = gap_function("a subprocess")
     connect_read_pipe = connect_write_pipe = gap_function("a pipe")

@@ -7,9 +7,9 @@ import io
 import os
 import socket
 import sys
-from traceback import walk_stack
 from typing import Any, NoReturn
 
+from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.gaps import RUNNING, gap, os_error, running_system, stand_in
 from paxos_des.hosting.network.host_names import LOOPBACK
 from paxos_des.hosting.network.socket_objects import Socket
@@ -152,8 +152,7 @@ class StandardInput:
         _OF_SYS["stdin"], _OF_SYS["__stdin__"] = self._outer
 
     def __getattr__(self, name: str) -> Any:
-        modules = (frame.f_globals.get("__name__") for frame, _ in walk_stack(sys._getframe()))
-        is_real = RUNNING.system is None or "bdb" in modules
+        is_real = RUNNING.system is None or "bdb" in map(module_of, callers())
         return getattr(self._outer[0] if is_real else self._silent, name)
 
     def __iter__(self) -> "StandardInput":

@@ -21,12 +21,20 @@ from importlib.util import find_spec, spec_from_file_location
 from operator import attrgetter
 from typing import Any
 
+from paxos_des.hosting.callers import module_of
 from paxos_des.hosting.files.failed_fsync import exit_process
 from paxos_des.hosting.files.file_objects import FolderScan, LogFile, MappedFile, open_simulated
 from paxos_des.hosting.files.file_system import FileSystem
 from paxos_des.hosting.files.file_tree import TEMPORARY
 from paxos_des.hosting.files.inodes import HOME
-from paxos_des.hosting.gaps import RUNNING, gap, gap_function, outside_node, running_system
+from paxos_des.hosting.gaps import (
+    RUNNING,
+    do_nothing,
+    gap,
+    gap_function,
+    outside_node,
+    running_system,
+)
 from paxos_des.hosting.imports.real_sets import marshal_functions
 from paxos_des.hosting.isolation.known_calls import (
     SOURCE_READERS,
@@ -78,7 +86,7 @@ def _import_shared(name: str, *further: Any) -> Any:
 
 def _register_in_import(function: Any, /, *arguments: Any, **options: Any) -> Any:
     """Stand for `atexit.register`. The process may need the standard library's functions later."""
-    if sys._getframe(1).f_globals["__name__"].partition(".")[0] in sys.stdlib_module_names:
+    if module_of(sys._getframe(1)).partition(".")[0] in sys.stdlib_module_names:
         _REGISTER[0](function, *arguments, **options)
     return function
 
@@ -136,7 +144,7 @@ def _real_for_python(name: str) -> Callable[..., Any]:
     """Return a function of `posix` with which Python looks for modules."""
 
     def function(*arguments: Any, **options: Any) -> Any:
-        if sys._getframe(1).f_globals.get("__name__") in SOURCE_READERS:
+        if module_of(sys._getframe(1)) in SOURCE_READERS:
             return outside_node(vars(os)[name], *arguments)
         return vars(os)[name](*arguments, **options)
 
@@ -145,17 +153,17 @@ def _real_for_python(name: str) -> Callable[..., Any]:
 
 def _ignored() -> Table:
     """Return the functions that have no effect, as they would have one on the whole process."""
-    nothing = _constant(None)
     return {
         "os": {"umask": _constant(0o022)},
         os.name: {"umask": _constant(0o022)},
-        "signal": {"signal": nothing},
-        "_signal": {"signal": nothing, "siginterrupt": nothing, "set_wakeup_fd": _constant(-1)},
-        "resource": {"setrlimit": nothing},
-        "faulthandler": dict.fromkeys(("enable", "disable", "register", "unregister"), nothing),
-        "gc": {"freeze": nothing, "unfreeze": nothing},
+        "signal": {"signal": do_nothing},
+        "_signal": dict.fromkeys(("signal", "siginterrupt"), do_nothing)
+        | {"set_wakeup_fd": _constant(-1)},
+        "resource": {"setrlimit": do_nothing},
+        "faulthandler": dict.fromkeys(("enable", "disable", "register", "unregister"), do_nothing),
+        "gc": {"freeze": do_nothing, "unfreeze": do_nothing},
         "threading": {"stack_size": _constant(0)},
-        "logging": {"shutdown": nothing},
+        "logging": {"shutdown": do_nothing},
     }
 
 
@@ -197,7 +205,7 @@ def _functions() -> Table:
         "urandom": _random_bytes,
         "getrandom": _random_bytes,
         "getpid": lambda: running_system().pid,
-        "register_at_fork": _constant(None),
+        "register_at_fork": do_nothing,
         **{name: partial(exit_process, f"os.{name}") for name in ("_exit", "abort")},
     }
     return {
@@ -234,7 +242,7 @@ def _functions() -> Table:
             name: gap_function(f"signal.{name}") for name in ("alarm", "setitimer", "raise_signal")
         }
         | {"pause": partial(wait_for_good, "signal.pause")},
-        "atexit": {"register": lambda function, *_, **__: function, "unregister": _constant(None)},
+        "atexit": {"register": lambda function, *_, **__: function, "unregister": do_nothing},
         "marshal": marshal_functions(),
         "weakref": {"proxy": _weak_proxy},
     }

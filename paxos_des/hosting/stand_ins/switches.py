@@ -13,7 +13,7 @@ from importlib.util import find_spec
 from typing import Any
 
 from paxos_des.hosting.aliases import Alias, aliases_of
-from paxos_des.hosting.gaps import RUNNING, gap_function, is_import_restricted
+from paxos_des.hosting.gaps import RUNNING, do_nothing, gap_function, is_import_restricted
 from paxos_des.hosting.isolation.known_calls import unknown_functions
 from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS
 from paxos_des.hosting.isolation.refused_methods import guard_methods
@@ -32,10 +32,6 @@ _OPENING_CODE = ("tokenize", "_builtin_open"), ("_io", "open")
 """With these, Python itself reads source files. They stay real."""
 _OF_TERMINAL = re.compile(r"readline\.(set_\w+|get_completer|parse_and_bind|add_history)")
 """These have no effect, as nobody types. Importing their module would change the terminal."""
-
-
-def _nothing(*_: object) -> None:
-    pass
 
 
 class _Switch:
@@ -123,7 +119,7 @@ class Functions:
         for name in (unknown := unknown_functions(module)):
             if name not in self._simulated.get(module, ()):
                 is_ignored = _OF_TERMINAL.fullmatch(what := f"{module}.{name}")
-                self._add(module, name, *[_nothing if is_ignored else gap_function(what)] * 2)
+                self._add(module, name, *[do_nothing if is_ignored else gap_function(what)] * 2)
         # A function is often in two modules, as in `os` and `posix`.
         wanted = {id(vars(sys.modules[module])[name]) for name in unknown}
         for _, _, switch in self._entries if wanted else ():

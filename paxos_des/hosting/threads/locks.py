@@ -14,12 +14,12 @@ import threading
 from _queue import SimpleQueue
 from collections.abc import Callable
 from functools import lru_cache
-from traceback import walk_stack
 from types import BuiltinMethodType, CodeType, TracebackType
 from typing import Any
 from weakref import WeakSet
 
-from paxos_des.hosting.gaps import RUNNING, first_foreign, gap, running_system
+from paxos_des.hosting.callers import callers, first_foreign, module_of
+from paxos_des.hosting.gaps import RUNNING, gap, running_system
 from paxos_des.hosting.threads.threads import Strand, Threads
 from paxos_des.node.runtime.roster import LockedError, Roster
 
@@ -140,10 +140,9 @@ def _deadlock(cycle: list[Strand]) -> DeadlockError:
 
 def _refuse_invariant(lock: Any) -> None:
     """Let no invariant into a lock that a thread holds. It would see half of a change."""
-    frame = sys._getframe(2)
-    if frame.f_globals.get("__name__") in _OWN_LOCKS:
+    if module_of(sys._getframe(2)) in _OWN_LOCKS:
         return
-    for caller, _ in walk_stack(frame):
+    for caller in callers():
         if caller.f_code is Roster.check_invariants.__code__:
             nodes = caller.f_locals["nodes"]
             systems = filter(None, (getattr(one, "_Program__system", None) for one in nodes))

@@ -10,7 +10,16 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from queue import Queue
 from typing import Any
 
-from paxos_des.hosting.gaps import RUNNING, gap, gap_function, in_node, outside_node, running_system
+from paxos_des.hosting.callers import module_of
+from paxos_des.hosting.gaps import (
+    RUNNING,
+    do_nothing,
+    gap,
+    gap_function,
+    in_node,
+    outside_node,
+    running_system,
+)
 from paxos_des.hosting.threads.locks import LOCK_METHODS, MAKE_IT_IN_MAIN, Waiter, is_own
 from paxos_des.hosting.threads.threads import ADVICE, ROUND_COST
 
@@ -84,7 +93,7 @@ def _start_new_thread(function: Any, arguments: Any, options: Any = None) -> int
 
 def _processors(name: str) -> Callable[[], Any]:
     def count() -> Any:
-        is_for_pool = sys._getframe(1).f_globals.get("__name__") == _POOLS
+        is_for_pool = module_of(sys._getframe(1)) == _POOLS
         is_fixed = is_for_pool or running_system().threads.is_enabled
         return PROCESSORS if is_fixed else outside_node(vars(os)[name])
 
@@ -159,7 +168,7 @@ THREAD_FUNCTIONS: dict[str, dict[str, Any]] = {
         "main_thread": lambda: running_system().threads.main_thread(),  # noqa: PLW0108
         "enumerate": _all_threads,
         "active_count": lambda: len(_all_threads()),
-        "_register_atexit": lambda *_, **__: None,
+        "_register_atexit": do_nothing,
         "_start_new_thread": _start_new_thread,
         "_start_joinable_thread": gap_function("a thread"),
     },

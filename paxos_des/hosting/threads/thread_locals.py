@@ -16,7 +16,8 @@ from types import ModuleType
 from typing import Any
 
 from paxos_des.hosting.aliases import attributes_of, foreign_modules, objects_of
-from paxos_des.hosting.gaps import RUNNING, is_foreign, stand_in
+from paxos_des.hosting.callers import is_foreign
+from paxos_des.hosting.gaps import RUNNING, stand_in
 from paxos_des.hosting.patches import patch
 
 _Real: Any = threading.local

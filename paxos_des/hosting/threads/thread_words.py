@@ -4,7 +4,7 @@ from pathlib import Path
 from types import FrameType
 from typing import TYPE_CHECKING, NamedTuple
 
-from paxos_des.hosting.gaps import first_foreign
+from paxos_des.hosting.callers import first_foreign
 from paxos_des.hosting.threads.locks import WAIT
 from paxos_des.hosting.threads.threads import Strand
 from paxos_des.hosting.time_functions import UPTIME_US

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from greenlet import getcurrent, greenlet
 
 from paxos_des.errors import RunawayError, raise_if_from_outside
+from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.gaps import Abandoned, gap
 from paxos_des.hosting.isolation.logged_exceptions import note_logged
 from paxos_des.hosting.isolation.process_settings import SETTINGS
@@ -455,7 +456,7 @@ class Threads:
         if self._system.has_ended:
             self.kill()
         me = self.current
-        if me is None or not me.may_stall or _is_uninterrupted(sys._getframe(1)):
+        if me is None or not me.may_stall or _is_uninterrupted():
             return
         name, left_us = self._system.name, self.stall_max_us - me.stalled_us
         if self._is_starting:  # no time may pass, or requests would meet half of a library
@@ -503,10 +504,6 @@ def _always() -> bool:
     return True
 
 
-def _is_uninterrupted(frame: FrameType | None) -> bool:
-    while frame is not None:
-        module = frame.f_globals.get("__name__")
-        if module in _UNINTERRUPTED and frame.f_code.co_name in ("load", "handle"):
-            return True
-        frame = frame.f_back
-    return False
+def _is_uninterrupted() -> bool:
+    calls = (frame for frame in callers() if frame.f_code.co_name in ("load", "handle"))
+    return any(module_of(frame) in _UNINTERRUPTED for frame in calls)
