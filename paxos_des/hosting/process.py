@@ -21,7 +21,7 @@ from paxos_des.hosting.isolation.finalizers import (
     mark,
 )
 from paxos_des.hosting.isolation.known_calls import watch_real_calls
-from paxos_des.hosting.isolation.logged_exceptions import LOG_WATCH
+from paxos_des.hosting.isolation.node_logging import LOG_WATCH
 from paxos_des.hosting.isolation.process_settings import SETTINGS, Values
 from paxos_des.hosting.stand_ins.standard_library import FUNCTIONS
 from paxos_des.support.signals import Signals

@@ -15,17 +15,20 @@ from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import module_from_spec
 from itertools import repeat
 from pathlib import PurePath
+from traceback import walk_stack
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from paxos_des.hosting.gaps import gap, outside_node
-from paxos_des.hosting.imports.optional_imports import is_import_optional
-from paxos_des.hosting.imports.rewriting import HELPERS, rewritten
+from paxos_des.hosting.imports.rewriting import HELPERS, is_rewritten, rewritten
 from paxos_des.hosting.threads.stalls import EveryLine, StableIds, add_stalls
 
 if TYPE_CHECKING:
     from paxos_des.hosting.system import System
     from paxos_des.hosting.threads.threads import Strand
+
+_OF_IMPORTS = {"ImportError", "ModuleNotFoundError"}
+_GENERAL = {"Exception", "BaseException"}
 
 
 @lru_cache(maxsize=4096)
@@ -56,6 +59,42 @@ def _code_of(file: str, _node: str, has_threads: bool) -> CodeType:  # noqa: FBT
     """Python adapts code to the classes that it meets, so nodes that share it slow each other."""
     code: CodeType = marshal.loads(_compiled(file, has_threads)[0])  # noqa: S302 - compiled above
     return code
+
+
+def _names_in(*nodes: ast.AST) -> set[str]:
+    return {one.id for node in nodes for one in ast.walk(node) if isinstance(one, ast.Name)}
+
+
+def _caught_by(node: ast.Try | ast.With) -> set[str]:
+    """Return the names of the exceptions after which the code goes on."""
+    if isinstance(node, ast.With):
+        return _names_in(*(item for item in node.items if "suppress" in ast.unparse(item)))
+    handlers = (one for one in node.handlers if not isinstance(one.body[-1], ast.Raise))
+    return _names_in(*(handler.type or ast.Name("BaseException") for handler in handlers))
+
+
+@lru_cache(maxsize=256)
+def _optional_lines(file: str) -> frozenset[int]:
+    lines: set[int] = set()
+    for node in ast.walk(ast.parse(SourceFileLoader("", file).get_data(file))):
+        if isinstance(node, ast.Try | ast.With):
+            caught = _caught_by(node)
+            for line in node.body:
+                # A handler for all errors around other code is no way to do without the module.
+                is_import = isinstance(line, ast.Import | ast.ImportFrom)
+                if caught & _OF_IMPORTS or (is_import and caught & _GENERAL):
+                    lines.update(range(line.lineno, (line.end_lineno or 0) + 1))
+    return frozenset(lines)
+
+
+def _is_import_optional() -> bool:
+    """Whether a hosted module among the callers catches the ImportError."""
+    return any(
+        is_rewritten(one)
+        and one.f_code.co_filename == one.f_globals.get("__file__")
+        and line in outside_node(_optional_lines, one.f_code.co_filename)
+        for one, line in walk_stack(sys._getframe())
+    )
 
 
 class ModuleCopies:
@@ -169,7 +208,7 @@ class ModuleCopies:
 
     def _refuse_compiled(self, name: str) -> NoReturn:
         """Leave the module out if the library can do without it. It cannot be copied."""
-        if not is_import_optional(sys._getframe()):
+        if not _is_import_optional():
             advice = f"to share it, remove {name.partition('.')[0]} from packages"
             gap(f"a copy of the compiled module {name} ({advice})")
         self.left_out.append(name)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.hosting.gaps import do_nothing, gap, gap_function, running_system, stand_in
 from paxos_des.hosting.isolation.finalizers import finalize
-from paxos_des.hosting.isolation.logged_exceptions import note_logged
+from paxos_des.hosting.isolation.node_logging import note_logged
 from paxos_des.hosting.loops.late_awaits import coroutines_of, may_be_awaited
 from paxos_des.hosting.loops.task_order import shuffle_round
 from paxos_des.hosting.network.polling import Selector

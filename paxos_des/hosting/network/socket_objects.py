@@ -3,9 +3,11 @@
 # ruff: noqa: ANN401, A002, FBT001 - the signatures are those of `socket`
 
 import errno
+import io
 import re
 import socket
 import sys
+import threading
 from abc import ABC
 from collections.abc import Callable
 from functools import partial
@@ -22,7 +24,6 @@ from paxos_des.hosting.gaps import (
     stand_in,
 )
 from paxos_des.hosting.network.host_names import ANY_HOST, LOOPBACK, PORT_MAX, Address
-from paxos_des.hosting.network.socket_files import make_file
 from paxos_des.hosting.network.sockets import (
     LINGER,
     REUSE_ADDRESS,
@@ -54,6 +55,8 @@ _FLAGS = (
     (socket.IPPROTO_TCP, socket.TCP_NODELAY),
 )
 _DEFAULTS = dict.fromkeys(_FLAGS, 0) | dict.fromkeys(_BUFFERS, _BUFFER_BYTES) | {LINGER: bytes(8)}
+_READING = ("read", "read1", "readinto", "readinto1", "readline", "peek", "close")
+_MAKEFILE = vars(_RealSocket)["makefile"]
 
 
 def no_ipv6() -> OSError:
@@ -72,6 +75,43 @@ def _is_elsewhere(address: Any, table: SocketTable) -> bool:
     host = address[0] if isinstance(address, tuple) and address[1:] else None
     is_numeric = isinstance(host, str) and re.fullmatch(r"(?!0\.|127\.)\d+(\.\d+){3}", host)
     return bool(is_numeric) and host not in table.hosts.names
+
+
+def _taking_turns(base: Any) -> Any:
+    """Return a subclass in which threads wait for each other. The lock of the base class takes all
+    simulated threads for one, and raises a `RuntimeError`.
+    """
+
+    def locked(real: Any) -> Any:
+        def method(file: Any, *arguments: Any) -> Any:
+            with file._turn:
+                return real(file, *arguments)
+
+        return method
+
+    def start(file: Any, *arguments: Any) -> None:
+        file._turn = threading.RLock()
+        base.__init__(file, *arguments)
+
+    methods = {name: locked(getattr(base, name)) for name in _READING}
+    return type(base.__name__, (base,), {**methods, "__init__": start, "__module__": __name__})
+
+
+_Reader, _Pair = _taking_turns(io.BufferedReader), _taking_turns(io.BufferedRWPair)
+
+
+def _make_file(one: Any, mode: str = "r", buffering: int | None = None, **options: Any) -> Any:
+    """Stand for `socket.makefile`. One thread may close the file while another waits in it."""
+    if buffering == 0 or ("w" in mode and "r" not in mode):  # no send waits
+        return _MAKEFILE(one, mode, buffering, **options)
+    raw = _MAKEFILE(one, f"{mode}b", 0)
+    size = io.DEFAULT_BUFFER_SIZE if buffering is None or buffering < 0 else buffering
+    buffer = _Pair(raw, raw, size) if "w" in mode else _Reader(raw, size)
+    if "b" in mode:
+        return buffer
+    text: Any = io.TextIOWrapper(buffer, **options)
+    text.mode = mode
+    return text
 
 
 class _Descriptor:
@@ -239,7 +279,7 @@ class Socket(_RealSocket, ABC):
     proto = property(lambda self: self.__it.proto)
     timeout = property(lambda self: self.__it.timeout)
 
-    makefile = make_file
+    makefile = _make_file
 
     def fileno(self) -> int:
         return self.__it.number

@@ -41,8 +41,7 @@ from paxos_des.hosting.isolation.known_calls import (
     is_for_imports,
     unknown_functions,
 )
-from paxos_des.hosting.isolation.log_handlers import add_log_handler
-from paxos_des.hosting.isolation.logged_exceptions import parse_traceback
+from paxos_des.hosting.isolation.node_logging import add_log_handler, parse_traceback
 from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.hosting.loops.loop_functions import LOOP_FUNCTIONS
 from paxos_des.hosting.network.host_names import LOOKUPS

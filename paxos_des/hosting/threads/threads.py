@@ -26,7 +26,7 @@ from greenlet import getcurrent, greenlet
 from paxos_des.errors import RunawayError, raise_if_from_outside
 from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.gaps import Abandoned, gap
-from paxos_des.hosting.isolation.logged_exceptions import note_logged
+from paxos_des.hosting.isolation.node_logging import note_logged
 from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.hosting.threads.thread_locals import SHARED_LOCALS, Values
 from paxos_des.node.params import UNREAD_PARAMS

@@ -1,6 +1,7 @@
-"""Notices the exceptions that a library logs or prints, whatever the settings of `logging` are.
+"""The module `logging` in a node. All nodes share the loggers, but each has its own handlers.
 
-A library that catches all exceptions of its tasks would else hide its failed assertions.
+The exceptions that a library logs or prints are counted, whatever the settings of `logging` are. A
+library that catches all exceptions of its tasks would else hide its failed assertions.
 """
 
 # ruff: noqa: ANN401 - arguments are passed on
@@ -10,17 +11,55 @@ import sys
 import traceback
 from collections.abc import Iterator
 from contextlib import suppress
+from copy import copy
+from functools import partial
 from itertools import takewhile
 from types import FrameType
 from typing import Any
+from weakref import ref
 
+from paxos_des.errors import UNLABELLED
 from paxos_des.hosting.callers import callers, first_foreign, module_of
-from paxos_des.hosting.gaps import RUNNING
-from paxos_des.hosting.isolation.log_handlers import call_own_handlers
+from paxos_des.hosting.gaps import RUNNING, running_system
 
 _OF_LOGGING = vars(logging)
 _OF_ADAPTER = logging.LoggerAdapter.isEnabledFor.__code__
 _PARSE = (vars(traceback)["_parse_value_tb"],)  # no function in a tuple is replaced
+
+
+def add_log_handler(handler: logging.Handler) -> None:
+    running_system().log_handlers.append(handler)
+    handler.addFilter(partial(_takes, ref(handler)))
+
+
+def _is_output(handler: object) -> bool:
+    """Whether it only shows records. Other handlers are a part of the library."""
+    is_standard = getattr(handler, "stream", handler) in (sys.stdout, sys.stderr)
+    return is_standard or isinstance(handler, logging.FileHandler | logging.NullHandler)
+
+
+def _takes(weak: "ref[logging.Handler]", record: logging.LogRecord) -> bool:
+    if (system := RUNNING.system) is None:  # there, its files would be real
+        return False
+    handler, own = weak(), system.log_handlers
+    if not _is_output(handler):
+        return handler in own and UNLABELLED not in vars(record)
+    # After `basicConfig` in one node, the others add no handler.
+    return handler in own or type(handler) not in map(type, own)
+
+
+def _call_own_handlers(logger: logging.Logger | None, labelled: logging.LogRecord) -> None:
+    """Give the library's handlers a record as it was made, also if output is not wanted."""
+    own = [one for one in running_system().log_handlers if not _is_output(one)]
+    if not own or UNLABELLED not in vars(labelled):
+        return
+    record = copy(labelled)
+    record.msg, record.levelno = vars(record).pop(UNLABELLED)
+    while logger is not None:
+        for handler in logger.handlers:
+            if handler in own and record.levelno >= handler.level:
+                handler.handle(record)
+        logger = logger.parent if logger.propagate else None
 
 
 def note_logged(error: object) -> None:
@@ -88,7 +127,7 @@ class _LogWatch:
 
         def call_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
             if RUNNING.system is not None:
-                call_own_handlers(logger, record)
+                _call_own_handlers(logger, record)
             references = sys.getrefcount(record)
             call_real(logger, record)
             if RUNNING.system is not None and sys.getrefcount(record) > references:  # as by pytest
