@@ -85,6 +85,18 @@ def test_the_pickle_of_a_set_is_that_of_saved_failures(host):
     assert pickle.loads(data) == {7}  # noqa: S301
 
 
+def test_now_has_the_offset_that_its_zone_chooses(host):
+    source = """
+        from datetime import UTC, datetime, timedelta, timezone, tzinfo
+        class Berlin(tzinfo):  # as in pytz: it has the local mean time until a date is converted
+            def utcoffset(self, _): return timedelta(minutes=53)
+            def fromutc(self, utc):
+                return utc.replace(tzinfo=UTC).astimezone(timezone(timedelta(hours=1)))
+        def main(): return (datetime.now(Berlin()) - datetime.now(UTC)).total_seconds()
+    """
+    assert host(source) == 0
+
+
 def test_the_name_of_a_stand_in_does_not_depend_on_its_folder(host):
     source = """
         import pickle, socket

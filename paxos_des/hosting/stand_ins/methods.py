@@ -36,7 +36,8 @@ _FIXED_SEED = re.compile(rb"""(Random|\.seed)\((\w+=)?(\d|b?["']|[A-Z_]+\))""")
 
 def _now(kind: Any, tz: dt.tzinfo | None = None) -> Any:
     seconds = running_system().clock.read_wall_us() / 1e6
-    return kind.fromtimestamp(seconds, tz or dt.UTC).replace(tzinfo=tz)
+    now = kind.fromtimestamp(seconds, dt.UTC if tz is None else tz)
+    return now.replace(tzinfo=None) if tz is None else now
 
 
 def _today(kind: Any) -> Any:
