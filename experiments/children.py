@@ -1,4 +1,4 @@
-"""What experiments share of other processes: one for each measurement."""
+"""What experiments share of other processes: a pool, and one process for each measurement."""
 
 import resource
 import sys
@@ -8,7 +8,10 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import TypeVar
 
-from paxos_des.support.child_processes import ignore_sigint_in_children
+from paxos_des.support.child_processes import ignore_sigint_in_children, process_pool
+
+# The pools of the standard library print a traceback for each process after Ctrl-C.
+__all__ = ["in_a_child", "peak_mib", "process_pool"]
 
 T = TypeVar("T")
 

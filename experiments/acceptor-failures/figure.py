@@ -50,7 +50,7 @@ plot_metric(table, bottom, x="failed_acceptors", y="latency_us", by="acceptors",
 top.set(xlabel="", ylabel="requests answered in 1 s")
 top.get_legend().remove()
 bottom.set(ylabel="mean latency (ms)", ylim=(0, None))
-save(figure, RESULTS / "at-start")
+save(figure, RESULTS / "at-start", ["png"])
 
 table = pd.read_parquet(RESULTS / "at-random.parquet")
 table["mean_time_up_s"] = table["mean_time_up_ms"] / 1_000
@@ -63,14 +63,14 @@ top.yaxis.set_major_formatter(PercentFormatter(1))
 top.set(xlabel="", ylabel="time with a majority up", ylim=(0, 1.05))
 top.get_legend().remove()
 bottom.set(xlabel="mean time up (s)", ylabel="requests answered in 0.5 s", ylim=(0, 1.05))
-save(figure, RESULTS / "at-random")
+save(figure, RESULTS / "at-random", ["png"])
 
 table = pd.read_parquet(RESULTS / "in-regions.parquet")
 figure, (top, bottom) = new_figure(rows=2)
 for axes, acceptors in ((top, 5), (bottom, 7)):
     runs, theory = table[table["acceptors"] == acceptors], partial(latency_in_regions_us, acceptors)
     plot_metric(runs, axes, x="failed_acceptors", y="latency_us", by="failed_order", theory=theory)
-    axes.set(ylabel=f"mean latency with {acceptors} acceptors (ms)", ylim=(0, 240))
+    axes.set(ylabel=f"mean latency (ms),\n{acceptors} acceptors", ylim=(0, 240))
 top.set(xlabel="")
 top.get_legend().remove()
-save(figure, RESULTS / "in-regions")
+save(figure, RESULTS / "in-regions", ["png"])

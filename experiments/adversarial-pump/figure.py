@@ -30,4 +30,4 @@ plot_metric(table, bottom, x="mean_delay", y="latency", by="delivery", statistic
 top.set(xlabel="", ylabel="mean latency\n(mean delays)", xscale="log", ylim=(0, None))
 bottom.set(xlabel="mean delay (ms)", ylabel="99th percentile\n(mean delays)", ylim=(0, None))
 bottom.get_legend().remove()
-save(figure, RESULTS / "latency")
+save(figure, RESULTS / "latency", ["png"])

@@ -17,9 +17,9 @@ from experiments.arguments import parser_of, run_until_interrupted
 from experiments.bench.measure import Spread, cpu_s_of
 from experiments.bench.plain_simpy import bare
 from experiments.bench.table import machine
+from experiments.children import process_pool
 from paxos_des import Scenario, simulate
 from paxos_des.search import FuzzProgress, fuzz
-from paxos_des.support.child_processes import process_pool
 
 COST_MAX, SCALING_MIN = 1.3, 0.9
 TIMEOUTS = 20_000

@@ -9,10 +9,11 @@ import gc
 import statistics
 import time
 from collections.abc import Callable, Iterable
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from experiments.bench.plain_simpy import bare
 
+Recording = Literal["trace", "digest", "nothing"]
 Work = Callable[[], int]
 """Does something so many times, and returns how many times."""
 

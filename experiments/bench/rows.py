@@ -9,9 +9,8 @@ from typing import Literal
 
 from experiments.bench import plain_simpy, short_run, work
 from experiments.bench.commands import COMMANDS
-from experiments.bench.measure import Sample, Spread, Work, beside_bare
+from experiments.bench.measure import Recording, Sample, Spread, Work, beside_bare
 from experiments.bench.ring import ring_on_musil, ring_on_paxos_des
-from paxos_des.sim.trace import Recording
 
 MEMORY_MIB_MAX = 230
 

@@ -7,9 +7,8 @@ from functools import partial
 from typing import NamedTuple
 
 from experiments import children
-from experiments.bench.measure import Sample, beside_bare
+from experiments.bench.measure import Recording, Sample, beside_bare
 from paxos_des import Scenario, simulate
-from paxos_des.sim.trace import Recording
 
 IN_FLIGHT = 100
 WARM_UP = 200

@@ -19,9 +19,8 @@ from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.bench.fuzzing import bare_per_s, scaling
 from experiments.bench.measure import Spread
 from experiments.bench.table import machine
-from experiments.children import peak_mib
+from experiments.children import peak_mib, process_pool
 from paxos_des import Scenario
-from paxos_des.support.child_processes import process_pool
 from paxos_des.sweep import sweep
 
 SCALING_MIN = 0.9

@@ -1,8 +1,8 @@
 """What is measured of Paxos, each with what it must come to: a quick run that is wrong is none."""
 
+from experiments.bench.measure import Recording
 from experiments.bench.stock import simulate_stock
 from paxos_des import Scenario, simulate
-from paxos_des.sim.trace import Recording
 
 MESSAGES_PER_VALUE = 19  # 5 Prepare, 3 Promise, 5 Accept, 6 Accepted
 

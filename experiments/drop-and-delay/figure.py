@@ -23,7 +23,7 @@ drops = np.linspace(0, 0.2)
 axes.plot(drops, (1 - drops) ** 2, color="black", linewidth=1, label="neither way lost", zorder=0)
 axes.set(xlabel="share of messages lost", ylabel="answered within 400 ms", ylim=(0, 1.05))
 axes.legend(fontsize=8, frameon=False)
-save(figure, RESULTS / "in-time")
+save(figure, RESULTS / "in-time", ["png"])
 
 figure, panels = new_figure(rows=2)
 for axes, delay in zip(panels, ("5 ms", "50 ms"), strict=True):
@@ -37,4 +37,4 @@ for axes, delay in zip(panels, ("5 ms", "50 ms"), strict=True):
     axes.set(ylabel="mean latency (ms)", ylim=(0, 850))
 panels[0].legend(reverse=True, loc="upper left", fontsize=8, frameon=False)
 panels[1].set(xlabel="share of messages lost")
-save(figure, RESULTS / "causes")
+save(figure, RESULTS / "causes", ["png"])

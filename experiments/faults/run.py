@@ -14,9 +14,8 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from experiments.arguments import parser_of_seeds, run_until_interrupted, scenario_of
+from experiments.children import process_pool
 from paxos_des import Run, Scenario, simulate
-from paxos_des.scenario.nemesis_config import FAULT_LABELS
-from paxos_des.support.child_processes import process_pool
 
 CHUNK = 20
 
@@ -36,6 +35,7 @@ class Outcome(NamedTuple):
     is_bounded: bool
     is_whole: bool
     happened: tuple[str, ...]
+    enabled: tuple[str, ...]
 
 
 @dataclass
@@ -50,10 +50,12 @@ class Totals:
     not_ok: list[Outcome] = field(default_factory=list)
     not_whole: list[int] = field(default_factory=list)
     seeds: dict[str, list[int]] = field(default_factory=dict)
+    enabled: set[str] = field(default_factory=set)
 
     def add(self, outcome: Outcome) -> None:
         """Count one more run."""
         self.runs += 1
+        self.enabled.update(outcome.enabled)
         self.verdicts[outcome.verdict] += 1
         self.bounded += outcome.is_bounded
         self.whole += outcome.is_whole
@@ -79,6 +81,7 @@ def outcome_of(scenario: Scenario, seed: int) -> Outcome:
         run.nemesis.bounded,
         len(chains) == 1 and run.stats.answered == scenario.total_requests,
         tuple(run.nemesis.happened),
+        run.nemesis.kinds,
     )
 
 
@@ -124,21 +127,17 @@ def report(totals: Totals, mattered: dict[str, tuple[int, int]]) -> Iterator[str
     yield ""
     yield "| kind of fault | runs in which it happened | share | mattered, of a sample | share |"
     yield "|---|--:|--:|--:|--:|"
-    for kind in sorted(totals.seeds, key=kind_order):
+    for kind in sorted(totals.seeds):
         count = len(totals.seeds[kind])
         changed, sample = mattered.get(kind, (0, 0))
         share = f"{changed / sample:.0%}" if sample else ""
         yield (
             f"| {kind} | {count:,} | {count / totals.runs:.0%} | {changed} of {sample} | {share} |"
         )
-    missing = [kind for kind in FAULT_LABELS if kind not in totals.seeds and kind != "partition"]
+    missing = sorted(totals.enabled - {kind.split()[0] for kind in totals.seeds})  # without shapes
     if missing:
         yield ""
         yield f"Never happened: {', '.join(missing)}."
-
-
-def kind_order(kind: str) -> tuple[int, str]:
-    return (FAULT_LABELS.index(kind) if kind in FAULT_LABELS else len(FAULT_LABELS), kind)
 
 
 def main() -> int:

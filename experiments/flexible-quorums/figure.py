@@ -29,7 +29,7 @@ plot_metric(table, top, x="phase_2_quorum", y="phase_2_us", theory=mean_us)
 plot_metric(table, bottom, x="phase_2_quorum", y="phase_2_us", statistic="p99", theory=p99_us)
 top.set(xlabel="", ylabel="mean of phase 2 (ms)", ylim=(0, None))
 bottom.set(xlabel="size of a phase-2 quorum", ylabel="its 99th percentile (ms)", ylim=(0, None))
-save(figure, RESULTS / "phase-2")
+save(figure, RESULTS / "phase-2", ["png"])
 
 table = pd.read_parquet(RESULTS / "failures.parquet")
 figure, axes = new_figure()
@@ -38,7 +38,7 @@ axes.set(xlabel="size of a phase-2 quorum", ylabel="requests answered in 3 s", y
 stays, crashes = axes.get_legend().get_texts()
 stays.set_text("leader stays up")
 crashes.set_text("leaders crash too")
-save(figure, RESULTS / "failures")
+save(figure, RESULTS / "failures", ["png"])
 
 measured = pd.read_csv(HERE / "howard-2016.csv", comment="#").query("system == 'FPaxos'")
 table = pd.read_parquet(RESULTS / "howard-2016.parquet")
@@ -48,4 +48,4 @@ axes.plot(measured["phase_2_quorum"], measured["latency_ms"], "s-", color=COLOUR
 axes.annotate("measured by Howard et al.", (3.5, 40), ha="center", color=COLOURS[1], size=8)
 axes.annotate("simulated", (3.5, 26), ha="center", color=COLOURS[0], size=8)
 axes.set(xlabel="size of a phase-2 quorum", ylabel="mean latency (ms)", ylim=(0, 50))
-save(figure, RESULTS / "howard-2016")
+save(figure, RESULTS / "howard-2016", ["png"])

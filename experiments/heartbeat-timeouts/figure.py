@@ -37,4 +37,4 @@ plot_metric(elections, bottom, x="timeout", y="false_elections", by="drop", theo
 top.set(xlabel="", ylabel="without a leader\nafter a crash (ms)", ylim=(0, None))
 bottom.set(xlabel="timeout (heartbeat intervals)", ylabel="false elections\nper minute")
 bottom.set(yscale="log", ylim=(0.005, 200))
-save(figure, RESULTS / "timeouts")
+save(figure, RESULTS / "timeouts", ["png"])

@@ -1,7 +1,6 @@
 """Draws latency against throughput, beside the queueing model."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
 
 import matplotlib as mpl
 import numpy as np
@@ -9,10 +8,6 @@ import pandas as pd
 
 from experiments.queues import LeaderQueue
 from paxos_des.sweep import COLOURS, MARKERS, STYLE, new_figure, save, summarize
-from paxos_des.sweep.provenance import ATTRIBUTE
-
-if TYPE_CHECKING:
-    from paxos_des.sweep.figures.canvas import SweepFigure
 
 RESULTS = Path(__file__).parent / "results"
 SIZES, FAILED = (3, 5, 9), (0, 1, 2, 4)
@@ -21,7 +16,6 @@ SIZES, FAILED = (3, 5, 9), (0, 1, 2, 4)
 def draw(plan: str, batch_size: int, title: str) -> None:
     table = pd.read_parquet(RESULTS / f"{plan}.parquet")
     figure, panels = new_figure(rows=len(SIZES), height_in=1.7)
-    cast("SweepFigure", figure).sources = (table.attrs[ATTRIBUTE],)
     for cluster, runs in table.groupby("cluster"):
         failed, acceptors = map(int, str(cluster).split(" of "))
         axes, look = panels[SIZES.index(acceptors)], FAILED.index(failed)
@@ -45,7 +39,7 @@ def draw(plan: str, batch_size: int, title: str) -> None:
         axes.yaxis.set_major_formatter("{x:g}")
         axes.legend(loc="upper left", handletextpad=0, borderaxespad=0)
     panels[-1].set_xlabel("answers per second")
-    save(figure, RESULTS / plan)
+    save(figure, RESULTS / plan, ["png"])
 
 
 with mpl.rc_context(STYLE):

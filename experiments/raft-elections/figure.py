@@ -27,4 +27,4 @@ with mpl.rc_context(STYLE):
         axes.set(xscale="log", xlim=(8, 9_000), ylim=(0, 1), ylabel="share of trials")
         axes.legend(loc="upper left" if name == "randomness" else "upper right")
 panels[1].set_xlabel("time without a leader (ms)")
-save(figure, RESULTS / "elections")
+save(figure, RESULTS / "elections", ["png"])

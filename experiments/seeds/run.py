@@ -9,8 +9,8 @@ from functools import partial
 from typing import NamedTuple
 
 from experiments.arguments import parser_of_seeds, run_until_interrupted, scenario_of
+from experiments.children import process_pool
 from paxos_des import Scenario, simulate
-from paxos_des.support.child_processes import process_pool
 
 CHUNK = 50
 

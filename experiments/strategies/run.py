@@ -16,12 +16,12 @@ from pathlib import Path
 import msgspec
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
+from experiments.children import process_pool
 from experiments.strategies.report import tables
 from experiments.strategies.search import Result, search
 from paxos_des import InputError
 from paxos_des.paxos import MUTANTS, mutant_named
 from paxos_des.search.fuzzing.strategies import DEFAULT, STRATEGIES, make_strategy
-from paxos_des.support.child_processes import process_pool
 from paxos_des.support.text import csv_cell, text_of_cell
 
 

@@ -16,12 +16,12 @@ from concurrent.futures import as_completed
 from math import inf
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
+from experiments.children import process_pool
 from experiments.strategies.search import SEEDS_APART, SHRINK_RUNS, first_failure, size_of
 from paxos_des import InputError, simulate
 from paxos_des.paxos import MUTANTS, mutant_named, schedule_path
 from paxos_des.search import Failure, shrink
 from paxos_des.search.fuzzing.strategies import DEFAULT
-from paxos_des.support.child_processes import process_pool
 
 SEARCHES = range(20, 25)
 """Their seeds differ from those that the benchmark uses."""

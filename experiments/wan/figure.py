@@ -20,4 +20,4 @@ for text in farthest.get_legend().get_texts():
     text.set_text(text.get_text().replace(" =", ""))
 for label in farthest.get_xticklabels():
     label.set(rotation=45, ha="right", rotation_mode="anchor")
-save(figure, RESULTS / "placement")
+save(figure, RESULTS / "placement", ["png"])

@@ -84,3 +84,13 @@ def test_the_program_of_2009_disagrees_under_every_delivery(tmp_path: Path) -> N
     assert list(table.drop(violated.index)["verdict"]) == ["ok"] * 3
     failure = Failure.load(tmp_path / "failures" / violated["failure"].iloc[0])
     assert failure.replay().verdict == "violated"
+
+
+def test_the_page_has_the_shares_of_violated_runs_in_the_saved_table() -> None:
+    table = pd.read_parquet(FOLDER / "results" / "program-of-2009.parquet")
+    page = (FOLDER / "README.md").read_text(encoding="utf-8").splitlines()
+
+    for delivery, runs in table.groupby("delivery"):
+        paxos, of_2009 = (runs["verdict"] == "violated").groupby(runs["protocol"]).mean() * 100
+        (row,) = (line for line in page if line.startswith(f"| {delivery}"))
+        assert row.endswith(f"| {paxos:.0f} % | {of_2009:.0f} % |")

@@ -99,3 +99,12 @@ def test_common_random_numbers_help_less_in_long_runs() -> None:
         ratio(runs, "messages", 0.06, 0.075, by="drop") for _, runs in table.groupby("requests")
     )
     assert short < RATIO_MAX < long
+
+
+def test_the_page_has_the_mean_latencies_of_the_saved_distributions() -> None:
+    table = pd.read_parquet(FOLDER / "results" / "shapes.parquet")
+    page = (FOLDER / "README.md").read_text(encoding="utf-8").splitlines()
+
+    for delays, runs in table.groupby("delays"):
+        (row,) = (line for line in page if line.startswith(f"| {delays}"))
+        assert f"| {np.concatenate(list(runs['latency_us'])).mean() / 1000:.1f} ms |" in row

@@ -64,3 +64,12 @@ def test_false_elections_cost_messages() -> None:
     messages = (table["messages"] / table["chosen"]).groupby(table["heartbeat_timeout"]).mean()
     assert set(table["verdict"]) == {"ok"}
     assert messages["150ms"] > 1.1 * messages["550ms"]
+
+
+def test_the_page_has_the_cost_of_false_elections_in_the_saved_table() -> None:
+    table = pd.read_parquet(FOLDER / "results" / "lossy.parquet")
+    sums = table.groupby("heartbeat_timeout")[["messages", "chosen"]].sum()
+    short, long = (sums["messages"] / sums["chosen"])[["150ms", "450ms"]]
+
+    page = (FOLDER / "README.md").read_text(encoding="utf-8")
+    assert f"{short:.1f} messages instead of {long:.1f}" in page
