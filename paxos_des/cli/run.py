@@ -229,7 +229,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from verdict_rows(done.verdicts)
     if done.scenario.liveness_deadline_us and done.verdicts.get("liveness") == "not checked":
         yield "", f"liveness: {why_skipped('liveness', done.scenario)}"
-    for check in done.scenario.definition.eventually_names:
+    for check in done.scenario.definition.declared.eventually_names:
         if done.verdicts[check] == "unknown" and done.verdict == "unknown" and done.gap is None:
             yield "", f"{check}: {why_unknown(check, done.scenario)}"
         elif done.verdicts[check] == "not checked" and (
@@ -299,7 +299,7 @@ def _end(done: Run) -> str:
     if done.finished:
         what = summary_of(done.scenario).awaited(done.scenario)
         rest = " or given up" if done.scenario.client_retries == "off" else ""
-        if done.scenario.definition.eventually and done.scenario.liveness_deadline_us:
+        if done.scenario.definition.declared.eventually and done.scenario.liveness_deadline_us:
             rest += ", and eventually was decided"
         return f"{at}, when every {what} was {done.scenario.stop_when}{rest}"
     return f"{at}, at the horizon"

@@ -166,7 +166,7 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     if violation is not None:
         heading += ["", f"{violation.check} is violated: {violation.message}"]
     entries: Iterable[dict[str, Any]] = read_known_entries(path)
-    if scenario.definition.has_programs:  # the file has only the first bytes of each send
+    if scenario.definition.declared.has_programs:  # the file has only the first bytes of each send
         with suppress(InputError), limited_time(), quiet_nodes():
             entries = _run_of_trace(path, trust=trust).trace
     return "\n".join(map(printable, heading)) + "\n", violation, entries, scenario

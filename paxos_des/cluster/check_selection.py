@@ -90,7 +90,7 @@ def make_saved_suite(
         make_check_context(scenario), may_recover=True, may_apply=True
     )
     if callable(context.replica):
-        model = _model_for_trace(context.replica, protocol.operations, version)
+        model = _model_for_trace(context.replica, protocol.declared.operations, version)
         context = msgspec.structs.replace(context, replica=model)
     return protocol.make_suite(scenario, context, selection)
 
@@ -130,7 +130,7 @@ def is_final_check(scenario: Scenario, check: str, message: str = "") -> bool:
 
 def deadline_checks(scenario: Scenario) -> tuple[str, ...]:
     """Return the names of the checks that need `liveness_deadline`."""
-    return ("liveness", *scenario.definition.eventually_names)
+    return ("liveness", *scenario.definition.declared.eventually_names)
 
 
 def _protocol_checks(
@@ -140,8 +140,11 @@ def _protocol_checks(
     protocol = protocol or protocol_named(scenario.protocol)
     return (
         *protocol.further_checks(scenario),
-        *map(NoErrors, protocol.invariant_names),
-        *(Eventually(name, scenario.liveness_deadline_us) for name in protocol.eventually_names),
+        *map(NoErrors, protocol.declared.invariant_names),
+        *(
+            Eventually(name, scenario.liveness_deadline_us)
+            for name in protocol.declared.eventually_names
+        ),
     )
 
 

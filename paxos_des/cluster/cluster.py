@@ -195,7 +195,7 @@ class Cluster:
         if has_faults or scenario.failed_at_us or scenario.nemesis is not None:
             self._add_faults(scenario)
         self.eventually: EventuallyWatch | None = None
-        if scenario.liveness_deadline_us is not None and protocol.eventually:
+        if scenario.liveness_deadline_us is not None and protocol.declared.eventually:
             self.eventually = EventuallyWatch(self, scenario.liveness_deadline_us)
 
     @property

@@ -28,7 +28,7 @@ def why_no_contact(cluster: Cluster) -> str | None:
         target in network.plan.links[source] and network.link(source, target).has_carried
         for source, target in permutations(roster.names, 2)
     )
-    if has_sent and not protocol.has_programs:
+    if has_sent and not protocol.declared.has_programs:
         return None
     for outcome, cause in _CAUSES.items():
         if outcome in roster.hosted.contacts and not (has_sent and outcome in ("local", "unbound")):

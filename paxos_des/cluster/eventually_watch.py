@@ -49,7 +49,9 @@ class EventuallyWatch:
     def __init__(self, cluster: "Cluster", deadline_us: int) -> None:
         scenario = cluster.scenario
         self._cluster, self._env, self._deadline_us = cluster, cluster.env, deadline_us
-        self._functions = {one: further_arguments(one) for one in scenario.definition.eventually}
+        self._functions = {
+            one: further_arguments(one) for one in scenario.definition.declared.eventually
+        }
         self._healed_us = 0 if scenario.nemesis is None else scenario.nemesis.until_us
         ends_us = (rule.until_us or 0 for rule in scenario.random_failures)
         failed_us = scenario.failed_at_us if scenario.failed_names else 0

@@ -147,7 +147,7 @@ class Narrator:
             injector.on_apply = lambda fault: self._on_apply(fault, injector, trace.events)
         if cluster.choices.injected_faults:
             self._steps = FaultSteps(cluster)
-        if cluster.protocol.has_programs:
+        if cluster.protocol.declared.has_programs:
             self._readable = Readable(cluster)
         for kind in (*STOPS, *CONTINUES, RecoverEvent, NemesisEvent):
             trace.observe(kind, self._on_fault)

@@ -23,7 +23,7 @@ def operation_of(
     """Return a function that returns a client's operation by its sequence number."""
     if scenario.operations != OperationMix():
         return OperationGenerator(scenario, client, chooser).operation_of
-    operations = scenario.definition.operations
+    operations = scenario.definition.declared.operations
     if callable(operations):
         return partial(_drawn_operation, operations, client, chooser)
     if operations:

@@ -275,7 +275,11 @@ def header_of(
         checks,
         hashes_of_classes(scenario.protocol),
         verdicts.get("linearizability") if has_model else None,
-        {name: verdicts[name] for name in scenario.definition.eventually_names if name in checks},
+        {
+            name: verdicts[name]
+            for name in scenario.definition.declared.eventually_names
+            if name in checks
+        },
     )
 
 

@@ -413,7 +413,7 @@ class Run:
         )
         cluster, suite = simulation.cluster, simulation.suite
         collector = StatsCollector(trace, suite.votes)
-        is_shown = record == "trace" and cluster.protocol.has_programs
+        is_shown = record == "trace" and cluster.protocol.declared.has_programs
         readable = Readable(cluster) if is_shown else None
         if self.extend is not None:
             faults.observe(trace)

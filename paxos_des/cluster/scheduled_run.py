@@ -216,7 +216,7 @@ def scheduled_choices(
 
 @once_per_scenario
 def _places_of_operations(scenario: Scenario) -> frozenset[tuple[NodeId, ...]]:
-    are_drawn = scenario.operations != OperationMix() or scenario.definition.operations
+    are_drawn = scenario.operations != OperationMix() or scenario.definition.declared.operations
     return frozenset((name,) for name in scenario.client_names if are_drawn)
 
 

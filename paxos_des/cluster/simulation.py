@@ -176,7 +176,7 @@ class Simulation:
                 for name, verdict in self.cluster.eventually.judge(pending).items():
                     checks[name].outcome = verdict
         # One that does not judge the run must not add to its trace.
-        names = self.scenario.definition.invariant_names
+        names = self.scenario.definition.declared.invariant_names
         left_out = [name for name in names if is_violated.get(name, True)]
         for name in roster.names if roster.invariants else ():
             machine = self.cluster.machines[name]

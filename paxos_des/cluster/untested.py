@@ -44,13 +44,13 @@ def warn_of_unused_classes(scenario: Scenario) -> None:
 
 def warn_of_no_contact(scenario: Scenario, sentence: str | None) -> None:
     """Warn only of a hosted library. Other nodes cannot get an address wrong without an error."""
-    if sentence is not None and scenario.definition.has_programs:
+    if sentence is not None and scenario.definition.declared.has_programs:
         warnings.warn(sentence, UntestedWarning, stacklevel=3)
 
 
 def mark_hint(name: str, scenario: Scenario, reached: Iterable[str]) -> str:
     """Return the mark that a name of `must_reach` may be a typo of, as a half-sentence."""
-    return did_you_mean(name, sorted(set(reached) - set(scenario.definition.must_reach)))
+    return did_you_mean(name, sorted(set(reached) - set(scenario.definition.declared.must_reach)))
 
 
 def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str:
@@ -75,7 +75,7 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
 
 def why_unknown(check: str, scenario: Scenario) -> str:
     """Return why a check has the verdict "unknown"."""
-    if check in scenario.definition.eventually_names:
+    if check in scenario.definition.declared.eventually_names:
         return UNDECIDED
     return {
         "something-chosen": "no request was answered (is request_timeout or horizon too short?)",

@@ -6,12 +6,15 @@ A program that calls one gets the tool's hook. If a subclass overrides one, the 
 # ruff: noqa: ANN401 - hooks of any tool
 
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from functools import partial
+from operator import attrgetter
 from pkgutil import resolve_name
 from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
+from paxos_des.scenario.protocol.declarations import Declarations
 
 _MOVED = {
     "summary": ("summary_rows", "awaited", "counted_messages", "leased_reads"),
@@ -66,6 +69,21 @@ class _Defaults:
     @property
     def reductions(self: Any) -> Any:
         return resolve_name(self.tools.shrinking)
+
+    operations = property(lambda self: Declarations(self.classes).operations)
+    invariant_names = property(lambda self: Declarations(self.classes).invariant_names)
+    hosted_packages = property(lambda self: Declarations(self.classes).hosted_packages)
+
+
+@dataclass(frozen=True)
+class OverriddenDeclarations(Declarations):
+    """Asks the protocol for those that it had itself."""
+
+    protocol: Any = field(repr=False)
+
+    operations = property(attrgetter("protocol.operations"))
+    invariant_names = property(attrgetter("protocol.invariant_names"))
+    hosted_packages = property(attrgetter("protocol.hosted_packages"))
 
 
 def old_node(cluster: Any, name: NodeId) -> Any:

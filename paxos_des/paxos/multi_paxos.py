@@ -207,7 +207,7 @@ class Paxos(ProtocolDefinition):
     # Checks and results.
 
     def invariants_among(self, names: list[str]) -> list[str]:
-        return [name for name in names if name in self.invariant_names]
+        return [name for name in names if name in self.declared.invariant_names]
 
     def usual_checks(self, scenario: Scenario) -> tuple[str, ...]:  # noqa: ARG002 - always all
         return CHECKS

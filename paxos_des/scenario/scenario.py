@@ -249,7 +249,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     @property
     def may_lose_power_of_files(self) -> bool:
         """Whether the protocol has a `Program`, and the faults include a loss of power."""
-        return self.definition.has_programs and "power-loss" in self.fault_kinds
+        return self.definition.declared.has_programs and "power-loss" in self.fault_kinds
 
     @cached_property
     def _has_overlapping_regions(self) -> bool:

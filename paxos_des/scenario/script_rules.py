@@ -45,7 +45,9 @@ def operation_meant(it: "Scenario", fault: Fault) -> tuple[Operation, ...]:
     """
     if fault.operation is None:
         return ()
-    listed = () if callable(it.definition.operations) else it.definition.operations
+    listed = (
+        () if callable(it.definition.declared.operations) else it.definition.declared.operations
+    )
     equal = (one for one in listed if canonical_json(one) == fault.operation.json)
     return (next(equal, fault.operation.value),)
 
@@ -99,7 +101,7 @@ def _means_any(it: "Scenario", name: str, known: tuple[NodeId, ...]) -> bool:
 
 def _check_operation(it: "Scenario", operation: Operation) -> None:
     """Refuse an operation of an unknown form. An exception in a node would count as its bug."""
-    listed, where = it.definition.operations, "faults, operation"
+    listed, where = it.definition.declared.operations, "faults, operation"
     if listed and not callable(listed) and not it.operations.weights:
         if not any(_form_of(one) == _form_of(operation) for one in listed):
             reject(where, operation, f"one like {', '.join(map(canonical_json, listed[:8]))}")

@@ -99,7 +99,7 @@ def check_rules(
 
 def _check_declared_operations(it: "Scenario") -> None:
     """Refuse operations of a protocol's classes that clients would never ask for."""
-    operations = it.definition.operations
+    operations = it.definition.declared.operations
     if callable(operations):
         for kind in it.definition.classes:
             if kind.operations and kind.operations != operations:

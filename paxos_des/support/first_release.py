@@ -15,6 +15,7 @@ OLD_HOOKS = frozenset((
     "make_node", "histories", "summary_rows", "awaited", "counted_messages", "leased_reads",
     "observe_states", "observe_steps", "steps_per_request", "require_schedulable", "reductions",
     "meter", "sweep_columns", "scenario_space", "effective_values",
+    "operations", "invariant_names", "hosted_packages",
 ))  # fmt: skip
 """Released members of `ProtocolDefinition` that it no longer has: see `compat.old_hooks`."""
 

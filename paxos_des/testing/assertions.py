@@ -101,7 +101,7 @@ def assert_safe(run: Run) -> None:
     add_to_tally(run)
     scenario = (vars(run).get("_larger") or run).scenario  # a `SmallestRun` has none yet
     for violation in run._violations:
-        if violation.check not in (*NOT_SAFETY, *scenario.definition.eventually_names):
+        if violation.check not in (*NOT_SAFETY, *scenario.definition.declared.eventually_names):
             raise SafetyViolation(run, violation)
     refuse_gap(run)
     if not is_in_test():

@@ -65,7 +65,7 @@ class Tally:
         has_learned: bool,
         no_contact: str | None,
     ) -> None:
-        self.required |= dict.fromkeys(scenario.definition.must_reach, scenario)
+        self.required |= dict.fromkeys(scenario.definition.declared.must_reach, scenario)
         self.reached.update(reached)
         self.has_learned |= has_learned
         if verdicts.get("agreement") == "not checked":
@@ -74,7 +74,7 @@ class Tally:
             self.has_other_results |= "ok" in judged and not is_idle
         if make_check_context(scenario).needs_answer:
             self.answered.add(verdicts.get("something-chosen") != "unknown")
-        if scenario.definition.has_programs and len(scenario.node_names) > 1:
+        if scenario.definition.declared.has_programs and len(scenario.node_names) > 1:
             self.no_contact[no_contact] += 1
         unused = set(unused_classes(scenario))
         self.unused[scenario.protocol] = self.unused.get(scenario.protocol, unused) & unused

@@ -70,7 +70,7 @@ def fingerprint_of(protocols: Collection[str], *objects: object) -> Fingerprint:
     """Return the fingerprint of some protocols, and of further objects, such as functions."""
     homes = {home for name in protocols for home in homes_of(name)}
     own = list(map(protocol_named, filter(homes_of, protocols)))
-    hosted = {package for one in own for package in one.hosted_packages}
+    hosted = {package for one in own for package in one.declared.hosted_packages}
     return Fingerprint([*own, *objects], homes, hosted)
 
 

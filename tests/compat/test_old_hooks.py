@@ -32,6 +32,7 @@ def counting(name):
 
 
 VALUES = {"counted_messages", "sweep_columns", "reductions"}
+VALUES |= {"operations", "invariant_names", "hosted_packages"}
 Counting = type("Counting", (Paxos,), {name: counting(name) for name in OLD_HOOKS - VALUES})
 
 
@@ -126,3 +127,26 @@ def test_a_mixin_of_a_plain_protocol_makes_its_nodes_from_the_cluster():
         run = simulate(Scenario(protocol="old", nodes=2, requests=0))
 
     assert [tuple(one) for one in run.leader_histories.values()] == [("x",), ()]
+
+
+def test_a_subclass_adds_to_what_its_classes_declare():
+    class Echo(Node):
+        operations = ("ping",)
+
+        def on_request(self, request):
+            self.reply(request, None)
+
+    class Shouting(ProtocolDefinition):
+        invariant_names = ("mine",)
+        hosted_packages = ("json",)
+
+        @property
+        def operations(self):
+            return [one.upper() for one in super().operations]
+
+    with registered(Shouting("old", kinds={"node": Echo})) as protocol:
+        run = simulate(Scenario(protocol="old", requests=2))
+        assert {one.operation for one in run.client_history} == {"PING"}
+
+    assert "mine" in run.verdicts
+    assert protocol.declared.hosted_packages == ("json",)

@@ -56,7 +56,7 @@ class Guard:
         self._timer: HandlerTimer | None = None
         self._recognition = present_recognition()
         self._actions = 0
-        self.hosts_library = cluster.protocol.has_programs
+        self.hosts_library = cluster.protocol.declared.has_programs
         self._progress = (-1, -1), 0.0  # a moment of the run, and the CPU time when it was seen
         self._finding: tuple[NodeId, str, str, tuple[str, ...]] | None = None
         self._unwinding: Unwinding | None = None

@@ -257,7 +257,7 @@ def _doubts_about_kind(
     elif kind == "wipe":
         yield Doubt(subject, NOTHING_STORED, partial(has_stored, names), " beyond a crash")
     elif kind == "power-loss":
-        is_hosted, rest = it.definition.has_programs, " beyond a crash"
+        is_hosted, rest = it.definition.declared.has_programs, " beyond a crash"
         yield Doubt(subject, "only a Program has files that are not synced", is_hosted, rest)
         why = "no file was written, and no TCP was used"
         yield Doubt(subject, why, partial(_has_files_or_streams, names), rest)

@@ -96,7 +96,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     for kind in it.definition.classes:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
             yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
-    yield from _doubts_about_eventually(it) if it.definition.eventually else ()
+    yield from _doubts_about_eventually(it) if it.definition.declared.eventually else ()
     if not it.definition.kinds and it.has_user_code:
         why = "a function makes the node (give the protocol its class instead)"
         yield Doubt("eventually of a role", why, _knows_eventually)
@@ -198,7 +198,7 @@ def _general_rules(it: Scenario) -> list[_Rule]:
         (_OF_CLIENTS, "no client sends a request", asks),
         (("clients",), "no client sends a request", not it.clients or asks),
         (("liveness_deadline",), "no client sends a request",
-         not is_own or bool(it.definition.eventually) or asks),
+         not is_own or bool(it.definition.declared.eventually) or asks),
         (("interarrival_min", "interarrival_max"), 'it needs arrivals = "open"',
          it.arrivals == "open"),
         (("request_timeout_max",), 'it needs client_retries = "on"', it.client_retries == "on"),
@@ -216,7 +216,7 @@ def _general_rules(it: Scenario) -> list[_Rule]:
         (("default_random",), "no node used self.random", _has_drawn),
         (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),
         (("state_machine",), "the protocol has its own model and operations",
-         not (has_model and it.definition.operations) or bool(it.operations.weights)),
+         not (has_model and it.definition.declared.operations) or bool(it.operations.weights)),
         (("disks",), f"{NOTHING_STORED}, and no node crashes",
          partial(_uses_disks, servers)),
         (("disk_faults",), NOTHING_STORED, partial(has_stored, servers)),
@@ -308,7 +308,7 @@ def _has_judged(cluster: Cluster) -> bool:
 
 
 def _knows_eventually(cluster: Cluster) -> bool:
-    known = set(cluster.scenario.definition.eventually)
+    known = set(cluster.scenario.definition.declared.eventually)
     return all(known.issuperset(eventually_of(type(one.node))) for one in cluster.machines.values())
 
 

@@ -44,7 +44,7 @@ def validate_settings(scenario: Scenario) -> None:
 def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
     """Return the keys that matter only with others: see `ProtocolDefinition.key_needs`."""
     it = settings_of(scenario)
-    mix, own_operations = scenario.operations, scenario.definition.operations
+    mix, own_operations = scenario.operations, scenario.definition.declared.operations
     in_time = [one.at_us < scenario.horizon_us for one in it.reconfigurations]
     return [
         (("heartbeat_interval", "heartbeat_timeout", "elections", "check_quorum"),

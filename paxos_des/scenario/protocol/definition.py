@@ -10,17 +10,17 @@ What only one tool asks of a protocol is in a class of that tool: see `Tools`.
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Self
 
 from paxos_des.checks.check import Check, CheckContext, VoterSet
 from paxos_des.checks.obstacles import SETTINGS_READ
 from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
-from paxos_des.names import NodeId, client_name, invariant_name
+from paxos_des.names import NodeId, client_name
 from paxos_des.node import Node
-from paxos_des.node.runtime.own_methods import eventually_of, must_reach_of
-from paxos_des.node.runtime.programs import is_program
 from paxos_des.node.runtime.roster import Roster
+from paxos_des.scenario.protocol.declarations import Declarations
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.protocol.message_types import message_types_beside
 from paxos_des.scenario.protocol.nodes_needed import check_declaration, needed_count, voter_sets_of
@@ -103,6 +103,10 @@ class ProtocolDefinition(OldHooks):
     trace_types: ClassVar[TraceTypes] = TraceTypes()
     tools: ClassVar[Tools] = Tools()
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out what is cached: the fingerprint of this object must not depend on its use."""
+        return {name: value for name, value in vars(self).items() if name != "declared"}
+
     def replace(self, name: str, **changes: Any) -> Self:  # noqa: ANN401 - of any type
         """Return this protocol with another name, and with other values for some attributes."""
         return replace(self, name=name, **changes)
@@ -128,16 +132,13 @@ class ProtocolDefinition(OldHooks):
         """The classes of its nodes, which may declare invariants, operations and a model."""
         return tuple(self.kinds.values())
 
-    @property
-    def has_programs(self) -> bool:
-        """Whether one of its classes is a `Program`, even one without packages."""
-        return any(map(is_program, self.classes))
-
-    @property
-    def hosted_packages(self) -> tuple[str, ...]:
-        """The packages that its `Program` classes run."""
-        programs: list[Any] = [*filter(is_program, self.classes)]
-        return tuple(sorted({name for kind in programs for name in kind._hosted_packages()}))
+    @cached_property
+    def declared(self) -> Declarations:
+        """What these classes declare."""
+        declared = Declarations(self.classes)
+        if has_old_hooks(self):
+            declared = compat("old_hooks").OverriddenDeclarations(self.classes, self)
+        return declared
 
     @property
     def message_types(self) -> tuple[type, ...]:
@@ -182,16 +183,6 @@ class ProtocolDefinition(OldHooks):
         kinds = self.kinds.items()
         found = tuple(group for group, kind in kinds if kind.on_request is not Node.on_request)
         return found or tuple(group for group, kind in kinds if hasattr(kind, "run"))
-
-    @property
-    def operations(self) -> list[Any] | Callable[..., object]:
-        """What clients ask for: the lists of all classes, or the function that draws it."""
-        listed: list[Any] = []
-        for kind in self.classes:
-            if callable(kind.operations):
-                return kind.operations
-            listed += kind.operations
-        return listed
 
     @property
     def client_habits(self) -> ClientHabits:
@@ -246,25 +237,6 @@ class ProtocolDefinition(OldHooks):
 
     # Checks and results.
 
-    @property
-    def invariant_names(self) -> tuple[str, ...]:
-        found = [invariant_name(one) for kind in self.classes for one in kind.invariants]
-        return tuple(dict.fromkeys(found))
-
-    @property
-    def eventually(self) -> tuple[Callable[..., object], ...]:
-        """The functions that its classes list in `eventually`."""
-        return tuple(dict.fromkeys(one for kind in self.classes for one in eventually_of(kind)))
-
-    @property
-    def eventually_names(self) -> tuple[str, ...]:
-        return tuple(dict.fromkeys(map(invariant_name, self.eventually)))
-
-    @property
-    def must_reach(self) -> tuple[str, ...]:
-        """The marks that its classes list in `must_reach`."""
-        return tuple(dict.fromkeys(one for kind in self.classes for one in must_reach_of(kind)))
-
     def invariants_among(self, names: list[str]) -> list[str]:
         """Return which checks of a saved trace are invariants, and no `further_checks`."""
         return names
@@ -288,7 +260,7 @@ class ProtocolDefinition(OldHooks):
             replica=next(models, scenario.state_machine),
             may_recover=scenario.has_disks,
             may_apply=False,
-            needs_answer=bool(self.hosted_packages and scenario.total_requests),
+            needs_answer=bool(self.declared.hosted_packages and scenario.total_requests),
             settings={name: getattr(scenario, name) for name in SETTINGS_READ},
         )
 

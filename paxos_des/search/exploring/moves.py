@@ -78,7 +78,9 @@ class Moves:
         self._keeps = cache(self._is_kept)
         self._local, self._needed, self._tick = local, needed, tick
         self._watched = (
-            scope.scenario.roles.servers if scope.scenario.definition.invariant_names else ()
+            scope.scenario.roles.servers
+            if scope.scenario.definition.declared.invariant_names
+            else ()
         )
         self._duplicating = allowed_actions(scope.scenario).duplicating
         self._removed: set[tuple[int, int, int]] = set()

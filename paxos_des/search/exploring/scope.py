@@ -37,7 +37,7 @@ class Budget(NamedTuple):
 
 
 def _require_explorable(scenario: Scenario) -> None:
-    if scenario.definition.has_programs:
+    if scenario.definition.declared.has_programs:
         message = "cannot explore a Program: its state cannot be copied; use fuzz"
         raise InputError(message)
     if scenario.definition.is_asynchronous:  # it knows which of its settings need clocks
@@ -102,7 +102,7 @@ class Scope:
 
     @property
     def checks(self) -> tuple[str, ...]:
-        invariants = self.scenario.definition.invariant_names
+        invariants = self.scenario.definition.declared.invariant_names
         return ("agreement", "stable-history", "no-exceptions", *invariants)
 
     def __str__(self) -> str:
@@ -135,9 +135,12 @@ class Scope:
             *self.unseen,
             *(
                 f"{name}, which needs a deadline"
-                for name in self.scenario.definition.eventually_names
+                for name in self.scenario.definition.declared.eventually_names
             ),
-            *(f"whether {name} is reached" for name in self.scenario.definition.must_reach),
+            *(
+                f"whether {name} is reached"
+                for name in self.scenario.definition.declared.must_reach
+            ),
             "all other checks, such as linearizability and liveness",
         )
 

@@ -120,7 +120,7 @@ class Failure:
             if override not in unused
         ]
         assert run.digest is not None, "a replay has a digest"
-        found = (found or {}) | hosting_record(scenario.definition.hosted_packages)
+        found = (found or {}) | hosting_record(scenario.definition.declared.hosted_packages)
         if run._is_mistimed and not allows_any_timing(scenario):
             found |= _ANY_TIMES
         failure = cls(

@@ -129,7 +129,9 @@ class FuzzReport:
     @property
     def never_reached(self) -> list[str]:
         """The marks in `Node.must_reach` that no schedule has reached."""
-        return [name for name in self.scenario.definition.must_reach if not self.reached[name]]
+        return [
+            name for name in self.scenario.definition.declared.must_reach if not self.reached[name]
+        ]
 
     @property
     def not_tried(self) -> list[str]:

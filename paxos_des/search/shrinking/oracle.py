@@ -440,7 +440,7 @@ def _keeps_end(before: Scenario, first: Violation, scenario: Scenario, found: Vi
         for one in (before, scenario)
     }
     if (
-        before.definition.eventually
+        before.definition.declared.eventually
         and before.liveness_deadline_us != scenario.liveness_deadline_us
     ):
         return False

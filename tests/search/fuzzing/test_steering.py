@@ -222,7 +222,7 @@ def test_a_class_keeps_its_own_attributes_of_these_names():
 
     for kind, result in ((Inherits, ["mine", 0.25, ["node-0"]]), (Assigns, 1)):
         assert simulate(small(kind, requests=1)).client_history[1].result == result
-        assert small(kind).definition.must_reach == ()
+        assert small(kind).definition.declared.must_reach == ()
 
 
 @pytest.mark.parametrize(
