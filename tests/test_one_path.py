@@ -4,6 +4,7 @@ import dataclasses
 import pickle
 from dataclasses import dataclass
 from itertools import combinations
+from types import FunctionType
 
 import pytest
 
@@ -209,6 +210,16 @@ def test_the_settings_of_paxos_are_attributes_of_a_scenario():
     assert dataclasses.replace(DUEL, acceptors=5) == DUEL.replace(acceptors=5) != DUEL
     assert pickle.loads(pickle.dumps(DUEL)) == DUEL  # noqa: S301 - our own
     assert not hasattr(DUEL, "aceptors")
+
+
+def test_code_of_the_package_gets_no_setting_of_paxos_from_another_protocol():
+    def read(scenario):
+        return hasattr(scenario, "acceptors")
+
+    read_in_package = FunctionType(read.__code__, {"__name__": "paxos_des.cluster"})
+
+    assert (read(TELLERS), read_in_package(DUEL), read_in_package(TELLERS)) == (True, True, False)
+    assert "check_quorum" in DUEL.to_full_dict().keys() - TELLERS.to_full_dict().keys()
 
 
 @pytest.mark.parametrize("quorums", ["majority", "flexible 5 2", "grid 2 3", "grid 3 2"])

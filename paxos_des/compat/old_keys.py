@@ -149,6 +149,10 @@ def new_strategy(name: str) -> str:
 
 
 def scenario_attribute(scenario: object, name: str) -> object:
-    """Return an attribute of a scenario by its old name."""
-    renamed(f"Scenario.{name}", new_key(name))
-    return getattr(scenario, new_key(name))
+    """Return an attribute of a scenario by its old name, or the default of a key of Paxos."""
+    if (new := new_key(name)) != name:
+        renamed(f"Scenario.{name}", new)
+        if hasattr(scenario, new):
+            return getattr(scenario, new)
+    kind: Any = type(scenario)
+    return type(kind).__getattr__(kind, new)  # not `getattr`, which would find a property

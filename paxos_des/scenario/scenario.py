@@ -5,6 +5,7 @@ A scenario is made from keywords, from a TOML file with the same keys, or from a
 """
 
 import re
+import sys
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -18,7 +19,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.errors import ScenarioError, mismatch, short_repr
-from paxos_des.names import NodeId, did_you_mean
+from paxos_des.names import NodeId, did_you_mean, is_of_package
 from paxos_des.scenario import parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED
 from paxos_des.scenario.delay_syntax import format_delay
@@ -102,16 +103,17 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         self._set(values | {"given_keys": frozenset()}, ("", keys))
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - of any key
-        """Return a setting of the protocol, or else the default of one of the default protocol."""
+        """Return a setting of the protocol. If it has none of that name, a user's program gets the
+        default of Paxos, as it did in earlier releases. Code of this package does not.
+        """
         settings = vars(self).get("settings")
         if not name.startswith("_") and hasattr(settings, name):
             return getattr(settings, name)
-        try:
-            return _HasDefaultSettings.__getattr__(type(self), name)
-        except AttributeError:
-            # With `keys`, Python and libraries would take a scenario for a mapping.
-            if name.startswith("_") or name == "keys" or compat("old_keys").new_key(name) == name:
-                raise
+        is_ours = is_of_package(sys._getframe(1).f_globals.get("__name__"))
+        # With `keys`, Python and libraries would take a scenario for a mapping.
+        if is_ours or name.startswith("_") or name in ("keys", "settings"):
+            message = f"{type(self).__name__!r} has no attribute {name!r}"
+            raise AttributeError(message)
         return compat("old_keys").scenario_attribute(self, name)
 
     def __dir__(self) -> Iterable[str]:
@@ -226,11 +228,12 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     def to_dict(self) -> dict[str, Any]:
         """Return all keys, as a file has them. `from_dict` makes the same scenario of them."""
-        keys = format_keys({key: getattr(self, key) for key in self.fields})
+        fields = self.fields
+        keys = format_keys({key: getattr(self, key) for key in fields})
         if "nodes" not in keys and self.nodes.groups:  # for a protocol that may replace this one
             keys |= format_keys({"nodes": self.nodes})
         for name in _WRITTEN_IF_SET:
-            if getattr(self, name) == getattr(Scenario, name):
+            if name in fields and getattr(self, name) == fields[name].default:
                 keys.pop(name.removesuffix("_us"), None)
         if self._has_overlapping_regions:  # later rules win, and a table in JSON has no order
             keys["regions"] = list(map(list, self.regions))
@@ -238,7 +241,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     def to_full_dict(self) -> dict[str, Any]:
         """Return `to_dict` with the keys that it leaves out if they are not set."""
-        return self.to_dict() | format_keys({name: getattr(self, name) for name in _WRITTEN_IF_SET})
+        names = filter(self.fields.__contains__, _WRITTEN_IF_SET)
+        return self.to_dict() | format_keys({name: getattr(self, name) for name in names})
 
     @property
     def fault_kinds(self) -> set[str]:
