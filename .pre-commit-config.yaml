@@ -24,3 +24,9 @@ repos:
         language: system
         types: [python]
         pass_filenames: false
+      - id: lint-runtime-imports
+        name: no import cycles
+        entry: .venv/bin/lint-imports --config runtime-imports.toml
+        language: system
+        types: [python]
+        pass_filenames: false

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from paxos_des.support.first_release import find_old_modules
 from paxos_des.support.lazy_imports import front_door
 from paxos_des.support.moved_modules import with_moved_folders
+from paxos_des.support.version import __version__
 
 if TYPE_CHECKING:
     from paxos_des.checks.linearizability.own_model import UNKNOWN
@@ -35,7 +36,6 @@ if TYPE_CHECKING:
     from paxos_des.sim.describe import describe
     from paxos_des.sim.trace import Trace
 
-__version__ = "0.3.0.dev0"
 """The version of the package, as `paxos-des --version` prints it."""
 __all__ = [
     "FORGOTTEN",

@@ -8,8 +8,8 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from paxos_des import __version__
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.version import __version__
 from paxos_des.sweep.plan import Point, Settings
 
 if TYPE_CHECKING:

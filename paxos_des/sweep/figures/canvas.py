@@ -10,8 +10,8 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from paxos_des import __version__
 from paxos_des.support.files import write_bytes
+from paxos_des.support.version import __version__
 
 WIDTH_IN, HEIGHT_IN = 3.4, 2.3
 """A column of a paper with two."""

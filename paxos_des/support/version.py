@@ -1,0 +1,3 @@
+"""The version of this package. `pyproject.toml` has the same."""
+
+__version__ = "0.3.0.dev0"
