@@ -42,7 +42,7 @@ from paxos_des.search.fuzzing.worker import (
     Worker,
     shrink_within_budget,
 )
-from paxos_des.search.shrinking.shrink import signature
+from paxos_des.search.shrinking.shrink import is_named_when_shrunk, signature
 from paxos_des.sim.trace import Trace
 from paxos_des.support.first_release import compat
 from paxos_des.workers.pool import usable_cores
@@ -403,7 +403,7 @@ class _Fuzzer:
             seed, check, signature(failure, by_cause=True), before=len(failure.schedule),
             is_unfinished=True,
         )  # fmt: skip
-        needs_shrinking = self.shrinks and failure.scenario.definition.is_asynchronous
+        needs_shrinking = self.shrinks and is_named_when_shrunk(failure)
         if not (needs_shrinking or self._is_new(found)):  # see `signature`
             self._note(ShrinkReport(seed, check, found.signature, is_unfinished=not self.shrinks))
             return
@@ -435,7 +435,7 @@ class _Fuzzer:
             self.report.ended = "max-seconds"
         # Until they are shrunk, two failures of one bug may have different signatures.
         is_doubtful = self.shrinks and report.is_unfinished and self._has_bug(report.check)
-        if is_doubtful and failure.scenario.definition.is_asynchronous:
+        if is_doubtful and is_named_when_shrunk(failure):
             self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
         else:
             if self.folder is not None and self._is_new(report):

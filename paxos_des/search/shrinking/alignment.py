@@ -35,15 +35,19 @@ SLACK_EVENTS = 30
 """A choice may move by the time that so many events take, and still be the same one."""
 _NEIGHBOURS = 3
 
-_Stream = tuple[tuple[NodeId, ...], str]
+ChoiceStream = tuple[tuple[NodeId, ...], str]
 """The messages of one type on a link, one timer of a node, or its writes."""
+
+
+def choice_stream(key: ChoiceKey) -> ChoiceStream:
+    return key.place, key.what if key.kind == "timer" else category_of(key.what)
 
 
 class _Occasion(NamedTuple):
     """A message, timer or write, and its overrides by kind."""
 
     at_us: int
-    stream: _Stream
+    stream: ChoiceStream
     what: str
     overrides: dict[str, Choice]
 
@@ -64,7 +68,7 @@ class AlignedChoices(WatchedChoices):
         super().__init__(None, schedule, remember="schedule")
         self.occasions: list[_Occasion] = []
         self.deviations_us: dict[Choice, int] = {}  # from the default
-        self._wanted: dict[_Stream, list[_Occasion]] = {}
+        self._wanted: dict[ChoiceStream, list[_Occasion]] = {}
         for occasion in wanted:
             self._wanted.setdefault(occasion.stream, []).append(occasion)
         self._slack_us = slack_us
@@ -76,7 +80,7 @@ class AlignedChoices(WatchedChoices):
         self._timer_range: range | None = None
         self._name: object = None
         self._match: _Occasion | None = None
-        self._timers: dict[_Stream, tuple[int, _Occasion]] = {}
+        self._timers: dict[ChoiceStream, tuple[int, _Occasion]] = {}
         self._needless: set[Choice] = set()
 
     @property
@@ -119,7 +123,7 @@ class AlignedChoices(WatchedChoices):
     def _begin(self, key: ChoiceKey) -> None:
         """Record an occasion, and find the one of the other run that matches it."""
         now_us, is_timer = self.now_us(), key.kind == "timer"
-        stream = key.place, key.what if is_timer else category_of(key.what)
+        stream = choice_stream(key)
         self.occasions.append(_Occasion(now_us, stream, key.what, {}))
         if stream in self._timers:
             due_us, earlier = self._timers.pop(stream)

@@ -20,6 +20,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import WatchedChoices
+from paxos_des.search.shrinking.alignment import ChoiceStream, choice_stream
 from paxos_des.search.shrinking.cuts import COSTLY, DAMAGING, with_changed_faults, without_period
 from paxos_des.search.shrinking.oracle import START_EVENTS, FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import Schedule, with_end
@@ -30,7 +31,6 @@ from paxos_des.sim.choices import (
     Random,
     RecordChoices,
     SeededRandom,
-    category_of,
 )
 from paxos_des.sim.events import CompleteEvent
 
@@ -43,8 +43,8 @@ _LENGTHS = (100, 150, 250, 500)
 _DELAYS, _USUAL = ("delay", "duplicate-delay", "fsync", "cost"), 5
 """A delay is usual up to so many times its default."""
 
-_Stream = tuple[str, tuple[NodeId, ...], str]
-"""Choices of one kind and place, about messages of one type, or about one timer."""
+_Stream = tuple[str, ChoiceStream]
+"""The choices of one kind in a `ChoiceStream`."""
 _Way = Literal["as found", "similar", "random timers", "random"]
 """`as found`: each stream has the answers of the failure in order, and then `similar` ones, which
 are drawn from these. So what was unusual stays so, even if it is now asked more often."""
@@ -52,7 +52,7 @@ _WAYS: tuple[_Way, ...] = ("as found", "as found", "similar", "random timers", "
 
 
 def _stream_of(key: ChoiceKey) -> _Stream:
-    return key.kind, key.place, key.what if key.kind == "timer" else category_of(key.what)
+    return key.kind, choice_stream(key)
 
 
 class _Recorder(WatchedChoices):

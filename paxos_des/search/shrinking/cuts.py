@@ -12,7 +12,7 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
-from paxos_des.search.shrinking.ddmin import kind_of, without
+from paxos_des.search.shrinking.ddmin import groups_by, kind_of, remove_each, without
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import Schedule, as_schedule_faults, with_end
 from paxos_des.sim.choices import Choice
@@ -21,6 +21,8 @@ PATIENCE = 30
 """A pass of random cuts ends when so many of them have together removed less than a tenth."""
 COSTLY = 1_000
 """With more events, such a pass saves each gain, as the time may be up before it ends."""
+LONG = 150
+"""If the violation occurs after more events than this, it is worth searching for a shorter run."""
 DAMAGING = frozenset(
     ("wipe", "power-loss", "corrupt", "misdirected-write", "fsync-fails", "clock-jump")
 )
@@ -120,12 +122,12 @@ def cut_run(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
 
 def cut_workload(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     """Halve the number of requests as often as possible."""
-    before = None
-    while failing is not before and failing.scenario.requests > 1:
-        before, failing = (
-            failing,
-            _with_keys(oracle, failing, requests=failing.scenario.requests // 2),
-        )
+    with suppress(InputError):
+        while (requests := failing.scenario.requests) > 1:
+            fewer = failing.scenario.replace(requests=requests // 2)
+            if (found := oracle.still_fails(fewer, failing.schedule)) is None:
+                break
+            failing = found
     return failing
 
 
@@ -144,18 +146,8 @@ def remove_late_overrides(oracle: Oracle, failing: FailingSchedule) -> FailingSc
 
 def remove_kinds(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     """Remove all overrides of one kind, such as all pauses or all times of fsyncs."""
-    kinds: dict[str, list[Choice]] = {}
-    for override in failing.schedule:
-        fault = fault_of(override)
-        kinds.setdefault(kind_of(override) if fault is None else fault.kind, []).append(override)
-    for removed in (failing.schedule, *sorted(kinds.values(), key=len, reverse=True)):
-        failing = (
-            oracle.still_fails(failing.scenario, without(failing.schedule, removed)) or failing
-        )
-    return failing
 
+    def label(override: Choice) -> str:
+        return fault.kind if (fault := fault_of(override)) else kind_of(override)
 
-def _with_keys(oracle: Oracle, failing: FailingSchedule, **keys: int) -> FailingSchedule:
-    with suppress(InputError):
-        return oracle.still_fails(failing.scenario.replace(**keys), failing.schedule) or failing
-    return failing
+    return remove_each(oracle, failing, (failing.schedule, *groups_by(label, failing.schedule)))

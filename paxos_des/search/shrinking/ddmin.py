@@ -67,13 +67,25 @@ def remove_groups(oracle: Oracle, failing: FailingSchedule, order: Order) -> Fai
     """Remove all overrides if the check is violated without them; else remove groups of them."""
     failing = oracle.still_fails(failing.scenario, ()) or failing
     for label in order.groups:
-        groups: dict[Any, list[Choice]] = {}
-        for override in reversed(failing.schedule):
-            groups.setdefault(label(override), []).append(override)
-        for group in sorted(groups.values(), key=len, reverse=True):
-            if len(group) > 1:
-                rest = without(failing.schedule, group)
-                failing = oracle.still_fails(failing.scenario, rest) or failing
+        groups = groups_by(label, reversed(failing.schedule))
+        failing = remove_each(oracle, failing, (one for one in groups if len(one) > 1))
+    return failing
+
+
+def groups_by(label: Label, overrides: Iterable[Choice]) -> list[list[Choice]]:
+    """Return the overrides with each label, the largest group first."""
+    groups: dict[Any, list[Choice]] = {}
+    for override in overrides:
+        groups.setdefault(label(override), []).append(override)
+    return sorted(groups.values(), key=len, reverse=True)
+
+
+def remove_each(
+    oracle: Oracle, failing: FailingSchedule, groups: Iterable[Iterable[Choice]]
+) -> FailingSchedule:
+    """Try once to remove each group of overrides."""
+    for group in groups:
+        failing = oracle.still_fails(failing.scenario, without(failing.schedule, group)) or failing
     return failing
 
 

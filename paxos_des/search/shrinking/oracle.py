@@ -284,6 +284,15 @@ class Oracle:
         """Return whether a run that follows a script has the bug."""
         return self._try(scenario, run.choices, self._events_max, run) is not None
 
+    def to_failure(self, failing: FailingSchedule) -> Failure:
+        """Repeat a failing schedule with a digest. It is an InputError if it then passes."""
+        check = self.failure.check
+        failure = Failure.of(failing.scenario, failing.schedule, check, self.failure.found)
+        if failure is None:
+            message = f"cannot shrink: {check} is violated in one run, and not in the next"
+            raise InputError(message)
+        return failure
+
     def _run(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
         if not self._is_allowed(scenario, schedule):
             return None

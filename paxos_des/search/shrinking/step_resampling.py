@@ -14,7 +14,7 @@ from paxos_des.cluster.fault_steps import FaultSteps
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.possible_runs import WatchedChoices
-from paxos_des.search.shrinking.cuts import DAMAGING, without_nemesis
+from paxos_des.search.shrinking.cuts import DAMAGING, LONG, without_nemesis
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.sim.choices import Random
 from paxos_des.sim.delays import Constant, median_us
@@ -22,8 +22,6 @@ from paxos_des.sim.fault_kinds import FaultKind
 
 EVENTS = 60_000
 """Of all runs in one call of a pass."""
-SHORT = 150
-"""A run with so few events is not worth replacing."""
 
 
 class StepResampler:
@@ -62,12 +60,12 @@ class StepResampler:
 
     def resample(self, failing: FailingSchedule) -> FailingSchedule:
         """Search for any other run that is not much longer. It may have more overrides."""
-        return self._search(failing, max(failing.events * 5 // 4, 2 * SHORT))
+        return self._search(failing, max(failing.events * 5 // 4, 2 * LONG))
 
     def _search(self, failing: FailingSchedule, events_max: int) -> FailingSchedule:
         """Return the shortest of the failing runs that are found; `failing` if there is none."""
         ends_at = self._oracle.events + EVENTS
-        while self.kinds and self._oracle.events < ends_at and events_max > SHORT:
+        while self.kinds and self._oracle.events < ends_at and events_max > LONG:
             if found := self._run(events_max):
                 failing, events_max = found, found.events * 3 // 4
         return failing
