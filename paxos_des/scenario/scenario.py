@@ -48,7 +48,6 @@ from paxos_des.scenario.user_code import homes_of
 from paxos_des.scenario.validate import validate
 from paxos_des.sim.clock import NOMINAL_RATE_PPM
 from paxos_des.sim.delays import Constant, median_us
-from paxos_des.sim.fault_kinds import FaultKind
 from paxos_des.sim.network import LinkConfig
 from paxos_des.support.first_release import compat
 
@@ -413,19 +412,12 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             self.disks == "on"
             or self.fsync != Constant(0)
             or self.disk_faults != rules.DiskFaults()
-            or self._may_have(NEEDS_DISK)
+            or not NEEDS_DISK.isdisjoint(self.fault_kinds)
         )
 
     @cached_property
     def has_clocks(self) -> bool:
-        return bool(self.clocks) or self._may_have(NEEDS_CLOCK)
-
-    def _may_have(self, kinds: frozenset[FaultKind]) -> bool:
-        """Whether a fault of these kinds is in the scenario, or the nemesis may inject one."""
-        fixed = (fault.kind for fault in self.faults)
-        random = (rule.fault for rule in self.random_failures)
-        injected = () if self.nemesis is None else self.nemesis.may_inject
-        return not kinds.isdisjoint((*fixed, *random, *injected))
+        return bool(self.clocks) or not NEEDS_CLOCK.isdisjoint(self.fault_kinds)
 
     @cached_property
     def summary(self) -> str:
