@@ -1,11 +1,17 @@
 """Names and modules: one name stands for one thing."""
 
 import ast
+import subprocess
+import sys
 from collections import defaultdict
 from pathlib import Path
 
+import pytest
+
 import paxos_des
+from paxos_des.paxos.multi_paxos import MULTI_PAXOS, Paxos
 from paxos_des.paxos.settings import PaxosSettings
+from paxos_des.scenario.protocol.definition import Tools
 
 PACKAGE = Path(paxos_des.__file__).parent
 MODULES = sorted(PACKAGE.rglob("*.py"))
@@ -84,3 +90,21 @@ def test_the_framework_reads_no_setting_of_paxos() -> None:
 
     assert "acceptors" in settings
     assert found == []
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("name", [*Tools(), *Paxos.tools])
+def test_the_hooks_of_a_tool_can_be_imported_before_anything_else(name: str) -> None:
+    code = f"import pkgutil; print(type(pkgutil.resolve_name({name!r})).__base__.__name__)"
+
+    assert subprocess.check_output([sys.executable, "-c", code], text=True) == "tuple\n"
+
+
+@pytest.mark.lengthy
+def test_a_plain_run_imports_only_the_hooks_of_its_summary() -> None:
+    code = "import sys, paxos_des.cli.main as cli; cli.main(['run', 'duel']); print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", code], text=True).split()
+    names = (*Tools(), *Paxos.tools, MULTI_PAXOS.view, "paxos_des.compat")
+
+    found = {name for name in names if name.partition(":")[0] in loaded}
+    assert found == {Tools().summary, Paxos.tools.summary}

@@ -181,6 +181,8 @@ class Summary(NamedTuple):
     """Rows that `paxos-des run` prints, by heading. They may replace `messages`."""
     awaited: Callable[[Scenario], str] = lambda *_, **__: "request"
     """The noun in "the run ended when every … was learned"."""
+    sweep_columns: Mapping[str, str] = {}
+    """The columns that it adds to a sweep, and what each holds. Reading them needs no pandas."""
 
 
 PLAIN_SUMMARY = Summary()

@@ -17,13 +17,13 @@ from paxos_des.names import NodeId
 from paxos_des.scenario.protocol.declarations import Declarations
 
 _MOVED = {
-    "summary": ("summary_rows", "awaited", "counted_messages", "leased_reads"),
+    "summary": ("summary_rows", "awaited", "counted_messages", "leased_reads", "sweep_columns"),
     "search": ("observe_states", "observe_steps", "steps_per_request", "require_schedulable"),
-    "sweep": ("meter", "sweep_columns"),
+    "sweep": ("meter",),
     "testing": ("effective_values",),
 }
 """The hooks that have the same name and arguments in the class of a tool."""
-_OF_REDUCTIONS = ("passes", "shortening", "size", "numbers", "simple", "sizes", "count_of")
+_OF_REDUCTIONS = ("passes", "shortening", "size", "numbers", "simple", "count_of")
 """The fields that `Reductions` had. The shrinker itself did what the later ones do."""
 
 

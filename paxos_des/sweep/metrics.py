@@ -4,6 +4,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
 from paxos_des.names import group_of
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
+from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.support.lazy_imports import lazy_getattr
@@ -36,7 +37,7 @@ COLUMNS = {
     "quorum_up": "share of time in which enough of the initial voters were up to make progress",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "
     "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
-    **sweep_hooks_of(protocol_named(DEFAULT_PROTOCOL)).sweep_columns,
+    **hooks_of(protocol_named(DEFAULT_PROTOCOL), "summary").sweep_columns,
     "simulated_us": "simulated time of the whole run",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.

@@ -1,6 +1,6 @@
 """What a sweep asks of a protocol."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, cast
 
 from paxos_des.cluster.cluster import Cluster
@@ -17,9 +17,7 @@ class SweepHooks(NamedTuple):
     """The defaults serve any protocol."""
 
     meter: Callable[[Cluster, Nodes], FurtherColumns] = lambda *_, **__: lambda _, __: {}
-    """Observes a run. Returns the function that gives further columns of its row."""
-    sweep_columns: Mapping[str, str] = {}
-    """The columns that `meter` adds, and what each holds."""
+    """Observes a run. Returns the function that gives the `Summary.sweep_columns` of its row."""
 
 
 PLAIN_SWEEP = SweepHooks()

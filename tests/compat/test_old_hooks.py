@@ -8,6 +8,7 @@ from hypothesis import find, settings
 
 from paxos_des import Node, Scenario, registered, simulate
 from paxos_des.cli.main import main
+from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.scheduled_run import schedulable, steps_of
 from paxos_des.paxos.adapter.reductions import REDUCTIONS
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS, Paxos
@@ -16,7 +17,6 @@ from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.shrinking.reductions import Reductions, reductions_of
 from paxos_des.support.first_release import OLD_HOOKS
 from paxos_des.sweep.metrics import Meter, Window
-from paxos_des.sweep.sweep_hooks import sweep_hooks_of
 from paxos_des.testing import LiveCluster, scenarios
 
 CALLS = Counter()
@@ -100,14 +100,14 @@ def test_values_of_a_subclass_reach_their_tools():
 
         @property
         def reductions(self):
-            return Reductions(sizes=(*super().reductions.sizes, "mine"))
+            return Reductions(numbers=(*super().reductions.numbers, "mine"))
 
-    with variant(Valued) as protocol:
+    with variant(Valued):
         assert {"Gossip", "Nack"} <= simulate(duel()).stats.messages.keys()
-        assert {"chosen", "mine"} <= sweep_hooks_of(protocol).sweep_columns.keys()
+        assert {"chosen", "mine"} <= summary_of(duel()).sweep_columns.keys()
         found = reductions_of(duel())
 
-    assert (found.sizes, found.passes) == ((*REDUCTIONS.sizes, "mine"), ())
+    assert (found.numbers, found.passes) == ((*REDUCTIONS.numbers, "mine"), ())
     assert found.renumber is REDUCTIONS.renumber
 
 

@@ -10,7 +10,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import commands_in
-from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS, PAXOS_COLUMNS
+from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
 from paxos_des.paxos.types import Ballot, Slot
@@ -241,4 +241,4 @@ class PaxosMeter:
         )
 
 
-PAXOS_SWEEP = SweepHooks(lambda cluster, nodes: PaxosMeter(cluster, nodes).row, PAXOS_COLUMNS)
+PAXOS_SWEEP = SweepHooks(lambda cluster, nodes: PaxosMeter(cluster, nodes).row)

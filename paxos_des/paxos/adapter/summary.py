@@ -56,4 +56,5 @@ PAXOS_SUMMARY = Summary(
     leased_reads=_leased_reads,
     summary_rows=lambda scenario, stats: consensus_rows(stats),  # noqa: ARG005 - a hook
     awaited=_awaited,
+    sweep_columns=PAXOS_COLUMNS,
 )

@@ -38,10 +38,10 @@ class Reductions(NamedTuple):
     """Numeric keys that only these reductions may change."""
     simple: tuple[dict[str, Any], ...] = ()
     """Settings that are simple; those that depend on each other are in one item."""
-    sizes: tuple[str, ...] = ()
-    """Keys that count nodes. In a failure of progress, the protocol's other keys stay."""
     count_of: Callable[[Scenario, NodeId], str] = lambda _, __: "nodes"
     """The key that counts a node and others like it."""
+    sizes: tuple[str, ...] = ()
+    """Keys that count nodes. In a failure of progress, the protocol's other keys stay."""
     renumber: Callable[[Messages], None] = partial(count_from_zero, ("slot",))
     """Changes messages to what they would be without the requests before them. By default, that
     concerns only the first argument of `Node.learned`."""
