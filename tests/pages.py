@@ -25,6 +25,16 @@ def blocks(kind: str, text: str) -> list[str]:
     return re.findall(rf"^```{kind}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
 
 
+def changed(source: str, diff: str) -> str:
+    """Return a file after the change that a page shows."""
+    old, new = (
+        "".join(line[1:] for line in diff.splitlines(keepends=True) if line[0] == sign)
+        for sign in "-+"
+    )
+    assert source.count(old) == 1, old
+    return source.replace(old, new)
+
+
 def commands(text: str) -> list[str]:
     """Return the commands that a page tells its reader to type."""
     lines = "".join(blocks("console", text)).splitlines()
@@ -34,7 +44,8 @@ def commands(text: str) -> list[str]:
 
 def type_all(text: str, folder: Path) -> list[Done]:
     """Type the commands of a page into one shell, as a reader does after `make demo`."""
-    (folder / ".venv").symlink_to(sys.prefix)
+    if not (folder / ".venv").exists():
+        (folder / ".venv").symlink_to(sys.prefix)
     typed = [command for command in commands(text) if not command.startswith("make ")]
     if "source .venv/bin/activate" not in typed:
         typed.insert(0, "source .venv/bin/activate")

@@ -7,14 +7,16 @@ import sys
 import tomllib
 from pathlib import Path
 from pkgutil import resolve_name
+from textwrap import indent
+from typing import NamedTuple
 
 import pandas as pd
 import pytest
-from pages import DOCS, ROOT, blocks, commands, run_python, type_all
+from pages import DOCS, README, ROOT, blocks, changed, commands, run_python, type_all
 from shell import in_process
 
 from docs import reference
-from paxos_des import Scenario, simulate
+from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
 from paxos_des.scenario.faults import OPTIONS
@@ -24,6 +26,26 @@ from paxos_des.sweep.plan import PlanFile
 from tests.scenario_keys import FIELDS
 
 pytest_plugins = ["pytester"]
+WAYS_IN = "getting-started.md"
+"""Its reader edits files between the commands, so it has a test of its own."""
+
+
+class Message(NamedTuple):
+    first: int = 0
+    second: int = 0
+
+
+class Base(Node):
+    """Has what the fragments in `nodes.md` take for granted."""
+
+    def __init__(self) -> None:
+        self.log, self.term = self.storage.log("log"), 1
+
+    def on_message(self, sender: str, message: Message) -> None:
+        pass
+
+    def on_request(self, request: Request) -> None:
+        self.reply(request)
 
 
 @pytest.mark.parametrize("pages", ["tables", pytest.param("slow_pages", marks=pytest.mark.slow)])
@@ -58,6 +80,21 @@ def test_the_index_and_the_site_list_every_page() -> None:
         assert f": {name}" in navigation
 
 
+def test_snippets_import_only_from_the_front_doors() -> None:
+    modules = re.findall(
+        r"^(?:from|import) paxos_des(\S*)", "".join(DOCS.values()) + README, re.MULTILINE
+    )
+
+    assert set(modules) == {"", ".search", ".testing", ".sweep", ".paxos", ".checks"}
+
+
+def test_the_page_about_simpy_shows_the_real_heartbeat_loop() -> None:
+    source = (ROOT / "paxos_des/paxos/heartbeats.py").read_text(encoding="utf-8")
+    lines = iter(source.splitlines())
+
+    assert all(f"    {line}" in lines for line in blocks("py", DOCS["simpy.md"])[0].splitlines())
+
+
 def test_the_list_of_scenarios_has_the_three_nodes_that_the_guide_promises() -> None:
     assert "3 nodes, 3 clients" in json.loads(in_process("scenarios", "--json")[1])["own"]
 
@@ -85,12 +122,29 @@ def test_the_reference_has_the_help_of_every_command() -> None:
     assert all(f"Usage: paxos-des {name} " in page for name in PROGRAM.commands)
 
 
-@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md"])
+@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "built-in-paxos.md"])
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
     for text in blocks("toml", DOCS[page]):
         path = tmp_path / "scenario.toml"
         path.write_text(text, encoding="utf-8")
         assert simulate(Scenario.load(path), seed=1).verdict == "ok", text
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize("fragment", blocks("py", DOCS["nodes.md"]), ids=lambda text: text[:20])
+def test_fragments_of_nodes_run(fragment: str) -> None:
+    """A fragment is a class, a member of a class, or lines of a handler."""
+    if fragment.startswith("self."):
+        fragment = f"def on_start(self):\n{indent(fragment, '    ')}"
+    if not fragment.startswith("class "):
+        fragment = f"class Mine(Base):\n{indent(fragment, '    ')}"
+    names = {"Node": Node, "Base": Base, "entry": 1, "__name__": __name__}
+    names |= dict.fromkeys(("Append", "Saved", "Heartbeat"), Message)
+    exec(fragment, names)  # noqa: S102 - our own page
+
+    run = simulate(Scenario(protocol=names[re.findall(r"class (\w+)", fragment)[0]], horizon="1s"))
+
+    assert run.verdicts["no-exceptions"] == "ok", run.first_violation
 
 
 def test_measured_networks_can_be_read(tmp_path: Path) -> None:
@@ -144,7 +198,9 @@ def test_a_plan_runs(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name, text in DOCS.items() if commands(text)])
+@pytest.mark.parametrize(
+    "name", [name for name, text in DOCS.items() if commands(text) and name != WAYS_IN]
+)
 def test_commands_run(name: str, tmp_path: Path) -> None:
     if name == "scenarios-and-faults.md":
         (tmp_path / "three-leaders.toml").write_text(
@@ -204,6 +260,56 @@ def test_the_page_about_hypothesis_shows_what_pytest_prints(pytester: pytest.Pyt
         assert part in blocks("text", DOCS["hypothesis.md"])[0]
 
 
+def follow(heading: str, folder: Path, file: str = "") -> list[int]:
+    """Do what a section of the ways in says, block by block, and return the exit codes."""
+    section = DOCS[WAYS_IN].split(f"## {heading}")[1].split("\n## ")[0]
+    codes, printed = [], ""
+    for block in re.finditer(r"^```(\w+)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL):
+        kind, text = block.groups()
+        if kind == "python":
+            (folder / file).write_text(text, encoding="utf-8")
+        elif kind == "diff":
+            (folder / file).write_text(changed((folder / file).read_text(), text))
+        elif kind == "console":
+            done = type_all(block[0], folder)[1:]
+            codes += [one.code for one in done]
+            printed = " ".join(one.output for one in done)
+        else:
+            assert all(" ".join(line.split()) in printed for line in text.splitlines()), printed
+    return codes
+
+
+@pytest.mark.slow
+def test_a_reader_finds_a_bug_fixes_it_and_tests_the_fix_with_hypothesis(tmp_path: Path) -> None:
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=1\n")
+
+    *with_bug, replayed, tested = follow("Replay a failing", tmp_path, "my_acceptor.py")
+    assert (with_bug, replayed, tested) == ([0, 1, 1, 1, 1, 0], 0, 0)
+    assert follow("Check that leader", tmp_path, "test_agreement.py") == [0, 0]
+
+    (tmp_path / "my_acceptor.py").write_text(blocks("python", DOCS[WAYS_IN])[0], encoding="utf-8")
+    _, again = type_all("```console\n$ pytest -q test_agreement.py\n```\n", tmp_path)
+    assert again.code == 1
+    assert "paxos-des replay" in again.output
+
+
+@pytest.mark.slow
+def test_a_reader_sweeps_over_failed_acceptors(tmp_path: Path) -> None:
+    assert follow("Sweep over", tmp_path) == [0, 0]
+    assert (tmp_path / "timeouts" / "service.png").is_file()
+
+
+@pytest.mark.slow
+def test_a_registered_variant_runs_by_its_name(tmp_path: Path) -> None:
+    section = DOCS["built-in-paxos.md"].partition("## Give a variant a name")[2]
+    (tmp_path / "my_protocol.py").write_text(blocks("python", section)[0], encoding="utf-8")
+
+    _, done = type_all(f"```console\n{blocks('text', section)[0]}```\n", tmp_path)
+
+    assert done.code == 0
+    assert "silent-primary · ok" in done.output
+
+
 @pytest.mark.slow
 def test_the_first_protocol_passes_and_its_bug_is_found(tmp_path: Path) -> None:
     page = DOCS["own-protocols.md"]
@@ -214,10 +320,15 @@ def test_the_first_protocol_passes_and_its_bug_is_found(tmp_path: Path) -> None:
 
     forgetful = source.replace('        self.storage["term"] = term\n', "")
     (tmp_path / "election.py").write_text(forgetful, encoding="utf-8")
-    (tmp_path / ".venv").unlink()
-    *_, found = type_all(as_typed, tmp_path)
+    fuzz = f"{commands(as_typed)[-1]} --max-failures 1 --out found"
+    *_, found = type_all(f"```console\n$ {fuzz}\n```\n", tmp_path)
     assert found.code == 1
-    assert "both lead" in found.output
+    for line in blocks("text", page)[1].replace("…", "").splitlines():
+        assert " ".join(line.split()) in found.output
+
+    (tmp_path / "election.py").write_text(source, encoding="utf-8")
+    again = "```console\n$ paxos-des replay found/*.json\n$ pytest found\n```\n"
+    assert {done.code for done in type_all(again, tmp_path)} == {0}
 
 
 @pytest.mark.slow

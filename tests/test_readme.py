@@ -25,6 +25,15 @@ def test_its_make_targets_exist() -> None:
     assert named <= set(re.findall(r"^(\w+):", makefile, re.MULTILINE))
 
 
+def test_it_names_functions_of_the_files_that_it_links() -> None:
+    rows = re.findall(r"^\| \[\w+\]\((paxos_des/\S+)\) (.*)", README, re.MULTILINE)
+
+    assert [Path(path).stem for path, _ in rows] == ["leader", "acceptor", "heartbeats"]
+    for path, row in rows:
+        source = (ROOT / path).read_text(encoding="utf-8")
+        assert all(f"def {name}(" in source for name in re.findall(r"`(\w+)`", row))
+
+
 def test_it_counts_the_built_in_bugs() -> None:
     assert f"the {len(list(SCHEDULES.glob('*.json')))} built-in bugs" in README
 
@@ -50,6 +59,6 @@ def test_its_commands_run_and_print_what_it_shows(tmp_path: Path) -> None:
     done = type_all(README, tmp_path)
     printed = "\n".join(one.output for one in done)
 
-    assert [one.code for one in done[1:]] == [1, 1, 1, 0, 0, 0], printed
+    assert [one.code for one in done[1:]] == [1, 1, 1, 0, 0, 0, 1], printed
     for line in "".join(blocks("text", README)).splitlines():
         assert " ".join(line.split()) in printed

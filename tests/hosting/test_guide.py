@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-from pages import blocks, run_python, type_all
+from pages import blocks, changed, run_python, type_all
 
 PAGE = (Path(__file__).parents[2] / "docs" / "libraries.md").read_text(encoding="utf-8")
 LIBRARY, ADAPTER = blocks("python", PAGE)
@@ -16,7 +16,6 @@ pytestmark = pytest.mark.slow
 def typed(folder, library, *commands):
     (folder / "tickets.py").write_text(library)
     (folder / "adapter.py").write_text(ADAPTER)
-    (folder / ".venv").unlink(missing_ok=True)
     return list(type_all("\n".join(("```console", *commands, "```\n")), folder))[1:]
 
 
@@ -27,7 +26,7 @@ def test_the_missing_fsync_is_found_shown_and_mended(tmp_path):
     [file] = tmp_path.glob("found/*.json")
     assert json.loads(file.read_text())["found"]["libraries"] == "tickets"
 
-    mended = "import os\n" + LIBRARY.replace('write(b".")', 'write(b"."); os.fsync(file)')
+    mended = "import os\n" + changed(LIBRARY, blocks("diff", PAGE)[0])
     [again] = typed(tmp_path, mended, FAILING.replace("found", "again"))
     assert again.code == 0, again
     assert not (tmp_path / "issued").exists()

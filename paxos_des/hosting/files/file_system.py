@@ -1,4 +1,8 @@
-"""The files of a node, as the functions of `os` and `fcntl` show them."""
+"""The files of a node, as the functions of `os` and `fcntl` show them.
+
+pyfakefs 6.3.2 cannot replace this module: it has no `mmap`, and its `fsync` does nothing, so it
+cannot tell what a crash or a loss of power leaves.
+"""
 
 # ruff: noqa: ANN401, ARG002 - the signatures are those of `os`
 
