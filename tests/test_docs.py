@@ -131,14 +131,14 @@ def test_scenarios_run(page: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-@pytest.mark.parametrize("fragment", blocks("py", DOCS["nodes.md"]), ids=lambda text: text[:20])
+@pytest.mark.parametrize("fragment", blocks("py", DOCS["nodes.md"]), ids=lambda text: text[:10])
 def test_fragments_of_nodes_run(fragment: str) -> None:
     """A fragment is a class, a member of a class, or lines of a handler."""
     if fragment.startswith("self."):
         fragment = f"def on_start(self):\n{indent(fragment, '    ')}"
     if not fragment.startswith("class "):
         fragment = f"class Mine(Base):\n{indent(fragment, '    ')}"
-    names = {"Node": Node, "Base": Base, "entry": 1, "__name__": __name__}
+    names = {"Node": Node, "Base": Base, "Request": Request, "entry": 1, "__name__": __name__}
     names |= dict.fromkeys(("Append", "Saved", "Heartbeat"), Message)
     exec(fragment, names)  # noqa: S102 - our own page
 
