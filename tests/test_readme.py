@@ -1,6 +1,7 @@
 """The README is short, and all that it shows works as printed."""
 
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -54,7 +55,8 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
 def test_its_commands_run_and_print_what_it_shows(tmp_path: Path) -> None:
     (tmp_path / "test_agreement.py").write_text(blocks("python", README)[0], encoding="utf-8")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
-    (tmp_path / "experiments").symlink_to(ROOT / "experiments")
+    for name in ("raft", "pysyncobj"):  # copied, as `replay` imports no code outside the project
+        shutil.copytree(ROOT / "experiments" / name, tmp_path / "experiments" / name)
 
     done = type_all(README, tmp_path)
     printed = "\n".join(one.output for one in done)
