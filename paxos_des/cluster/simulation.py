@@ -23,6 +23,8 @@ from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
 
+_NO_CONTEXT = nullcontext()  # a short run would make five
+
 
 class Simulation:
     """Call `start`, then `advance` and `step` in any order, then `finish`. `run` does all of it.
@@ -213,14 +215,14 @@ class Simulation:
 
     def _ending(self) -> AbstractContextManager[None]:
         """Return the context in which nodes end: their `finally` clauses run."""
-        return nullcontext() if self._guard is None else self._guard.signals
+        return _NO_CONTEXT if self._guard is None else self._guard.signals
 
     def repeatable_finalizers(self) -> AbstractContextManager[None]:
         """Return the context for a whole run. In it, only a `Program` starts the garbage collector,
         at fixed events: the finalizers of a hosted library can change the run.
         """
         if self._guard is None or not self._guard.hosts_library:
-            return nullcontext()
+            return _NO_CONTEXT
         from paxos_des.hosting.process import whole_run  # noqa: PLC0415 - few runs need it
 
         return whole_run(self.env.stop)
@@ -228,7 +230,7 @@ class Simulation:
     def guarded(self) -> AbstractContextManager[None]:
         """Return the context for anything that runs code of the protocol: see `Guard`."""
         self._require_nodes()
-        return self._guard or nullcontext()
+        return self._guard or _NO_CONTEXT
 
     def _enable_crash(self, env: ScheduledEnvironment, name: NodeId) -> None:
         """Let the scheduler crash a node; once that has happened, it can restart the node."""
