@@ -54,12 +54,16 @@ class Simulation:
         self.env = self.cluster.env
         self.suite.stop_on_violation(self.env.stop, stop_at)
         self._stop_at = stop_at
-        self._has_ended = False  # its `with` block has
+        self._finalizers: AbstractContextManager[None] | None = None  # of its `with` block
+        self._has_ended = False  # the block has
         self.no_contact: str | None = None  # see `Run`; `finish` sets it
         self._guard = Guard(self.cluster, is_quiet=is_quiet) if scenario.has_user_code else None
 
     def __enter__(self) -> Self:
         self._require_nodes()
+        if self._finalizers is not None:
+            message = "cannot begin a second `with` block of a simulation"
+            raise InputError(message)
         self._finalizers = self.repeatable_finalizers()
         self._finalizers.__enter__()
         return self
@@ -70,6 +74,7 @@ class Simulation:
         error: BaseException | None,
         calls: TracebackType | None,
     ) -> None:
+        assert self._finalizers is not None
         self._has_ended = True
         try:
             if error is None:

@@ -44,6 +44,13 @@ def test_a_simulation_cannot_go_on_after_its_block(method):
         getattr(simulation, method)(*[1_000] * (method == "advance"))
 
 
+def test_a_simulation_has_only_one_block():
+    with simulation_of(DUEL) as simulation:
+        simulation.start()
+        with pytest.raises(InputError, match="second `with` block"), simulation:
+            simulation.finish()
+
+
 def test_a_debugger_finds_the_nodes_after_an_exception():
     simulation = simulation_of(DUEL)
     simulation.start()
