@@ -21,6 +21,7 @@ from weakref import WeakSet
 from paxos_des.hosting.callers import callers, first_foreign, module_of
 from paxos_des.hosting.gaps import RUNNING, gap, running_system
 from paxos_des.hosting.threads.threads import Strand, Threads
+from paxos_des.node.runtime.programs import is_program
 from paxos_des.node.runtime.roster import LockedError, Roster
 
 WAIT = "a wait for another thread"
@@ -145,7 +146,7 @@ def _refuse_invariant(lock: Any) -> None:
     for caller in callers():
         if caller.f_code is Roster.check_invariants.__code__:
             nodes = caller.f_locals["nodes"]
-            systems = filter(None, (getattr(one, "_Program__system", None) for one in nodes))
+            systems = filter(None, (one._started_system() for one in nodes if is_program(one)))
             if any(lock in one.locks.held and not one.has_ended for one in systems):
                 raise LockedError
             return
