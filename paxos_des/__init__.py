@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from paxos_des.sim.describe import describe
     from paxos_des.sim.trace import Trace
 
-"""The version of the package, as `paxos-des --version` prints it."""
 __all__ = [
     "FORGOTTEN",
     "UNKNOWN",
