@@ -140,7 +140,7 @@ def is_history(path: Path) -> bool:
 
 
 def read_history(
-    path: Path, model: ModelChoice = None, initial: str | None = None
+    path: Path | str, model: ModelChoice = None, initial: str | None = None
 ) -> ClientHistory:
     """Read a client history. A file that cannot be read or judged is an InputError.
 
@@ -159,6 +159,7 @@ def read_history(
         expected, hint = f"{', '.join(MODELS)} or file.py:function", did_you_mean(model, MODELS)
         raise InputError(mismatch("--model", expected, short_repr(model), hint))
     first = ABSENT if initial is None else _parse_initial(initial)
+    path = Path(path)
     where = short_path(path)
     text = decode_text(
         read_bytes(path, where, DATA_BYTES_MAX), where, InputError, any_code_page=True

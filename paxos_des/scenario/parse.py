@@ -46,6 +46,8 @@ def reject_missing(where: str, allowed: str) -> NoReturn:
 
 def located(where: str, message: str) -> str:
     """Put a location in front of a message, which may begin with a location inside it."""
+    if message.startswith(f"{where}: "):
+        return message
     starts_with_place = not message.startswith(("expected ", "cannot ", "unknown "))
     return f"{where}{', ' if starts_with_place else ': '}{message}" if where else message
 

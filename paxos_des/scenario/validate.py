@@ -112,7 +112,10 @@ def _check_declared_operations(it: "Scenario") -> None:
         try:
             other = by_text.setdefault(canonical_json(freeze(one)), one)
         except ValueError:
-            continue  # the client reports it
+            if not it.requests or it.operations.weights:
+                continue  # no client asks for it
+            allowed = "texts, integers within ±2**53, bools, None, and tuples of these"
+            reject("operations", one, allowed)
         if not same_value(one, other):
             allowed = "named tuples that differ in more than their class: add a field with a name"
             reject("operations", (one, other), allowed)

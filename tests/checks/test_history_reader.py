@@ -12,7 +12,7 @@ from histories import MODELS, is_linearizable, random_history
 from hypothesis import given, settings
 from shell import CODES, in_process, mutations
 
-from paxos_des import Scenario, simulate
+from paxos_des import InputError, Scenario, simulate
 from paxos_des.checks.history_reader import read_history
 from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.search import ClientOperation
@@ -149,3 +149,8 @@ def test_damaged_histories_are_judged_or_refused_in_one_line(
 
     assert code in CODES
     assert complaint.count("\n") == (code == 2)
+
+
+def test_the_path_may_be_a_text(tmp_path):
+    with pytest.raises(InputError, match=r"missing\.edn"):
+        read_history(str(tmp_path / "missing.edn"))

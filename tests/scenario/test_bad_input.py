@@ -325,3 +325,8 @@ def test_whatever_is_given_makes_a_scenario_or_one_sentence(keys: dict[str, obje
         assert_refused("expected|unknown|cannot|twice", refused)
     else:
         assert Scenario.from_dict(scenario.to_dict(), where="a test") == scenario
+
+
+def test_a_protocol_that_is_no_class_is_named_once():
+    with pytest.raises(ScenarioError, match=r"^protocol: expected a name"):
+        Scenario(protocol=3)

@@ -59,7 +59,11 @@ class Streams:
         ]
 
     def receive(self, sender: str, message: Any) -> None:
-        packet: Packet = message._packet
+        try:
+            packet: Packet = message._packet
+        except AttributeError:
+            text = f"a Program receives only from sockets, but {sender} has called self.send"
+            raise TypeError(text) from None
         if self.held and (before := self.held.pop((sender, packet.lane), None)):
             if packet.kind == "Data":
                 packet = packet._replace(data=before.data + packet.data)

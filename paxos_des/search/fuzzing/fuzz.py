@@ -70,7 +70,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     max_failures: int | None = None,
     max_seconds: float | None = None,
     shrink: bool = True,
-    folder: Path | None = None,
+    folder: Path | str | None = None,
     save: Callable[[Failure, Path], object] = Failure.save,
     on_progress: Callable[[FuzzProgress], object] = bool,
     tell: Callable[[str], object] = str,
@@ -169,8 +169,9 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     return report
 
 
-def results_folder(folder: Path | None) -> Path | None:
+def results_folder(folder: Path | str | None) -> Path | None:
     """Return a folder, or one inside it if it has results of version 0.1.0."""
+    folder = None if folder is None else Path(folder)
     with suppress(OSError):  # the journal reports it
         if folder is not None and (journal := folder / "hunt.jsonl").is_file():
             folder = compat("old_failures").folder_after_hunt(journal)

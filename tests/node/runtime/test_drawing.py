@@ -92,3 +92,16 @@ def test_a_bug_in_the_function_is_a_finding(draw, message):
 def test_operations_that_cannot_be_drawn_are_refused(operations, message):
     with pytest.raises(ScenarioError, match=message):
         asking(operations)
+
+
+@pytest.mark.parametrize("operation", [("add", 1.5), ("put", b"a"), 2**60])
+def test_a_listed_operation_that_no_client_can_send_is_refused(operation):
+    class Server(Node):
+        operations = (("get",), operation)
+
+        def on_request(self, request):
+            self.reply(request)
+
+    with pytest.raises(ScenarioError, match=r"^operations: expected texts, integers"):
+        Scenario(protocol=Server)
+    assert Scenario(protocol=Server, requests=0)

@@ -210,3 +210,9 @@ def test_a_failed_assertion_is_reported_with_its_seed_and_stops_nothing(
     assert message.startswith("twelve is too much")
     assert (report.schedules, report.unknown, report.violated) == (20, 1, 0)
     assert report.verdict == "unknown"
+
+
+def test_the_folder_may_be_a_text(tmp_path):
+    fuzz(Scenario.named("duel"), range(2), folder=str(tmp_path))
+
+    assert (tmp_path / "journal.jsonl").is_file()
