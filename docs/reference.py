@@ -105,6 +105,10 @@ def checks() -> str:
 Every run is checked while it goes on. These checks read only the trace, so `paxos-des check` can
 apply them to a saved trace. [Limits](../limits.md) says what a result proves.
 
+With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state_machine`, and
+`liveness` needs a `liveness_deadline`.
+[Nodes](../nodes.md#checks) has the checks of your own protocol.
+
 {_table(("check", "what must hold"), rows)}"""
 
 

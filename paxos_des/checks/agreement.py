@@ -54,7 +54,7 @@ class LearnedValues:
 
 
 class Agreement(Check):
-    """No two leaders learn different values for the same slot.
+    """No two leaders, and no leader at two times, learn different values for the same slot.
 
     PMS 2.1: "Only a single value is chosen". What leaders learned before a crash counts, too. Slots
     that a leader got with a snapshot are compared by the hash of the history that the snapshot

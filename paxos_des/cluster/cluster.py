@@ -135,8 +135,7 @@ TO_ITSELF = LinkConfig(Constant(1))
 class Cluster:
     """The machines, links and faults of a scenario, in an environment of their own.
 
-    Stock processes, resources and stores of SimPy may be put into `env`. If it is a
-    `ScheduledEnvironment`, a scheduler chooses the next event.
+    Stock processes, resources and stores of SimPy may be put into `env`.
 
     Attributes
     ----------

@@ -187,7 +187,7 @@ class Run:
         How often a `Program` has logged or printed each exception, by its class and line.
     no_contact
         A sentence with the likely cause if there are several nodes and none has reached another;
-        else None. It is also None after a gap, and a violation without a deadline.
+        else None. It is also None after a `gap`, and after a violation of safety.
     reached
         How often nodes have reached each mark: see `Node.reached`.
     leader_histories

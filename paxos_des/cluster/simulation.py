@@ -29,8 +29,8 @@ _NO_CONTEXT = nullcontext()  # a short run would make five
 class Simulation:
     """Call `start`, then `advance` and `step` in any order, then `finish`. `run` does all of it.
 
-    By default, the simulation is *timed*: delays determine the order of events. In a
-    `ScheduledEnvironment`, any enabled event can be the next one, also a crash or a restart.
+    By default, the simulation is *timed*: delays determine the order of events. Searches pass an
+    internal `env`, in which any enabled event can be the next one, also a crash or a restart.
     For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
 
     Do all this in a `with` block. Its end stops all nodes and frees them; the trace and the
@@ -109,7 +109,7 @@ class Simulation:
 
     def advance(self, until_us: int, order: int | None = None) -> None:
         """Simulate all that happens before a time, unless a violation or the stop condition comes
-        first. With `order`, a timed simulation goes on to that place among the calls of the time.
+        first. `LiveCluster` passes `order`, to include the first calls of that time.
         """
         self._require_nodes()
         if self.env.has_stopped:
@@ -131,8 +131,7 @@ class Simulation:
         """Let one event happen, after all faults and stock processes that are due before it. Return
         the event, or None if the run is over.
 
-        It is the next one in time, or the scheduler's choice. In a `ScheduledEnvironment`, the
-        caller may choose instead.
+        It is the next one in time. The arguments are for searches, which choose another one.
         """
         env, until_us = self.env, self.scenario.horizon_us
         with self.guarded():

@@ -81,8 +81,9 @@ class _HasDefaultSettings(type):
 class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """What is simulated: a cluster, its workload, its faults, and when the run ends.
 
-    It takes the scenario keys as keywords, and has them as attributes. With a protocol of your own,
-    the keys of Paxos still read as their defaults, and have no effect: `acceptors` is 5.
+    It takes the scenario keys as keywords, and has them as attributes. A duration is read in
+    microseconds, as `horizon_us`. With a protocol of your own, the keys of Paxos still read as
+    their defaults, and have no effect: `acceptors` is 5.
 
     Raises
     ------

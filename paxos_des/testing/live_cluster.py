@@ -130,7 +130,7 @@ class LiveCluster:
                 self._injector.apply(found)
 
     def request(self, client: NodeId, operation: None = None) -> None:
-        """Let a client send the next request of the scenario's workload."""
+        """Let a client send the next request of the scenario's workload. `operation` is refused."""
         if operation is not None:  # as in version 0.1.0
             message = "request takes only the client: the scenario's `operations` say what it asks"
             raise InputError(message)

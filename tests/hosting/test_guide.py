@@ -20,14 +20,14 @@ def typed(folder, library, *commands):
 
 
 def test_the_missing_fsync_is_found_shown_and_mended(tmp_path):
-    replay = "$ paxos-des replay found/*.json"
+    replay = "$ paxos-des replay twice/*.json"
     done = typed(tmp_path, LIBRARY, PASSING, FAILING, replay)
     assert [one.code for one in done] == [0, 1, 1], done
-    [file] = tmp_path.glob("found/*.json")
+    [file] = tmp_path.glob("twice/*.json")
     assert json.loads(file.read_text())["found"]["libraries"] == "tickets"
 
     mended = "import os\n" + changed(LIBRARY, blocks("diff", PAGE)[0])
-    [again] = typed(tmp_path, mended, FAILING.replace("found", "again"))
+    [again] = typed(tmp_path, mended, FAILING.replace("twice", "again"))
     assert again.code == 0, again
     assert not (tmp_path / "issued").exists()
 
