@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from paxos_des.support.first_release import find_old_modules
 from paxos_des.support.lazy_imports import front_door
-from paxos_des.support.moved_modules import with_moved_folders
+from paxos_des.support.moved_modules import with_moved_modules
 from paxos_des.support.version import __version__
 
 if TYPE_CHECKING:
@@ -87,5 +87,5 @@ _HOMES = {
 }
 # Imported on first use, as simulations need NumPy, and `paxos-des --version` does not.
 _find, __dir__ = front_door(__name__, _HOMES)
-__getattr__ = with_moved_folders(_find)
+__getattr__ = with_moved_modules(__name__, _find)
 find_old_modules()

@@ -173,8 +173,7 @@ class Cluster:
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
         self.roster.hosted.stall_max_us = scenario.stall_max_us
-        if scenario.has_user_code and protocol.conversion != "all":  # it may have replaced a role
-            trace.conversion = "added" if protocol.conversion == "added" else "needed"
+        if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
         for name in scenario.node_names:

@@ -46,6 +46,7 @@ from paxos_des.scenario.protocol.progress import LearningProgress
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.user_code import user_modules_of
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.trace import Conversion, Trace
 
@@ -81,6 +82,8 @@ class Paxos(ProtocolDefinition):
     def __post_init__(self) -> None:
         # Each run needs these. Caching them later would change the fingerprint of this object.
         _ = self.classes, self.client_habits
+        if self.conversion == "none" and user_modules_of((self.leader, self.acceptor, self.client)):
+            object.__setattr__(self, "conversion", "needed")
 
     @property
     def home(self) -> str:

@@ -112,7 +112,12 @@ def homes_of(protocol: str) -> frozenset[str]:
     found = protocol_named(protocol)
     classes = (one for kind in (type(found), *found.classes) for one in kind.__mro__)
     values = (getattr(found, one.name) for one in fields(found))
-    names = {defining_module(protocol), *_modules_of((*classes, *values))}
+    return user_modules_of((*classes, *values), defining_module(protocol))
+
+
+def user_modules_of(parts: Iterable[object], *further: str) -> frozenset[str]:
+    """Return the user's among the modules of some classes and functions, and further modules."""
+    names = {*further, *_modules_of(parts)}
     return frozenset(one for one in names if one != "builtins" and not is_of_package(one))
 
 

@@ -87,11 +87,16 @@ def todays_path(name: str) -> str:
     return f"{_PREFIX}{MOVED[folder]}.{rest}" if folder in MOVED else name
 
 
-def with_moved_folders(find: Callable[[str], Any]) -> Callable[[str], Any]:
-    """Extend the `__getattr__` of the package. A program may use `paxos_des.simulation` without
+def with_moved_modules(folder: str, find: Callable[[str], Any]) -> Callable[[str], Any]:
+    """Extend the `__getattr__` of a folder. A program may use `paxos_des.simulation` without
     importing it, because the package did.
     """
-    return lambda name: import_module(_PREFIX + name) if name in MOVED else find(name)
+
+    def find_moved(name: str) -> Any:  # noqa: ANN401 - any object
+        path = f"{folder}.{name}"
+        return import_module(path) if path.removeprefix(_PREFIX) in MOVED else find(name)
+
+    return find_moved
 
 
 class MovedModules:
@@ -113,3 +118,8 @@ class MovedModules:
 
     def exec_module(self, module: ModuleType) -> None:
         sys.modules[module.__name__] = import_module(todays_path(module.__name__))
+
+    def get_data(self, path: str) -> bytes:
+        """Read a file of a folder, for `pkgutil.get_data`."""
+        with open(path, "rb") as file:  # noqa: PTH123 - `pathlib` takes long to import
+            return file.read()

@@ -19,9 +19,7 @@ from matplotlib.ticker import PercentFormatter
 
 from paxos_des.sweep.figures.canvas import COLOURS, MARKERS, STYLE, new_figure, save
 from paxos_des.sweep.figures.overview import plot_service
-from paxos_des.sweep.figures.panel import plot_metric
-
-plot = plot_metric  # as released; in `paxos_des.sweep`, this module has that name
+from paxos_des.sweep.figures.panel import plot, plot_metric
 
 __all__ = [
     "COLOURS",

@@ -54,6 +54,8 @@ def test_the_table_has_only_released_paths():
         ("mutants:MUTANTS", "paxos:MUTANTS"),
         ("simulation:Simulation", "cluster.simulation:Simulation"),
         ("sweep.plot:plot", "sweep:plot_metric"),
+        ("sweep.figures.panel:plot", "sweep:plot_metric"),
+        ("fuzz.strategies:Attempt", "cluster.attempt:Attempt"),
         ("sweep.provenance:provenance", "sweep:provenance_of"),
     ],
 )
@@ -76,6 +78,9 @@ def test_a_module_that_never_was_is_not_found():
         "from paxos_des import mutants; mutants.paxos_2009.BUGS",
         "import paxos_des; paxos_des.simulate; paxos_des.simulation.run.Run",
         "from paxos_des.simulation.guard import unwinding; unwinding.Unwinding",
+        "from paxos_des.simulation import *; Simulation",
+        "import paxos_des.paxos.multi_paxos; paxos_des.cluster.nemesis.Nemesis",
+        "import pkgutil; assert pkgutil.get_data('paxos_des.failure', 'px1-dictionary.json')",
         "from paxos_des.protocol import ballot; ballot.Ballot",
         "import pickle; pickle.loads(b'cpaxos_des.runtime.timers\\nTimer\\n.')",
     ],

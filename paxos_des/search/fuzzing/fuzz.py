@@ -171,11 +171,11 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
 
 def results_folder(folder: Path | str | None) -> Path | None:
     """Return a folder, or one inside it if it has results of version 0.1.0."""
-    folder = None if folder is None else Path(folder)
+    path = None if folder is None else Path(folder)
     with suppress(OSError):  # the journal reports it
-        if folder is not None and (journal := folder / "hunt.jsonl").is_file():
-            folder = compat("old_failures").folder_after_hunt(journal)
-    return folder
+        if path is not None and (journal := path / "hunt.jsonl").is_file():
+            path = compat("old_failures").folder_after_hunt(journal)
+    return path
 
 
 def _with_free_file(report: ShrinkReport, folder: Path) -> ShrinkReport:

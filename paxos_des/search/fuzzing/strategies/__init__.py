@@ -2,6 +2,8 @@
 
 from collections.abc import Callable
 
+from paxos_des.cluster.attempt import Attempt as Attempt  # as released
+from paxos_des.cluster.scheduled_run import ScheduledRun as ScheduledRun  # likewise
 from paxos_des.errors import InputError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.scenario import Scenario
