@@ -48,6 +48,7 @@ class StableStorage:
         self._finished: list[WriteBatch] = []
         self.crashes_when: When = "now"  # at which moment of the next write; `now`: at none
         self.may_crash: Callable[[], bool] = lambda: True  # asked when that moment has come
+        self.has_crashed_at_write = False
         self.awaits_restart = False  # it is about to crash, and will not restart by itself
         self._compact_above = COMPACT_FROM_BYTES
         self.used_us = -1  # when a write last began or ended
@@ -178,6 +179,7 @@ class StableStorage:
     def _crash_soon(self) -> None:
         """Let nothing leave any more, and crash the node when its current handler has returned."""
         if not self.outbox.is_closed and self.confirm_crash():
+            self.has_crashed_at_write = True
             self._close(restarts=self.crashes_when == "after-send")
 
     def crash_after_error(self) -> None:

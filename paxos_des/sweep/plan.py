@@ -99,6 +99,7 @@ def points_of(
     vary: Vary, scenario: Scenario, replications: int = 1
 ) -> tuple[list[Point], list[str]]:
     """Return all points, and the combinations that are left out because they are impossible.
+    The first of those has its reason.
 
     Raises
     ------
@@ -117,7 +118,8 @@ def points_of(
         raise ScenarioError(message)
     columns = {name: _levels(name, values, scenario) for name, values in given.items()}
     _reject_overlaps(columns)
-    points, left_out, reason = [], [], ""
+    left_out: list[str] = []
+    points, reason = [], ""
     for combination in product(*columns.values()):
         cells = {name: level.cell for name, level in zip(columns, combination, strict=True)}
         changes = {key: value for level in combination for key, value in level.changes.items()}
@@ -125,7 +127,8 @@ def points_of(
             points.append(Point(cells, scenario.replace(**changes)))
         except ScenarioError as error:
             reason = str(error)
-            left_out.append(", ".join(f"{name}={cell}" for name, cell in cells.items()))
+            said = ", ".join(f"{name}={cell}" for name, cell in cells.items())
+            left_out.append(said if left_out else f"{said} ({reason})")
     if not points:
         message = f"no combination is possible: {reason}"
         raise ScenarioError(message)

@@ -417,3 +417,24 @@ def test_a_restart_does_not_end_a_slow_disk():
     slow = {"disk-latency": "node-1", "amount": "1ms"}
     (said,) = said_by(simulate, own(UsesAll, **faults(slow, {"restart": "node-1"})), seed=0)
     assert "(restart node-1) has no effect: it ends only crash" in said
+
+
+def test_a_crash_after_a_send_needs_a_message_that_waits_for_the_disk():
+    crash = {"at": "0ms", "crash": "acceptor-0", "when": "after-send"}
+    scenario = Scenario(requests=3, faults=[crash])
+
+    (said,) = said_by(simulate, scenario, seed=0)
+
+    assert "set an fsync above 0" in said
+    assert said_by(simulate, scenario.replace(fsync="1ms"), seed=0) == []
+
+
+def test_a_region_that_a_later_pattern_replaces():
+    wan = Scenario.named("wan")
+    one, other = sorted({region for _, region in wan.regions})[:2]
+
+    (said,) = said_by(simulate, wan.replace(regions={"acceptor-*": one, "*": other}, requests=3))
+
+    assert said.startswith("the region of acceptor-* has no effect: later rules replace it")
+    in_order = wan.replace(regions={"*": other, "acceptor-*": one}, requests=3)
+    assert said_by(simulate, in_order) == []

@@ -34,7 +34,8 @@ def test_impossible_combinations_are_left_out_and_listed() -> None:
     points, left_out = points_of(vary, STEADY)
 
     assert len(points) == 4 + 6 + 8
-    assert left_out[:2] == ["acceptors=3, failed_acceptors=4", "acceptors=3, failed_acceptors=5"]
+    assert left_out[0].startswith("acceptors=3, failed_acceptors=4 (failed_acceptors: expected ")
+    assert left_out[1] == "acceptors=3, failed_acceptors=5"
     assert len(left_out) == 27 - 18
 
 

@@ -222,11 +222,19 @@ def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[D
     why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
     if fault.when != "now":
         yield Doubt(f"when of {subject}", why, is_written)
+        if fault.when == "after-send":
+            why = "no message waited for a write, or came just before one (set an fsync above 0)"
+            yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, names))
     elif fault.rule.at_write:
         yield Doubt(subject, why, is_written)
     elif fault.kind == "corrupt":
         records = {(name, fault.records_back) for name in names}
         yield Doubt(subject, "the disk had no such record", partial(_has_corrupted, records))
+
+
+def _has_crashed_at_write(names: Names, cluster: Cluster) -> bool:
+    storages = (cluster.machines[name].stable_storage for name in names)
+    return any(one is not None and one.has_crashed_at_write for one in storages)
 
 
 def _places_of(it: Scenario, fault: Fault) -> list[tuple[NodeId, ...]]:

@@ -109,6 +109,15 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         )
     for place, rule in asked.items("links"):
         yield from _doubts_about_link_rule(it, place, rule)
+    yield from _doubts_about_regions(it, asked)
+
+
+def _doubts_about_regions(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    for _, (pattern, region) in asked.items("regions"):
+        regions = {it._regions[one] for one in it.node_names if fnmatchcase(one, pattern)}
+        why = "later rules replace it (write patterns first)"
+        is_kept = region in regions or not regions or pattern == "*"  # that is the usual start
+        yield Doubt(f"the region of {pattern}", why, is_kept)
 
 
 def _of_leaders(holds: Callable[[Mapping[NodeId, Node]], bool], cluster: Cluster) -> bool:
