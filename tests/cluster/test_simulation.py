@@ -1,5 +1,6 @@
 """However a simulation is advanced, it is the same run; and a `Run` never shows another run."""
 
+import pickle
 from collections import Counter
 from itertools import count
 
@@ -143,3 +144,13 @@ def test_a_violation_that_cannot_be_repeated_is_still_reported():
     assert [(one.check, one.entries) for one in run.violations] == [("no-exceptions", ())]
     with pytest.raises(NotReproducibleError, match="the protocol"):
         len(run.trace)
+
+
+@pytest.mark.parametrize("preset", ["duel", "small-log"])
+def test_histories_can_be_pickled(preset):
+    histories = simulate(Scenario.named(preset), seed=1).leader_histories
+
+    loaded = pickle.loads(pickle.dumps(histories))  # noqa: S301
+
+    assert loaded == histories
+    assert [*map(tuple, loaded.values())] == [*map(tuple, histories.values())]

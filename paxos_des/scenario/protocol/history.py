@@ -8,7 +8,7 @@ lengths mean equal histories.
 from collections.abc import Mapping
 from functools import cached_property
 from hashlib import sha256
-from typing import Literal, Self, cast
+from typing import Any, Literal, Self, cast
 
 import msgspec
 
@@ -50,6 +50,11 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
         history = super().__new__(cls, (*truncated, *map(learned.get, range(start, end))))
         history.forgotten = forgotten
         return history
+
+    def __getnewargs__(self) -> tuple[Any, ...]:
+        """Return the arguments for a copy or a pickle."""
+        learned = {slot: value for slot, value in enumerate(self) if slot >= self.forgotten[0]}
+        return learned, self.forgotten
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, LeaderHistory):
