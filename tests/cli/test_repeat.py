@@ -17,6 +17,7 @@ from shell import assert_refuses, at_a_terminal, in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cli.files import scenario_of
+from paxos_des.paxos import saved_schedule
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.report.failure_text import failure_page
 from paxos_des.search.failures import Failure
@@ -203,9 +204,11 @@ def test_after_the_fix_the_commands_end_with_0():
     assert (code, "that run no longer has this bug" in printed) == (0, True)
 
 
-def test_a_file_without_the_run_as_it_was_found_says_so():
-    shown = in_process("show", "accept-below-promise")[1]
-    code, printed, _ = in_process("replay", "accept-below-promise", "--as-found")
+def test_a_file_without_the_run_as_it_was_found_says_so(tmp_path):
+    file = tmp_path / "failure.json"
+    replace(Failure.load(saved_schedule("accept-below-promise")), found={"seed": 1}).save(file)
+    shown = in_process("show", str(file))[1]
+    code, printed, _ = in_process("replay", str(file), "--as-found")
 
     assert "`run --seed` may give another run; the file has only this one" in shown
     assert "--as-found" not in shown
