@@ -70,10 +70,13 @@ def faults() -> str:
         for rule in RULES.values()
     )
     described = _attribute_docs(Fault)
+    optional = {name for rule in RULES.values() for name in rule.optional}
     options = (
         (
             f"`{name}`",
-            _code(unparse(option.name, option.default)) if option.default else "",
+            _code(unparse(option.name, option.default))
+            if option.default and name in optional
+            else "",
             described[option.name],
         )
         for name, option in OPTIONS.items()

@@ -30,4 +30,8 @@ def make(experiment: str, jobs: int = 2) -> None:
 
 if __name__ == "__main__":
     for name in sys.argv[1:]:
+        if not (HERE / name / "figure.py").is_file():
+            sys.stderr.write(f"expected a folder in experiments/ with a figure.py, got {name!r}\n")
+            sys.exit(2)
+    for name in sys.argv[1:]:
         make(name)

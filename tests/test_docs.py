@@ -320,14 +320,14 @@ def test_the_first_protocol_passes_and_its_bug_is_found(tmp_path: Path) -> None:
 
     forgetful = source.replace('        self.storage["term"] = term\n', "")
     (tmp_path / "election.py").write_text(forgetful, encoding="utf-8")
-    fuzz = f"{commands(as_typed)[-1]} --max-failures 1 --out found"
+    fuzz = f"{commands(as_typed)[-1]} --max-failures 1 --out two-leaders"
     *_, found = type_all(f"```console\n$ {fuzz}\n```\n", tmp_path)
     assert found.code == 1
     for line in blocks("text", page)[1].replace("…", "").splitlines():
         assert " ".join(line.split()) in found.output
 
     (tmp_path / "election.py").write_text(source, encoding="utf-8")
-    again = "```console\n$ paxos-des replay found/*.json\n$ pytest found\n```\n"
+    again = "```console\n$ paxos-des replay two-leaders/*.json\n$ pytest two-leaders\n```\n"
     assert {done.code for done in type_all(again, tmp_path)} == {0}
 
 

@@ -91,7 +91,7 @@ _CHECKS = Option(
     ["--check", "checks"],
     multiple=True,
     metavar="NAME",
-    help="Use only this check. May be repeated.",
+    help="Use only this check; an exception always counts. May be repeated.",
 )
 _SVG = Option(["--svg"], type=Path, metavar="FILE", help="Save a picture of the whole run.")
 

@@ -153,7 +153,9 @@ class PaxosSettings(ProtocolSettings):
     phase1: Literal["per-slot", "stable"] = "stable"
     """Whether phase 1 of Paxos runs for each slot, or once for all slots."""
     reconfigurations: tuple[Change, ...] = ()
-    """Changes to the set of acceptors. Each has a time `at`, and `add`, `remove` or `replace`."""
+    """Changes to the set of acceptors, which need a `reconfiguration_lag`. Each has a time `at`,
+    and `add = "acceptor-5"`, `remove = "acceptor-0"` or `replace = ["acceptor-0", "acceptor-5"]`.
+    """
     reconfiguration_lag: Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"] = "never"
     """Number of slots after which a chosen reconfiguration takes effect."""
     window: Count = 100
@@ -195,7 +197,8 @@ class PaxosSettings(ProtocolSettings):
     peer_timeout_us: Duration = 10_000_000
     """Time without a message after which a leader no longer prevents the deletion of slots."""
     reads: Literal["log", "lease"] = "log"
-    """Whether reads take a slot in the log, or the primary answers them while it holds a lease."""
+    """Whether reads take a slot in the log, or the primary answers them while it holds a lease.
+    That needs `phase1 = "stable"` and a `state_machine`."""
     lease_duration_us: Duration = 500_000
     """Time for which an acceptor grants a lease."""
     max_clock_drift: Probability = 0.01

@@ -42,7 +42,7 @@ def _line(event: TimelineEvent, names: dict[NodeId, str]) -> str:
         ends = f"{here}--x{there}"
     else:
         ends = f"{there}{'--x' if event.mark == 'x' else '->>'}{here}"
-    return f"    {ends}: {_plain(event.label)} {text} ({at})"
+    return f"    {ends}: {_plain(f'{event.label} {event.text}')} ({at})"
 
 
 def _plain(text: str) -> str:

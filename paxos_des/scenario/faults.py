@@ -53,11 +53,14 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     kind: FaultKind  # `heal-link` is written `heal`, with two names; `heal-all` is `heal = "all"`
     nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
-    """Time after which the fault ends. Without it, the fault lasts until another one ends it."""
+    """Time after which the fault ends. Without it, the fault lasts until another one ends it.
+    After `corrupt` and `misdirected-write`, the node then crashes and restarts, so that it reads
+    the damage. After `fsync-fails`, `wipe` and `power-loss`, it then restarts."""
     when: When = "now"
-    """`now`, or around the next write to disk: `before-durable`, `after-durable`, or `after-send`:
-    when a message has left that waited for the write, or was sent just before it. Then the node
-    restarts after 1 ms. Without such a write, it crashes and restarts at the end of `duration`."""
+    """`now`, or at the next write to disk: `before-durable` or `after-durable`. `duration` counts
+    from `at` all the same. With `after-send`, the node crashes when a message has left that waited
+    for a write, which needs an `fsync` above 0, or that came just before one. It restarts after
+    1 ms. Without such a message, it crashes and restarts at the end of `duration`."""
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""
     amount_us: SignedDuration = 0

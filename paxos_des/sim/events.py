@@ -63,8 +63,9 @@ class DeliverEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="d
 
 
 class DropEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="drop"):
-    """A message does not reach `node`: the network lost it, a partition cut the link, the node is
-    down or stopped, its connection was reset, or the run ended before it was handled.
+    """A message does not reach `node`: the network lost it (`loss`), the link was cut
+    (`partition`), the node was crashed (`down`) or failed (`stopped`), its connection was `reset`,
+    or the run came to its `end` before it was handled.
     """
 
     message_id: int
@@ -142,8 +143,8 @@ the time up to which the fault may last."""
 
 
 class NemesisEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="nemesis"):
-    """Any other fault: of the node, or, with a `peer`, of the link to it. `detail` says how much,
-    if there is more to say.
+    """Any other fault: of the node, or, with a `peer`, of the link to it. `detail` says how much;
+    the rate of a clock is in millionths. `node` is `nemesis` if the fault has no node.
     """
 
     peer: NodeId | None

@@ -58,7 +58,8 @@ _LOOP = ("count", "interval")
 _DAMAGE = ("records_back", "duration")
 RULES: dict[FaultKind, Rule] = {
     "fail": Rule(
-        "fail", "node", "The node ignores all messages, but keeps its state.", (), _END,
+        "fail", "node", "The node loses messages, and its timers wait. It keeps its state.",
+        (), _END,
         hits="servers", lasts=True, stops="failed"),
     "heal": Rule(
         "heal", "node", "The node handles messages again.", hits="servers", ends=("fail",)),
@@ -144,7 +145,7 @@ RULES: dict[FaultKind, Rule] = {
         "heal", "all", "Ends all faults and restarts all stopped nodes.", says="heal everything"),
     "request": Rule(
         "request", "node",
-        "The node, a client, sends one more request, which can make the run longer.",
+        "The node, a client, sends one more request. With an option, the run waits for it.",
         (), ("asks", "operation"), says="let {aim} send one more request", hits="clients"),
     "leave": Rule(
         "leave", "node",

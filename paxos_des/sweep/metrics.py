@@ -31,9 +31,9 @@ COLUMNS = {
     "utilisation": "share of the same time in which the busiest processor "
     "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
     "leader_changes": "number of times that a node took the lead, except at time 0",
-    "false_elections": "number of those while another leader was up",
-    "leaderless_us": "length of each time in which no leader was up, as far as it lies between "
-    "the warm-up and the end",
+    "false_elections": "number of those while another primary was running",
+    "leaderless_us": "length of each time in which no primary was running, even one that is cut "
+    "off, as far as it lies between the warm-up and the end",
     "quorum_up": "share of time in which enough of the initial voters were up to make progress",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "
     "Paxos, of Prepare, Promise, Accept, Accepted and Nack",

@@ -67,7 +67,7 @@ BAD: list[tuple[str, dict[str, object]]] = [
     ("where there is no state_machine", {"operations": {"put": 1}}),
     ("expected one of append, read",
     {"operations": {"put": 1}, "state_machine": "list"}),
-    ("log, without phase1 = 'stable' and a state_machine", {"reads": "lease"}),
+    ("log, got 'lease': a lease needs phase1 = 'stable' and a state_machine", {"reads": "lease"}),
     ("a smaller number, or a longer lease",
     {"reads": "lease", "state_machine": "kv", "max_clock_drift": 1}),
     ("never, without a state_machine", {"snapshot_interval": 9}),

@@ -33,7 +33,8 @@ class InvokeEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="in
 
 class CompleteEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="complete"):
     """A client knows the outcome of a request, and in which slot it was chosen; a read under a
-    lease takes none. `result` is what the state machine answered.
+    lease takes none. `result` is what the state machine answered. `outcome` is `ok`, or `info` if
+    the client has given up.
     """
 
     command: Any

@@ -7,7 +7,7 @@ from paxos_des.scenario.scenario import Scenario, pluralize
 
 PARTS = {
     "client_retry_us": "until the client asked the leader that proposed its command",
-    "election_us": "no leader was up",
+    "election_us": "no primary was running",
     "phase_1_us": "the leader prepared its ballot, refused ballots included",
     "queueing_us": "the request waited in the client, or the leader did something else",
     "resend_us": "until the leader sent the last Accept again that was needed",

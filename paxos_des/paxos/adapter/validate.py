@@ -29,7 +29,7 @@ def validate_settings(scenario: Scenario) -> None:
         (can_change and it.quorums.kind != "majority",
          "quorums", "majority, where acceptors change"),
         (it.reads == "lease" and (it.phase1 != "stable" or not has_replicas),
-         "reads", "log, without phase1 = 'stable' and a state_machine"),
+         "reads", "log: a lease needs phase1 = 'stable' and a state_machine"),
         (it.reads == "lease" and not holder_duration_us(it.lease_duration_us, it.max_clock_drift),
          "max_clock_drift", "a smaller number, or a longer lease: its holder could never use it"),
         (it.snapshot_interval != "never" and not has_replicas,
