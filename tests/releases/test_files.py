@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pandas as pd
 import pytest
-from paxos_des.failure import Failure
-from paxos_des.mutants import mutant_named
 from shell import ROOT, in_process
 
 from paxos_des import Scenario, simulate
+from paxos_des.failure import Failure
+from paxos_des.mutants import mutant_named
 from paxos_des.sweep.intervals import summarize
 from paxos_des.sweep.provenance import provenance
 

@@ -13,8 +13,6 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from paxos_des.failure import Failure
-from paxos_des.mutants import MUTANTS
 
 from paxos_des import Scenario, simulate, testing
 from paxos_des.cli.main import main
@@ -24,6 +22,8 @@ from paxos_des.compat.old_effects import Persist
 from paxos_des.compat.old_imports import HOMES, names_in
 from paxos_des.compat.old_roles import MULTI_PAXOS, registered_spec
 from paxos_des.errors import InputError
+from paxos_des.failure import Failure
+from paxos_des.mutants import MUTANTS
 
 OLD = Path(__file__).with_name("343856f")
 DUEL = Scenario.named("duel")
