@@ -15,9 +15,11 @@ import pytest
 from programs import results_of, scenario_of
 
 from paxos_des import Program, Scenario, simulate
+from paxos_des.cluster.guard import guard
 from paxos_des.errors import NotSimulatedError
 from paxos_des.hosting.files.file_system import FileSystem
 from paxos_des.hosting.files.file_words import change_in_words
+from paxos_des.hosting.gaps import outside_node
 
 STATEMENTS = (
     "BEGIN", "BEGIN IMMEDIATE", "BEGIN EXCLUSIVE", "COMMIT", "COMMIT", "ROLLBACK", "SAVEPOINT s",
@@ -85,6 +87,22 @@ def test_connections_get_the_results_and_errors_of_real_files(tmp_path, pragmas)
     [found] = results_of(lambda _: [three_connections(f"{one}.db", one, pragmas) for one in seeds])
     assert found == real
     assert "database is locked" in str(real)
+
+
+def test_a_look_for_endless_handlers_keeps_no_lock(monkeypatch):
+    monkeypatch.setattr(guard, "STALLED_S", 0)
+    thread = threading.get_ident()
+
+    def main(_):
+        reader, writer = connect("a.db"), connect("a.db", timeout=0)
+        writer.executescript("CREATE TABLE t(a); INSERT INTO t VALUES (1), (2), (3)")
+        reader.create_function("look", 0, lambda: outside_node(guard._active[thread]._look, 0))
+        reader.execute("SELECT a, look() FROM t")  # nothing keeps the cursor
+        writer.executescript("DELETE FROM t")
+        return "written"
+
+    monkeypatch.setattr(guard.WATCHDOG, "watch", lambda _: None)
+    assert results_of(main) == ["written"]
 
 
 class Counter(Program):

@@ -15,6 +15,7 @@ from paxos_des.sim.node_process import NodeProcess
 from paxos_des.support.signals import package_of
 
 _PACKAGE = f"{Path(__file__).parents[2]}{os.sep}"
+_SQLITE = "paxos_des.hosting.sqlite.databases"
 HANDLER_CALLERS: list[CodeType] = []
 """Functions that call handlers without a process."""
 
@@ -41,6 +42,12 @@ def handler_stack(frame: FrameType | None) -> list[FrameType]:
     if frames and frames[-1].f_globals.get("__name__") == "paxos_des.hosting.threads.threads":
         depth = len(frames)  # a simulated thread has a stack of its own
     return frames[:depth][::-1]
+
+
+def above_sqlite(stack: list[FrameType]) -> list[FrameType]:
+    """Return a stack without a call of SQLite. A sample would keep its cursor, and so its lock."""
+    names = [frame.f_globals.get("__name__") for frame in stack]
+    return stack[: names.index(_SQLITE, 1)] if _SQLITE in names[1:] else stack
 
 
 def users_frames(frames: Sequence[FrameType]) -> list[FrameType]:

@@ -14,6 +14,7 @@ from paxos_des.cluster.cluster import Cluster, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.cluster.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
 from paxos_des.cluster.guard.frames import (
+    above_sqlite,
     active_node,
     handler_stack,
     is_adding_event,
@@ -143,6 +144,7 @@ class Guard:
         if self.hosts_library and not self._is_stalled(cpu_s):
             return False  # a sample keeps local variables alive, so files would be closed later
         cluster, stack = self._cluster, handler_stack(sys._current_frames()[self._thread])
+        stack = above_sqlite(stack)
         timer = self._timer = self._timer or HandlerTimer(cluster.scenario, self._recognition)
         if found := timer.sample(stack, cpu_s, self._actions, self._occasion()):
             limit_us = cluster.scenario.handler_cpu_limit_us
