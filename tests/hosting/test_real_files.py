@@ -412,7 +412,7 @@ def test_the_examples_leave_real_files_with_the_same_names(folder, example):
         options = ["--protocol", "../adapter.py:Tickets", "--set", "transport=ordered"]
     else:
         if not find_spec(example.partition("/")[0]):
-            pytest.skip("the library is not installed")
+            pytest.skip("the library is not installed")  # `make slow` installs it
         options = [ROOT / "experiments" / example]
     command = [sys.executable, "-m", "paxos_des", "run", *options]
     done = subprocess.run(command, capture_output=True, text=True, check=False)

@@ -152,7 +152,7 @@ def _reduced(value: Any, where: str) -> tuple[list[Any], Any]:  # noqa: ANN401 -
     )
     found = None
     if not any(isinstance(one, FunctionType) for one in methods):
-        with suppress(TypeError, PickleError, NotImplementedError):
+        with suppress(TypeError, PickleError, NotImplementedError):  # a class may refuse pickling
             found = value.__reduce_ex__(4)
     if isinstance(found, str) and not hasattr(value, "cache_info"):  # a name, such as `Ellipsis`
         return [found], None

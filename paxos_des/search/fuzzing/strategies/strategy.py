@@ -21,7 +21,7 @@ class Strategy:
     """The most seeds that a round has."""
 
     def attempt(self, seed: int) -> Attempt:
-        raise NotImplementedError
+        raise NotImplementedError  # each strategy has its own way to choose a schedule
 
     def start_round(self) -> None:
         """Discard what was learned. Rounds are independent, so any process can try any of them."""
