@@ -20,6 +20,7 @@ from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.failures.similar_runs import with_current_code
 from paxos_des.search.failures.tokens import is_token, token_of
+from paxos_des.search.failures.verdict import replay_failure
 from paxos_des.search.shrinking.shrink import shrink as shrink_failure
 from paxos_des.search.shrinking.shrink import signature
 from paxos_des.support.first_release import compat
@@ -36,14 +37,12 @@ def shrink(
         failure = compat("old_functions").judged_by(failure, check)
     current = _with_current_code(failure)
     if current is None:
-        return _not_found(file, failure, as_json=as_json)
+        return _not_found(file, out, failure, as_json=as_json)
     shrunk = shrink_failure(current)
     if out is None:  # the failures of mutants belong to the package: write beside, not over them
         name = failure.check if is_token(file) else file.name
         out = file if file.is_file() else Path(f"{name}.json")
-    small = shrunk.failure
-    if out.resolve().parent != file.resolve().parent:
-        small = _with_protocol(small, protocol_for(out.resolve().parent, small.scenario.protocol))
+    small = _moved(shrunk.failure, file, out)
     test, page = save_with_test(small, out), out.with_suffix(".html")
     if shrunk.was_interrupted:
         raise KeyboardInterrupt
@@ -85,6 +84,13 @@ def shrink(
     return 0
 
 
+def _moved(failure: Failure, file: Path, out: Path) -> Failure:
+    """Return a failure whose protocol is found from the folder of `out`."""
+    if out.resolve().parent == file.resolve().parent:
+        return failure
+    return _with_protocol(failure, protocol_for(out.resolve().parent, failure.scenario.protocol))
+
+
 def _with_protocol(failure: Failure, name: str) -> Failure:
     """Return a failure with another name of the same protocol."""
     original = failure.original and _with_protocol(failure.original, name)
@@ -100,18 +106,20 @@ def _with_current_code(failure: Failure) -> Failure | None:
     return None
 
 
-def _not_found(file: Path, failure: Failure, *, as_json: bool) -> int:
-    """Say that no similar run fails. Leave only the overrides in the file that are still used, so
-    that its regression test passes until the bug comes back.
+def _not_found(file: Path, out: Path | None, failure: Failure, *, as_json: bool) -> int:
+    """Say that no similar run fails. If `replay` cannot decide, save only the overrides that are
+    still used, so that the regression test passes until the bug comes back.
     """
     reason = (
         f"{failure.check} is not violated, also in similar runs with {SEARCH_EVENTS:,} events: the "
         "bug may be fixed"
     )
-    if file.is_file():
-        replace(failure, schedule=failure.replay().schedule).save(file)
+    out, done = out or (file if file.is_file() else None), "Nothing was saved."
+    if out is not None and replay_failure(failure).verdict != "ok":
+        _moved(replace(failure, schedule=failure.replay().schedule), file, out).save(out)
+        done = f"{out} now has only the overrides that are still used."
     if as_json:
         print_json({"file": str(file), "reason": reason, "version": __version__})
     else:
-        print_text(f"{file}: {reason}. The file now has only the overrides that are still used.")
+        print_text(f"{file}: {reason}. {done}")
     return EXIT_CODES["unknown"]

@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from failures import duel_failure
@@ -71,3 +72,23 @@ def test_a_bug_that_is_fixed_is_not_found_again(
     assert code == 3
     assert "also in similar runs with 20,000 events: the bug may be fixed" in printed
     assert in_process("replay", str(path))[0] == 0
+
+
+@pytest.mark.parametrize("verdict", ["ok", "unknown"])
+@pytest.mark.lengthy
+def test_a_fixed_failure_is_rewritten_only_if_replay_cannot_decide(path, monkeypatch, verdict):
+    monkeypatch.setattr("paxos_des.cli.shrink.SEARCH_EVENTS", 2_000)
+    monkeypatch.setattr(
+        "paxos_des.cli.shrink.replay_failure", lambda _: SimpleNamespace(verdict=verdict)
+    )
+    document = json.loads(path.read_bytes())
+    document["protocol"] = document["scenario"]["protocol"] = "multi-paxos"
+    path.write_text(before := json.dumps(document))
+    out = path.with_name("other.json")
+
+    assert in_process("shrink", str(path), "--out", str(out))[0] == 3
+    assert path.read_text() == before
+    assert out.exists() == (verdict == "unknown")
+
+    in_process("shrink", str(path))
+    assert (path.read_text() == before) == (verdict == "ok")
