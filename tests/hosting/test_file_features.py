@@ -169,7 +169,7 @@ def test_a_write_through_the_buffer_of_an_mmap_is_unknown_before_it_matters(use)
         used.append(use)
 
     used = []
-    with pytest.raises(NotSimulatedError, match="through its buffer"):
+    with pytest.raises(NotSimulatedError, match=r"through its buffer.*not simulated$"):
         results_of(main, faults=[at(1, "crash")])
     assert used == ["crash"] * (use == "crash")
 

@@ -168,3 +168,18 @@ def test_runs_of_aiohttp_with_a_crash_repeat_in_a_new_process(kind):
     assert first == again != other
     assert all(one.startswith("ok:") for one in found)
     assert digests("2") == found
+
+
+def test_a_fixed_seed_does_not_count_for_another_generator_of_the_module(write):
+    def draw(_):
+        module = import_module("dependency")
+        return module.table.random(), module.jitter.random()
+
+    source = "import random\njitter = random.Random()\ntable = random.Random(7)"
+    write(source)
+    first, second = found = results_of(draw, nodes=2)
+    del sys.modules["dependency"]
+
+    assert first[0] == second[0] == random.Random(7).random()  # noqa: S311
+    assert first[1] != second[1]
+    assert results_of(draw, nodes=2) == found

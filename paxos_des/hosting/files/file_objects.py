@@ -17,7 +17,15 @@ from typing import Any
 
 from paxos_des.hosting.files.file_system import Descriptor, FileSystem
 from paxos_des.hosting.files.inodes import PAGE_BYTES, Inode
-from paxos_des.hosting.gaps import RUNNING, gap, gap_function, os_error, running_system, stand_in
+from paxos_des.hosting.gaps import (
+    RUNNING,
+    earlier_gap,
+    gap,
+    gap_function,
+    os_error,
+    running_system,
+    stand_in,
+)
 
 _FLAGS = {
     "r": 0,
@@ -219,7 +227,7 @@ class MappedFile(mmap.mmap):
     def require_recorded(self, start: int = 0, size: int = sys.maxsize) -> None:
         """Refuse changes of the memory whose order among other effects is not known."""
         if not self.is_recorded(start, size):
-            gap(UNRECORDED)
+            earlier_gap(UNRECORDED)
 
     def check_sometimes(self) -> None:
         """Compare a large file only now and then. Nothing can depend on a change that is missed

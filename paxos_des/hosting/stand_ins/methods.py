@@ -32,6 +32,7 @@ from paxos_des.hosting.threads.thread_locals import SHARED_LOCALS
 _OF_GENERATORS = ("random", "getrandbits", "gauss", "seed", "getstate", "setstate")
 """The methods of `Random` that use its state. The others call these."""
 _FIXED_SEED = re.compile(rb"""(Random|\.seed)\((\w+=)?(\d|b?["']|[A-Z_]+\))""")
+_UNSEEDED = rb"(?m)^%s\s*(:.*)?=\s*(\w+\.)?Random\(\)"
 
 
 def _now(kind: Any, tz: dt.tzinfo | None = None) -> Any:
@@ -94,10 +95,16 @@ def _generators_in(names: Any, *, is_class: bool = False) -> Iterator[Random]:
                 yield from _generators_in(members, is_class=True)
 
 
-def _has_fixed_seed(names: dict[str, Any]) -> bool:
-    """Whether a module seeds with a constant. The state of a generator does not tell."""
+def _has_fixed_seed(names: dict[str, Any], generator: Random) -> bool:
+    """Whether a module may seed a generator with a constant. Its state does not tell."""
     with suppress(OSError):
-        return bool(_FIXED_SEED.search(Path(str(names.get("__file__"))).read_bytes()))
+        source = Path(str(names.get("__file__"))).read_bytes()
+        variables = (name.encode() for name, value in list(names.items()) if value is generator)
+        is_unseeded = any(
+            re.search(_UNSEEDED % re.escape(name), source) and name + b".seed(" not in source
+            for name in variables
+        )
+        return bool(_FIXED_SEED.search(source)) and not is_unseeded
     return False
 
 
@@ -152,7 +159,7 @@ class _Methods:
         for name, module in self._seen.items():
             if seen.get(name) is not module:
                 for generator in _generators_in(names := attributes_of(module)):
-                    is_fixed = self._generators.get(generator) or _has_fixed_seed(names)
+                    is_fixed = self._generators.get(generator) or _has_fixed_seed(names, generator)
                     self._generators[generator] = is_fixed
 
 
