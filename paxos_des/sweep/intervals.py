@@ -117,12 +117,14 @@ def _is_cut_off(runs: pd.DataFrame, column: str) -> pd.Series:
     return runs.reindex(columns=[marks])[marks].astype(float) > 0
 
 
-def warn_of_unanswered(table: pd.DataFrame, column: str) -> None:
+def warn_of_unanswered(table: pd.DataFrame, column: str, *, is_figure: bool = False) -> None:
+    """Warn of a mean that is too short. A figure marks the points without any answer instead."""
     if column == NO_ANSWER and (count := int(_is_cut_off(table, column).sum())):
         text = f"the mean time without an answer is too short: {count:,} runs ended during it"
         warnings.warn(f"{text}; see {NO_ANSWER_IS_OPEN}", stacklevel=3)
     if column == "latency_us" and {"unanswered", "availability"} <= set(table):
-        waiting = int(table.loc[table["availability"] > 0, "unanswered"].sum())
+        runs = table[table["availability"] > 0] if is_figure else table
+        waiting = int(runs["unanswered"].sum())
         if waiting:
             text = f"the mean latency is too short: {waiting:,} requests still waited at the end"
             warnings.warn(f"{text}; use a quantile, or a later horizon", stacklevel=3)

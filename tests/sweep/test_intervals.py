@@ -10,7 +10,7 @@ from numpy.random import Generator, default_rng
 from scipy.stats import norm
 
 from paxos_des.errors import InputError
-from paxos_des.sweep.intervals import compare, summarize
+from paxos_des.sweep.intervals import compare, summarize, warn_of_unanswered
 
 RUNS = 50
 REQUESTS = 100
@@ -177,7 +177,7 @@ def test_an_unknown_statistic_is_refused(statistic: str) -> None:
 
 
 def test_a_mean_of_latencies_that_were_cut_off_has_a_warning() -> None:
-    """Not if no request was answered in time, which shows anyway."""
+    """A figure leaves out points without any answer in time, which it marks anyway."""
     table = pd.DataFrame(
         {
             "drop": [0, 0.1, 1],
@@ -187,8 +187,10 @@ def test_a_mean_of_latencies_that_were_cut_off_has_a_warning() -> None:
         }
     )
 
-    with pytest.warns(UserWarning, match="mean latency is too short: 1 requests still waited"):
+    with pytest.warns(UserWarning, match="mean latency is too short: 3 requests still waited"):
         summarize(table, "latency_us", by="drop")
+    with pytest.warns(UserWarning, match="mean latency is too short: 1 requests still waited"):
+        warn_of_unanswered(table, "latency_us", is_figure=True)
     summarize(table, "latency_us", by="drop", statistic="p50")
 
 

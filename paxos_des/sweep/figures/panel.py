@@ -74,7 +74,7 @@ def plot_metric(
         message = f"figure: no run has a value of {y}"
         raise InputError(message)
     if statistic == "mean":
-        warn_of_unanswered(table, y)
+        warn_of_unanswered(table, y, is_figure=True)
     places, names = places_of(found[x])
     lines = list(found.groupby(by, sort=False)) if by else [(None, found)]
     # Solid lines say something: theory, or steps. Dotted ones only connect measurements.
