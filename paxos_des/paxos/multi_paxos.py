@@ -64,6 +64,8 @@ class Paxos(ProtocolDefinition):
     acceptors_talk: AcceptorsTalk = "to-leaders"
     conversion: Conversion = field(default="none", kw_only=True)
     view: str = field(default="paxos_des.paxos.view.paxos_view:PAXOS_VIEW", kw_only=True)
+    ignored_keys: tuple[str, ...] = field(default=(), kw_only=True)
+    """Scenario keys of Paxos that its roles do not read."""
 
     preset = "2009"
     is_asynchronous = True  # except with leases, which have a `tolerated_drift`
@@ -150,7 +152,8 @@ class Paxos(ProtocolDefinition):
         )
 
     def key_needs(self, scenario: Scenario) -> list[KeyNeed]:
-        return needs_of_settings(scenario)
+        ignored = self.ignored_keys, f"the roles of {self.name} lack this feature", False
+        return [ignored, *needs_of_settings(scenario)]
 
     # Clients.
 

@@ -438,3 +438,25 @@ def test_a_region_that_a_later_pattern_replaces():
     assert said.startswith("the region of acceptor-* has no effect: later rules replace it")
     in_order = wan.replace(regions={"*": other, "acceptor-*": one}, requests=3)
     assert said_by(simulate, in_order) == []
+
+
+def test_a_node_that_is_down_cannot_be_paused():
+    crash = {"at": "10ms", "crash": "node-1", "duration": "10ms"}
+    early, late = ({"at": at, "pause": "node-1", "duration": "30ms"} for at in ("15ms", "25ms"))
+
+    (sentence,) = said_by(simulate, own(UsesAll, faults=[crash, early]))
+
+    assert "the node is down at that time" in sentence
+    assert said_by(simulate, own(UsesAll, faults=[crash, late])) == []
+    assert said_by(simulate, own(UsesAll, faults=[crash, early | {"pause": "node-*"}])) == []
+
+
+@pytest.mark.parametrize("key", [{"batch_size": 4}, {"retransmit_timeout": "100us"}])
+def test_the_program_of_2009_names_the_keys_that_it_ignores(key):
+    keys = {"requests": 8, "horizon": "20ms"}
+    scenario = Scenario(protocol="paxos-2009-one-leader", **keys)
+
+    (sentence,) = said_by(simulate, scenario.replace(**key))
+
+    assert "lack this feature" in sentence
+    assert said_by(simulate, Scenario(**keys, **key)) == []

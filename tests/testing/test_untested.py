@@ -177,3 +177,30 @@ def test_the_trace_of_a_run_that_went_on_has_a_page(tmp_path):
     in_process("show", str(tmp_path / "run.jsonl"), "--html", str(tmp_path / "run.html"))
 
     assert "promises" in (tmp_path / "run.html").read_text()
+
+
+class Waits(Node):
+    def on_start(self):
+        self.count = 0
+
+    def on_timer(self, name):
+        pass
+
+    async def run(self):
+        await self.receive()
+
+
+class WaitsAfterItsStart(Waits):
+    async def run(self):
+        self.on_start()
+        await self.receive()
+
+
+def test_a_handler_that_run_replaces_gets_a_warning(recwarn):
+    simulate(Scenario(protocol=WaitsAfterItsStart, requests=0))
+    assert not recwarn
+
+    simulate(Scenario(protocol=Waits, requests=0))
+    assert [str(one.message).partition(":")[0] for one in recwarn] == [
+        "Waits.on_start is never called"
+    ]

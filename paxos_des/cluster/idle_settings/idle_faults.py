@@ -304,12 +304,23 @@ def _doubts_about_order(it: Scenario, place: int, subject: str) -> Iterator[Doub
         yield Doubt(subject, why, not lasting.isdisjoint(ends))
     elif fault.kind == "heal-all":
         yield Doubt(subject, "no fault comes before it", bool(earlier or failed))
+    elif fault.kind == "pause" and PRIMARY not in fault.nodes:
+        why = "the node is down at that time"
+        yield Doubt(subject, why, not places or not places <= _down_at(it, fault.at_us, earlier))
     elif fault.rule.corrupts and fault.duration_us is None:
         others = (*earlier, *later)
         restarts = any(one.rule.stops == "down" for one in others)
         restarts |= any(one.rule.corrupts and one.duration_us for one in others)
         why = "a node reads its disk only after a crash (add a duration)"
         yield Doubt(subject, why, restarts)
+
+
+def _down_at(it: Scenario, time_us: int, earlier: list[Fault]) -> set[tuple[NodeId, ...]]:
+    """Return the places that these faults are sure to keep down at a time."""
+    crashes = (one for one in earlier if one.kind == "crash" and PRIMARY not in one.nodes)
+    lasting = [one for one in crashes if _outlasts(it, one, time_us) and one.when == "now"]
+    is_ended = any(one.rule.ends or one.kind == "heal-all" for one in earlier)
+    return set() if is_ended else {place for one in lasting for place in _places_of(it, one)}
 
 
 def _doubts_about_clock(it: Scenario, place: int) -> Iterator[Doubt]:

@@ -48,6 +48,17 @@ def own_methods(kind: type) -> OwnMethods:
     )
 
 
+def replaced_by_run(kind: type, handlers: tuple[str, ...]) -> tuple[str, ...]:
+    """Return those handlers that a user has written in vain, because the class has `run`. Those of
+    the bases of the class with `run` do not count: it overrides them.
+    """
+    if getattr(kind, "run", None) is None:
+        return ()
+    having = (one for one in kind.__mro__ if hasattr(one, "run") and not is_of_package(one))
+    written = {name for one in having for name in vars(one)}
+    return tuple(name for name in handlers if name in written and not uses_name(kind, name))
+
+
 def eventually_of(kind: type) -> tuple[Callable[..., object], ...]:
     """Return the functions that a class lists in `eventually`; none if that is something else."""
     found = getattr(kind, "eventually", ())

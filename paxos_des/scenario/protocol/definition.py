@@ -19,6 +19,7 @@ from paxos_des.checks.obstacles import SETTINGS_READ
 from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
 from paxos_des.names import NodeId, client_name
 from paxos_des.node import Node
+from paxos_des.node.runtime.own_methods import replaced_by_run
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.scenario.protocol.declarations import Declarations
 from paxos_des.scenario.protocol.history import LeaderHistory
@@ -168,8 +169,20 @@ class ProtocolDefinition(OldHooks):
         return self.kinds[name.rpartition("-")[0]]
 
     def unused_classes(self, scenario: "Scenario") -> tuple[str, ...]:
-        """Return a sentence for each of its classes that no node of a scenario uses."""
-        return ()
+        """Return a sentence for each of its classes and handlers that no node of a scenario
+        uses.
+        """
+        return self._unused_handlers
+
+    @cached_property
+    def _unused_handlers(self) -> tuple[str, ...]:
+        # With several groups, an `on_request` also tells the clients whom to ask.
+        asked = ("on_request",) if len(self.kinds) == 1 else ()
+        return tuple(
+            f"{kind.__name__}.{name} is never called: the class has `run`, which takes its place"
+            for kind in dict.fromkeys(self.kinds.values())
+            for name in replaced_by_run(kind, ("on_start", "on_restart", "on_message", *asked))
+        )
 
     def key_needs(self, scenario: "Scenario") -> list[KeyNeed]:
         """Return what its own keys need to have an effect."""

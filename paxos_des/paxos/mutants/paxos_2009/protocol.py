@@ -77,11 +77,18 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
         client=Client2009,
         checks=(PumpsRun, OneSlotEach),
         view="paxos_des.paxos.mutants.paxos_2009.role_states:VIEW_2009",
-    )
+        ignored_keys=(
+            "window", "batch_size", "batch_wait", "elections", "retransmit_timeout", "backoff_min",
+            "backoff_max", "gap_timeout", "catch_up_interval", "catch_up_batch", "reads",
+            "lease_duration", "snapshot_interval", "peer_timeout",
+        ),
+    )  # fmt: skip
 
 
 def with_bugs(*bugs: str) -> Paxos:
-    """Return the 2009 program with these of its `BUGS`, under a name that lists them."""
+    """Return the 2009 program with these of its `BUGS`, under a name that lists them. It is not
+    registered yet.
+    """
     chosen = _checked(bugs)
     name = "-and-".join(("paxos-2009-with", *chosen)) if chosen else "paxos-2009-correct"
     return program_2009(name, chosen)
