@@ -115,7 +115,8 @@ def _line(event: TimelineEvent, nodes: Sequence[NodeId], violation: Violation | 
     sign = " "
     if violation is not None and proves(event, violation):
         sign, text = ">", f"{text}  <== violates {violation.check}"
-    return f"{sign}{format_duration(event.at_us):>{_TIME - 3}}  {_lanes(event, nodes)}{text}"
+    time = f"{sign}{format_duration(event.at_us):>{_TIME - 3}} "
+    return f"{time:{_TIME}}{_lanes(event, nodes)}{text}"
 
 
 def _lanes(event: TimelineEvent, nodes: Sequence[NodeId]) -> str:

@@ -279,6 +279,10 @@ def _describe_nemesis(entry: Entry, *, has_primary: bool) -> str:
         fault = f"fire the timer {detail}"
     elif fault == OUTSIDE_CORE:
         fault = f"stays outside the core ({detail})"
+    elif fault in ("bounded", "unbounded") and isinstance(detail, dict):
+        kinds = detail.get("kinds")
+        names = kinds if isinstance(kinds, list | tuple) else (kinds,)
+        fault = f"{fault} faults: {', '.join(map(str, names)) or 'none'}"
     elif detail is not None:
         fault = f"{fault} {short_repr(detail)}"
     who = "" if entry["node"] == "nemesis" else "nemesis: "

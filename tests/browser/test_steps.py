@@ -49,14 +49,16 @@ def test_without_an_override_the_page_shows_what_the_nodes_knew_then(
     open_page: Callable[..., Page],
 ) -> None:
     run = of_mutant("accept-below-promise")
-    page = open_page(page_of(run))
+    page = open_page(page_of(run, command="paxos-des replay accept-below-promise"))
     for number in range(len(run.overrides)):
         page.locator(f"#without-{number + 1}").click()
+        assert page.locator("#repeat").is_hidden()  # its command repeats the original run
         others = [*run.overrides[:number], *run.overrides[number + 1 :]]
 
         walk(page, Moments(run, [0], others), [0], STEPS // 10)
 
         page.locator("#original").click()
+        assert page.locator("#repeat").is_visible()
 
 
 def read(page: Page) -> Shown:

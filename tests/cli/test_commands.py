@@ -172,3 +172,15 @@ def test_an_option_before_the_command_is_refused_with_its_right_place() -> None:
 
 def test_a_run_of_one_slot_ends_when_it_is_learned() -> None:
     assert "when every slot was learned" in in_process("run", "duel", "--seed", "7")[1]
+
+
+def test_show_aligns_long_times_and_names_the_faults_of_a_nemesis(tmp_path):
+    trace = str(tmp_path / "run.jsonl")
+    faults = 'faults=[{at="123456us", request="client-0"}]'
+    keys = "requests=0", faults, 'nemesis={kinds=["pause"], until="200ms"}', "horizon=1s"
+    in_process("run", *(word for key in keys for word in ("--set", key)), "--trace", trace)
+
+    lines = in_process("show", trace)[1].splitlines()
+
+    assert any("bounded faults: pause" in line for line in lines)
+    assert any(line.startswith(" 123.456 ms ") and line[12] != " " for line in lines)

@@ -553,6 +553,7 @@ function showRun(number) {
   run = page.runs[number];
   byId("title").replaceChildren(element("bdi", "", number ? `Without: ${run.without}` : page.title));
   byId("alternative").hidden = !number;
+  byId("repeat")?.toggleAttribute("hidden", Boolean(number));
   broken = new Set(run.steps.filter(([, kind]) => kind.endsWith("broken")).map(([row]) => row));
   cursor = run.start || endOf(run.focus);
   const slots = Object.keys(run.slots);
