@@ -21,7 +21,7 @@ from paxos_des.errors import InputError
 from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.view import view_of
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, pluralize
 
 
 def check(
@@ -108,7 +108,7 @@ def _check_trace(
     if suite.gap is not None:
         rows.insert(1, ("ended", suite.gap))
     if suite.votes.slots:
-        rows.insert(1, ("chosen", f"{suite.votes.commands.count:,} commands"))
+        rows.insert(1, ("chosen", pluralize(suite.votes.commands.count, "command")))
     print_text(f"{trace}: {scenario.name}, {choices_of(header)}: {verdict}", "")
     print_table(rows)
     print_violations(violations)

@@ -30,9 +30,14 @@ def known_checks(scenario: Scenario) -> tuple[str, ...]:
     return (*CHECKS, *(check.name for check in _protocol_checks(scenario)))
 
 
+def names_of_checks(checks: Collection[str]) -> tuple[str, ...]:
+    """Return the names in an argument. A text is one name, and not a list of letters."""
+    return (checks,) if isinstance(checks, str) else tuple(checks)
+
+
 def current_checks(scenario: Scenario, checks: Collection[str]) -> tuple[str, ...]:
     """Return the names of checks, with today's in place of those of version 0.1.0."""
-    names = tuple(checks)
+    names = names_of_checks(checks)
     if names is not CHECKS and not OLD_CHECKS.isdisjoint(names):
         names = compat("old_keys").new_checks(names, known_checks(scenario))
     return names

@@ -42,7 +42,7 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     client: NodeId  # the client's name
     sequence: int  # the number of the request at this client
     operation: Any  # what the client asks for
-    slot: Slot | None = None  # with `ok`: the request's slot; None for a read under a lease
+    slot: Slot | None = None  # with `ok` in Paxos: its slot, except for a read under a lease
     result: Any = None  # with `ok`: the answer
 
 
@@ -76,7 +76,9 @@ class RunTrace:
 
 
 class Stats(msgspec.Struct, frozen=True, kw_only=True):
-    """Counts and latencies of a run. Times are in µs of simulated time."""
+    """Counts and latencies of a run. Times are in µs of simulated time. Only Paxos and its
+    variants count what is chosen.
+    """
 
     messages: dict[str, int]  # number of messages sent, by type, without the network's duplicates
     events: int  # number of events that the simulator has executed

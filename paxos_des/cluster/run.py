@@ -11,7 +11,7 @@ import msgspec
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import CHECKS, Suite, worst
-from paxos_des.cluster.check_selection import current_checks
+from paxos_des.cluster.check_selection import current_checks, names_of_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.idle_settings.watch import WATCH, IdleSettings, SettingsWatch
 from paxos_des.cluster.narrator import Words, narrate
@@ -40,7 +40,7 @@ from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node.runtime.logs import Logs, logs_of
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.protocol.history import LeaderHistory
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
 from paxos_des.sim.events import (
     CrashEvent,
@@ -66,7 +66,7 @@ if not __debug__:  # pragma: no branch - tests always run with assertions
 
 
 def simulate(
-    scenario: Scenario,
+    scenario: Scenario | str,
     *,
     seed: int | None = None,
     schedule: Iterable[Choice | dict[str, Any]] | None = None,
@@ -104,6 +104,7 @@ def simulate(
         checks are reported too, but the run goes on. An exception in a node always ends it.
     """
     stop_import()
+    scenario = as_scenario(scenario)
     if record not in RECORDINGS:
         hint = did_you_mean(str(record), RECORDINGS)
         raise InputError(mismatch("record", f"one of {', '.join(RECORDINGS)}", repr(record), hint))
@@ -113,7 +114,7 @@ def simulate(
         seed = 0
     checks = current_checks(scenario, checks)
     overrides = read_schedule(schedule or ())
-    stop_at = None if stop_at is None else tuple(stop_at)
+    stop_at = None if stop_at is None else names_of_checks(stop_at)
     if seed is not None and not overrides:
         warn_of_unused_classes(scenario)
     run = partial(Run, scenario, seed, overrides, record, checks, extend, observe, stop_at)
@@ -191,7 +192,8 @@ class Run:
     reached
         How often nodes have reached each mark: see `Node.reached`.
     leader_histories
-        For each leader, the values that it has learned, by slot.
+        For each leader, a tuple of the values that it has learned, by slot: None in a gap, and
+        `FORGOTTEN` where a snapshot has replaced them.
     logs
         What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`. The
         log None has the texts and tuples that name no log. `leader_histories` has none of these.

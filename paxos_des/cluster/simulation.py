@@ -33,8 +33,8 @@ class Simulation:
     internal `env`, in which any enabled event can be the next one, also a crash or a restart.
     For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
 
-    Do all this in a `with` block. Its end stops all nodes and frees them; the trace and the
-    verdicts remain. Without the block, the garbage collector does so at some later time.
+    Do all this in a `with` block. Its end stops all nodes and frees them; the trace and
+    `suite.verdict` remain. Without the block, the garbage collector does so at some later time.
     """
 
     def __init__(

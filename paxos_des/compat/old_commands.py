@@ -40,7 +40,7 @@ def translate_command(arguments: list[str]) -> tuple[click.Command, list[str]] |
             renamed(option, _OPTIONS[option])
         found.append(_OPTIONS.get(option, option) + equals + value)
     if name == "plot":
-        renamed("the command plot", "sweep --plot, or paxos_des.sweep.plot in Python")
+        renamed("the command plot", "sweep --plot, or paxos_des.sweep.plot_metric in Python")
         return _plot, found[1:]
     if name == "shrink" and any(one.partition("=")[0] == "--check" for one in rest):
         renamed("shrink --check", "fuzz --check")

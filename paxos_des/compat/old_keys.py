@@ -38,13 +38,14 @@ class Translation:
     def __init__(self) -> None:
         self.changes: dict[str, str] = {}
 
-    def scenario(self, keys: Mapping[str, Any]) -> dict[str, Any]:
+    def scenario(self, keys: Mapping[str, Any], pump: str = "plain") -> dict[str, Any]:
+        """Return today's keys. `pump` is that of the scenario which they change."""
         names = {key: new_key(key) for key in keys}
         names |= {"ties": "transport", "heartbeat_timeout_us": "heartbeat_timeout"}
         found = self.table(keys, names)
         if isinstance(keys.get("heartbeat_timeout_us"), int):
             found["heartbeat_timeout"] = f"{keys['heartbeat_timeout_us']}us"
-        if keys.get("pump") == "adversarial" and keys.get("live_within", "none") != "none":
+        if keys.get("pump", pump) == "adversarial" and keys.get("live_within", "none") != "none":
             found["liveness_deadline"] = "none"
             notify(
                 "live_within is not checked with the adversarial pump, which has no longest delay"
@@ -102,10 +103,10 @@ def _words(value: object) -> str:
     )
 
 
-def translate_keys(keys: Mapping[str, Any], where: str) -> tuple[dict[str, Any], str]:
+def translate_keys(keys: Mapping[str, Any], where: str, pump: str) -> tuple[dict[str, Any], str]:
     """Return today's keys, and a sentence that lists the changes; it is empty if there are none."""
     translation = Translation()
-    found = translation.scenario(keys)
+    found = translation.scenario(keys, pump)
     changes = ", ".join(f"{old} is now {new}" for old, new in translation.changes.items())
     return (
         found,

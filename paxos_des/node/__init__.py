@@ -183,8 +183,8 @@ class Node:
         """
 
     def send(self, to: str | Iterable[str], message: Any, waits: bool = True) -> None:  # noqa: ANN401, FBT001, FBT002 - a keyword-only parameter costs time for each message
-        """Send a message to one node, or to each of several. With `waits=False`, it leaves at once,
-        even if earlier writes are not durable yet, and overtakes the messages that wait for them.
+        """Send a dataclass or named tuple to one node, or to several. With `waits=False`, it leaves
+        at once, even if earlier writes are not durable yet, and overtakes those that wait for them.
         """
         if waits is True:
             self.host.send(to, message)  # type: ignore[arg-type] # roles of Paxos pass tuples

@@ -50,14 +50,13 @@ class CommonKeys:
     params: AnyParams = Params()
     """Other values for the `params` that the classes of your protocol declare, as a table."""
     default_random: Literal["per-node", "same"] = "per-node"
-    """Where no seed or schedule decides `Node.random`: whether its numbers differ between nodes and
-    after each restart (`per-node`). Failures that were saved without this key replay with `same`.
+    """`Node.random` in the default schedule: with `per-node`, each node and each restart gets other
+    numbers. Failures that were saved without this key replay with `same`.
     """
     default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
-    """In a run without a seed, times that have no override are drawn with this number, and so is
+    """In the default schedule, times that have no override are drawn with this number, and so is
     `Node.random`. Without it, delays are the median, and timers fire at their earliest time. It
-    adds no loss and no fault, and draws a `Node.chance` only after it was false unusually often.
-    Failures with a deadline have one.
+    adds no loss and no fault. Saved failures of progress set it.
     """
     handler_cpu_limit_us: Duration = 3_000_000
     """CPU time after which a handler of your own protocol counts as endless."""

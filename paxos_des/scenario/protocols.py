@@ -10,7 +10,7 @@ from functools import lru_cache
 from importlib import import_module
 from typing import Any
 
-from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
+from paxos_des.errors import ScenarioError, mismatch, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node import Node
 from paxos_des.scenario.own_protocol import (
@@ -33,14 +33,22 @@ _NAMES_SHOWN = 12
 
 
 def register(protocol: ProtocolDefinition, home: str | None = None) -> None:
-    """Make a protocol known by its name. `home` is the module that does so when it is imported; by
+    """Make a variant of Paxos, as from `MULTI_PAXOS.replace`, known by its name. A `Node` class
+    needs no registration. `home` is the module that registers the variant when it is imported; by
     default, the module of the caller. If another protocol has the name, this is a ScenarioError.
     """
+    _require_definition(protocol)
     if _PROTOCOLS.setdefault(protocol.name, protocol) is not protocol:
         message = f"protocol {protocol.name!r} is registered already: use another name"
         raise ScenarioError(message)
     caller = sys._getframe(1).f_globals.get("__name__", "__main__")
     _HOMES[protocol.name] = home or str(caller)
+
+
+def _require_definition(protocol: object) -> None:
+    if isinstance(protocol, type) or not hasattr(protocol, "name"):
+        expected = "a variant of Paxos: a class needs no name, use it as Scenario(protocol=…)"
+        raise ScenarioError(mismatch("register", expected, short_repr(protocol)))
 
 
 def defining_module(name: str) -> str:
@@ -59,6 +67,7 @@ def module_to_import(name: str) -> str | None:
 @contextmanager
 def registered(protocol: ProtocolDefinition) -> Iterator[ProtocolDefinition]:
     """Make a protocol known by its name, as `register` does, but only in a `with` block."""
+    _require_definition(protocol)
     register(protocol, home=protocol.home)
     try:
         yield protocol

@@ -53,6 +53,8 @@ from paxos_des.support.first_release import compat
 
 SHIPPED = Path(__file__).parent / "presets"
 _FAILED_SETS_MAX = 1_000
+_SAVED = frozenset(("name", "protocol", "horizon", "drop", "duplicate", "pump"))
+"""Keys by which a whole saved scenario is told from one that a user has written."""
 _WRITTEN_IF_SET = (
     "default_seed",
     "failed_at_us",
@@ -82,8 +84,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """What is simulated: a cluster, its workload, its faults, and when the run ends.
 
     It takes the scenario keys as keywords, and has them as attributes. A duration is read in
-    microseconds, as `horizon_us`. With a protocol of your own, the keys of Paxos still read as
-    their defaults, and have no effect: `acceptors` is 5.
+    microseconds, as `horizon_us`. A protocol of your own refuses the keys of Paxos. As attributes,
+    they keep their defaults: `acceptors` is 5.
 
     Raises
     ------
@@ -520,6 +522,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 found[key] = value
         return found
 
+    def _is_set_by_preset(self, key: str) -> bool:
+        field = self.fields.get(name := attribute_of(key, self.fields))
+        return bool(field and key not in self.given_keys and getattr(self, name) != field.default)
+
     def _set(self, values: dict[str, Any], *changes: KeyChanges) -> None:
         """Set all attributes to these values, change some keys, and validate the result."""
         vars(self).update(values)
@@ -534,12 +540,14 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 at for at, keys in reversed(changes) for one in keys if one.split(".")[0] == key
             )
             where = next(given, changes[-1][0].removeprefix("--set "))
-            raise ScenarioError(where + str(error)) from None
+            origin = f"; the preset sets {key}" if self._is_set_by_preset(key) else ""
+            raise ScenarioError(where + str(error) + origin) from None
         if self.latency_matrix is not None:
             matrix = self.latency_matrix
             # A delay that the user has set wins over the diagonal. A saved scenario sets every key.
             is_set = any(
-                "intra_region_delay" in keys and not isinstance(keys.get("latency_matrix"), Mapping)
+                "intra_region_delay" in keys
+                and not (isinstance(keys.get("latency_matrix"), Mapping) and keys.keys() >= _SAVED)
                 for _, keys in changes
             )
             if is_set or self.intra_region_delay_us != Scenario.intra_region_delay_us:
@@ -553,7 +561,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         try:
             found = self._parse(keys, where)
         except ScenarioError:
-            keys, notice = compat("old_keys").translate_keys(keys, where)
+            keys, notice = compat("old_keys").translate_keys(keys, where, self.pump)
             if not notice:
                 raise
             found = self._parse(keys, where)
@@ -588,6 +596,15 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             **{name: value for name, value in settings.items() if name in declared}
         )
         fit_groups(values, given, protocol, where)
+
+
+def as_scenario(given: "Scenario | str") -> Scenario:
+    """Return the scenario that a function has got as its argument, perhaps by name."""
+    if isinstance(given, str):
+        return Scenario.named(given)
+    if not isinstance(given, Scenario):
+        parse.reject("scenario", given, "a Scenario, or the name of one")
+    return given
 
 
 def pluralize(number: int, noun: str) -> str:

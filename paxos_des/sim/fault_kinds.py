@@ -62,7 +62,7 @@ RULES: dict[FaultKind, Rule] = {
         (), _END,
         hits="servers", lasts=True, stops="failed"),
     "heal": Rule(
-        "heal", "node", "The node handles messages again.", hits="servers", ends=("fail",)),
+        "heal", "node", "A failed node handles messages again.", hits="servers", ends=("fail",)),
     "crash": Rule(
         "crash", "node", "The node stops, and loses what is not on disk.", (), ("when", "duration"),
         needs="disk", lasts=True, stops="down"),

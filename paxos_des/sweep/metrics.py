@@ -28,13 +28,15 @@ COLUMNS = {
     "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
     "an answer; time in which no client waits is left out",
     "no_answer_is_open": "whether that is a lower bound, because the run ended during a long wait",
-    "utilisation": "share of the same time in which the busiest processor "
+    "utilisation": "share of the time of `throughput` in which the busiest processor "
     "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
-    "leader_changes": "number of times that a node took the lead, except at time 0",
+    "leader_changes": "number of times that a node took the lead after the warm-up, except at "
+    "time 0",
     "false_elections": "number of those while another primary was running",
     "leaderless_us": "length of each time in which no primary was running, even one that is cut "
     "off, as far as it lies between the warm-up and the end",
-    "quorum_up": "share of time in which enough of the initial voters were up to make progress",
+    "quorum_up": "share of the time after the warm-up in which enough of the initial voters were "
+    "up to make progress",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "
     "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
     **hooks_of(protocol_named(DEFAULT_PROTOCOL), "summary").sweep_columns,

@@ -21,7 +21,7 @@ from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import InputError
 from paxos_des.scenario import parse
-from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.search.failures import Failure
 from paxos_des.support.files import format_json
@@ -116,9 +116,7 @@ def sweep(
     NotSimulatedError
         If a hosted library uses something that is not simulated, in any run.
     """
-    scenario = Scenario.named(scenario) if isinstance(scenario, str) else scenario
-    if not isinstance(scenario, Scenario):
-        parse.reject("scenario", scenario, "a Scenario, or the name of one")
+    scenario = as_scenario(scenario)
     if jobs is not None and (type(jobs) is not int or jobs < 1):
         parse.reject("jobs", jobs, "an integer from 1")
     wanted: Settings = parse.convert(settings, Settings, "sweep")

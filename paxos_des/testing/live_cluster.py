@@ -63,7 +63,7 @@ class LiveCluster:
         nothing.
 
         A request that was chosen twice, because the client had repeated it, is listed once. No-ops
-        are left out. Of a protocol of one's own, these are all values.
+        are left out. With a protocol of your own, both stay.
         """
         histories, hooks = {}, property_hooks_of(self.scenario.definition)
         for name, learned in self._learned.items():
@@ -95,8 +95,8 @@ class LiveCluster:
     def to_run(self) -> Run:
         """Repeat everything in an ordinary run, with the same events. It ends after the current
         microsecond; with a nemesis, a `liveness_deadline` or a protocol of one's own, at the
-        horizon of the scenario, if that is later. If `judge` has found an invariant violated, a
-        protocol of one's own ends at that time, too.
+        horizon of the scenario, if that is later. But it ends now if `judge` has found an invariant
+        of such a protocol violated.
         """
         scenario, end_us = self.scenario, self.now_us + 1
         is_own = any(one.runtime.has_made_node for one in self.cluster.machines.values())

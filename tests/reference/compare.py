@@ -142,8 +142,8 @@ def differences(old: dict[Key, Row], new: dict[Key, Row]) -> Iterator[str]:
                 text = f"{number}: {values[0]} -> {values[1]}"
                 found.setdefault((kind, name, column), []).append(text)
     for (kind, name, column), texts in found.items():
-        unit = "seed" if kind == "preset" else "search"
-        share = f"{len(texts)} of {sum(key[:2] == (kind, name) for key in new)} {unit}s"
+        unit, units = ("seed", "seeds") if kind == "preset" else ("search", "searches")
+        share = f"{len(texts)} of {sum(key[:2] == (kind, name) for key in new)} {units}"
         yield f"{name}: {column} differs in {share}, first in {unit} {texts[0]}"
 
 

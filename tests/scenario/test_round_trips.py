@@ -219,3 +219,12 @@ def test_another_quantity_is_not_taken_for_times(heading, tmp_path):
     path = written(tmp_path, f"from,to,{heading}\nRome,Oslo,20\n")
     with pytest.raises(ScenarioError, match="one column with times"):
         Scenario(latency_matrix=str(path), regions=CITIES)
+
+
+def test_a_delay_that_equals_the_default_wins_over_the_diagonal_of_a_table():
+    keys = {"latency_matrix": {"Rome": {"Rome": "20ms"}}, "regions": {"*": "Rome"}}
+
+    for more, delay_us in (({}, 10_000), ({"intra_region_delay": "1ms"}, 1_000)):
+        scenario = Scenario(**keys, **more)
+        for one in (scenario, Scenario.from_dict(scenario.to_dict(), where="saved")):
+            assert delay(one, "client-0", "leader-0") == Constant(delay_us)

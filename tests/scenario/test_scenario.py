@@ -4,8 +4,10 @@ import json
 import pickle
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
+from paxos_des import InputError
 from paxos_des.paxos.quorum import Flexible, Grid, Majority
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.delays import (
@@ -222,3 +224,10 @@ def test_a_setting_may_change_one_key_of_a_table_and_leave_the_others() -> None:
     assert scenario.nemesis is not None
     assert changed.nemesis == replace(scenario.nemesis, bounded="no", until_us=3_000_000)
     assert changed.operations.weights == (("put", 2), ("get", 2), ("cas", 3))
+
+
+def test_an_error_says_if_its_value_comes_from_the_preset():
+    with pytest.raises(InputError, match=r"leader-1.*; the preset sets first_contact$"):
+        Scenario.named("2009").replace(leaders=1)
+    with pytest.raises(InputError, match=r"leader-0'\?\)$"):
+        Scenario.named("2009").replace(leaders=1, first_contact="leader-1")

@@ -118,7 +118,7 @@ def register_mutant(
     """Return a decorator for the class or function that contains the bug.
 
     The first paragraph of its docstring becomes the summary of the mutant, and the second one its
-    description. `details` are other attributes of the `Mutant`.
+    description. `details` are attributes of the `Mutant`: `check`, `group`, `source`, and others.
 
     Without a `protocol`, the decorated class replaces the one that it extends in the correct
     protocol, or the decorated function makes the leaders.
@@ -130,6 +130,9 @@ def register_mutant(
             "summary": " ".join(summary.split()).removesuffix("."),
             "description": " ".join(description.split()),
         }
+        if missing := [key for key in ("check", "group", "source") if key not in details]:
+            message = f"register_mutant: {name} needs {' and '.join(f'{key}=' for key in missing)}"
+            raise InputError(message)
         if details["check"] in _HAVE_DEADLINES:
             details["random_delays_only"] = "controlled scheduling has no time limit"
         with_bug = replace(protocol or _protocol_with(replacement), name=name)

@@ -16,7 +16,7 @@ from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.untested import warn_of_unused_classes
 from paxos_des.names import NodeId
 from paxos_des.scenario.own_protocol import stop_import
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.search.exploring.breadth_first import BreadthFirst
 from paxos_des.search.exploring.judge import Judge, ViolatedError
 from paxos_des.search.exploring.local_states import LocalStates
@@ -65,7 +65,7 @@ class Exploration:
 
 
 def explore(  # noqa: PLR0913 - each is an option of its own
-    scenario: Scenario,
+    scenario: Scenario | str,
     *,
     crashes: int = 0,
     timeouts: int = 0,
@@ -100,6 +100,7 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         If a node reads the time, draws random numbers, or has state that cannot be compared.
     """
     stop_import()
+    scenario = as_scenario(scenario)
     scope = Scope.of(scenario, Budget(crashes, timeouts, duplicates), requests, crashing)
     warn_of_unused_classes(scope.scenario)
     limits = _Limits(max_seconds, max_memory_mib, lambda: on_progress(len(search.visited)))

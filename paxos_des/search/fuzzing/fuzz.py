@@ -9,6 +9,7 @@ number of processes, or on how often the run was interrupted and continued.
 
 import sys
 import time
+import warnings
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Generator
 from concurrent.futures import Executor
@@ -24,10 +25,10 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, current_checks, make_check_suite
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import IdleSettings
-from paxos_des.cluster.untested import warn_of_no_contact, warn_of_unused_classes
+from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact, warn_of_unused_classes
 from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
 from paxos_des.scenario.own_protocol import stop_import
-from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.search.failures import Failure, check_size
 from paxos_des.search.fuzzing.counts import count_chunks
 from paxos_des.search.fuzzing.dispatcher import Dispatcher
@@ -60,7 +61,7 @@ ALL_SEEDS = range(sys.maxsize)
 
 
 def fuzz(  # noqa: PLR0913 - each is an option of its own
-    scenario: Scenario,
+    scenario: Scenario | str,
     seeds: range | None = None,
     *,
     strategy: str = DEFAULT,
@@ -120,12 +121,16 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         If a hosted library uses something that is not simulated, before any bug is found.
     """
     stop_import()
+    scenario = as_scenario(scenario)
     began_s, seeds = time.monotonic(), _seeds_to_try(seeds, max_seconds)
     starts_alone = jobs is None and executor is None
     jobs = usable_cores() if jobs is None else jobs
     checks, folder = current_checks(scenario, checks), results_folder(folder)
     strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
     _check_arguments(scenario, seeds, checks, jobs)
+    if max_failures is not None and max_failures < 1:
+        message = f"max_failures={max_failures} has no effect: it needs to be 1 or more"
+        warnings.warn(message, UntestedWarning, stacklevel=2)
     warn_of_unused_classes(scenario)
     config = FuzzConfig(
         scenario=scenario,
@@ -207,8 +212,9 @@ def _seeds_to_try(seeds: range | None, max_seconds: float | None) -> range:
 
 
 def _check_arguments(scenario: Scenario, seeds: range, checks: Collection[str], jobs: int) -> None:
-    if not seeds or seeds.step != 1:
-        raise InputError(mismatch("seeds", "a range with step 1 that is not empty", str(seeds)))
+    if not isinstance(seeds, range) or not seeds or seeds.step != 1:
+        expected = "a range with step 1 that is not empty"
+        raise InputError(mismatch("seeds", expected, short_repr(seeds)))
     if jobs < 1:
         raise InputError(mismatch("jobs", "an integer from 1", str(jobs)))
     if not checks:

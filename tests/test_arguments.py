@@ -1,0 +1,44 @@
+"""A natural slip in an argument works, or gets one clear sentence."""
+
+import pytest
+
+from paxos_des import InputError, Node, Scenario, register, registered, simulate
+from paxos_des.paxos import Acceptor, register_mutant
+from paxos_des.search import explore, fuzz
+from paxos_des.testing import UntestedWarning
+
+DUEL = Scenario.named("duel")
+
+
+def test_a_scenario_can_be_given_by_its_name():
+    assert simulate("duel").digest == simulate(DUEL).digest
+    assert fuzz("duel", range(2)).scenario == DUEL
+    assert explore("duel", requests=1).verdict == "ok"
+
+
+def test_a_text_is_the_name_of_one_check():
+    broken = DUEL.replace(protocol="accept-below-promise")
+
+    assert simulate(broken, checks="agreement").first_violation.check == "agreement"
+    assert "agreement" in {one.check for one in simulate(broken, stop_at="agreement").violations}
+
+
+@pytest.mark.parametrize(
+    ("call", "sentence"),
+    [
+        (lambda: simulate(Node), "scenario: expected a Scenario, or the name of one"),
+        (lambda: fuzz(DUEL, 10), "seeds: expected a range"),
+        (lambda: fuzz(DUEL, [1, 2]), "seeds: expected a range"),
+        (lambda: register(Node), "register: expected a variant of Paxos"),
+        (lambda: registered(Node).__enter__(), "register: expected a variant of Paxos"),
+        (lambda: register_mutant("new", source="")(Acceptor), "needs check= and group="),
+    ],
+)
+def test_a_wrong_argument_is_an_input_error(call, sentence):
+    with pytest.raises(InputError, match=sentence):
+        call()
+
+
+def test_a_limit_of_no_failures_gets_a_warning():
+    with pytest.warns(UntestedWarning, match="max_failures=0 has no effect"):
+        fuzz(DUEL, range(1), max_failures=0)
