@@ -157,12 +157,14 @@ def commands() -> str:
 
 | code | meaning |
 |---|---|
-| 0 | All checks passed. |
+| 0 | No check is violated. `fuzz` and `sweep` may have had some `unknown` runs. |
 | 1 | A check is violated. |
 | 2 | The input is wrong. One line on standard error says how. |
 | 3 | Unknown: a check could not decide. Also an error in paxos_des itself, with a traceback. |
 | 125 | `replay --bisect` cannot test this commit. |
-| 130 | Interrupted. |""")
+| 130 | Interrupted. |
+
+`show` and `shrink` end with 0 whenever they succeed.""")
     return "\n\n".join(parts)
 
 
@@ -176,7 +178,8 @@ def metrics() -> str:
     return f"""# Metrics of sweeps
 
 The table of a sweep has one row for each run: the settings that vary, `seed`, `verdict`, the
-violated check in `violation`, its file in `failure`, and these columns. Those that end in `_us` are
+violated check in `violation`, its file in `failure` (without a folder, the text of that
+file), and these columns. Those that end in `_us` are
 in microseconds. Latencies, their parts and times without a leader are arrays, with a value for each
 request or time.
 

@@ -114,7 +114,7 @@ def primer_runs() -> dict[str, tuple[str, Run]]:
     scenario = Scenario.named("duel").replace(
         delay="1ms", drop=0, duplicate=0, retransmit_timeout="1s"
     )
-    alone = scenario.replace(leaders=1, clients=1, requests=1)
+    alone = scenario.replace(leaders=1, clients=1, requests=1, stop_when="answered")
     forgetful = scenario.replace(protocol="ignores-accepted-values")
     request = {"type": "Request", "command": ["client-1", 0, ["put", "x", 1]]}
     vote = {"type": "Accepted", "slot": 0, "ballot": [1, 0]}

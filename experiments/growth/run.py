@@ -51,7 +51,7 @@ def scenario_of(values: int) -> Scenario:
 
 def measure(values: int) -> Growth:
     """Simulate in this process, and say what it took."""
-    simulate(scenario_of(WARM_UP), seed=1)
+    simulate(scenario_of(WARM_UP).replace(snapshot_interval=WARM_UP // 2), seed=1)
     imported_mib = peak_mib()
     began_s = time.process_time()
     run = simulate(scenario_of(values), seed=1, record="digest")

@@ -28,7 +28,7 @@ class Trial(Raft):
             self.reply(request, counter(None, request.operation)[1])
 
 
-# Stored plans name these classes. New plans set the params of `Raft` instead.
+# Plans of `0139ed0` name these classes. New plans set the params of `Raft` instead.
 
 
 class From150To150(Trial):
