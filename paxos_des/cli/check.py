@@ -6,6 +6,7 @@ import msgspec
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.checks.history_reader import is_history
+from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.check_history import check_history, print_chart
 from paxos_des.cli.console import (
     EXIT_CODES,
@@ -21,6 +22,7 @@ from paxos_des.errors import InputError
 from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
 from paxos_des.report.run_overview import Overview
 from paxos_des.report.view import view_of
+from paxos_des.scenario.own_protocol import class_names
 from paxos_des.scenario.scenario import Scenario, pluralize
 
 
@@ -81,8 +83,11 @@ def _check_trace(
         and verdicts["linearizability"] == "not checked"
         and scenario.protocol != header.protocol
     )
-    may_violate_model = lacks_model and header.own_model != "ok"
-    verdict: Verdict = "unknown" if may_violate_model and suite.verdict == "ok" else suite.verdict
+    # A variant that is not registered may have brought them. Classes bring only invariants.
+    unknown = (name for name in header.checks if name not in (*CHECKS, *suite.verdicts))
+    lacking = [] if class_names(header.protocol) else list(unknown)
+    may_violate = bool(lacking) or (lacks_model and header.own_model != "ok")
+    verdict: Verdict = "unknown" if may_violate and suite.verdict == "ok" else suite.verdict
     violations = [
         msgspec.structs.replace(one, entries=tuple(found[number] for number in one.evidence))
         for one in suite.violations
@@ -115,6 +120,8 @@ def _check_trace(
     print_chart(chart, svg)
     if lacks_model:
         print_text("", f"To import {header.protocol} and check its model, add --trust.")
+    if lacking:
+        print_text("", f"Only the code of {header.protocol} can check {', '.join(lacking)}.")
     if tla is not None:
         print_text("", f"Saved {tla}. To check it there: java -jar tla2tools.jar Trace.tla")
     return EXIT_CODES[verdict]

@@ -73,8 +73,8 @@ def make_saved_suite(
 ) -> Suite:
     """Return the checks for a saved trace, of those that judged the run.
 
-    A trace says which invariants did not hold. Checks that a registered protocol brings need its
-    code, and do not run. For `eventually`, see `TraceHeader`.
+    A trace says which invariants did not hold. Checks that a variant of Paxos brings run only if it
+    is registered. For `eventually`, see `TraceHeader`.
     """
     protocol = scenario.definition
     outcomes = {name: one for name, one in (eventually or {}).items() if name not in CHECKS}
@@ -84,9 +84,10 @@ def make_saved_suite(
         Eventually(name, deadline_us, "ok" if outcome == "ok" else "unknown")
         for name, outcome in outcomes.items()
     )
+    further = {one.name: one for one in protocol.further_checks(scenario) if one.name in others}
     selection = Selection(
-        (*(name for name in CHECKS if name in checks), *invariants, *outcomes),
-        (*map(NoErrors, invariants), *later),
+        (*(name for name in CHECKS if name in checks), *further, *invariants, *outcomes),
+        (*further.values(), *map(NoErrors, invariants), *later),
         protocol.usual_checks(scenario),
         keeps_evidence=True,
     )

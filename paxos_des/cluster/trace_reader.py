@@ -4,7 +4,7 @@ The file is read line by line, as it may be larger than memory. Nothing in it is
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from hashlib import sha256
 from itertools import islice
@@ -15,14 +15,21 @@ import msgspec
 from msgspec.structs import replace
 
 from paxos_des.checks.suite import Suite
-from paxos_des.errors import InputError, TraceError, raise_if_from_outside
+from paxos_des.errors import InputError, TraceError, mismatch, raise_if_from_outside
 from paxos_des.node.runtime.commands import Command
 from paxos_des.node.runtime.logs import as_slot, slot_from_json
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.scenario.protocol.trace_types import TraceTypes
 from paxos_des.scenario.protocols import definition_without_code
-from paxos_des.sim.events import DurableEvent, LearnEvent, SendEvent, TraceEvent, event_types
+from paxos_des.sim.events import (
+    DurableEvent,
+    EmitEvent,
+    LearnEvent,
+    SendEvent,
+    TraceEvent,
+    event_types,
+)
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_LOGS, TraceHeader
 from paxos_des.support.files import short_path
 from paxos_des.support.first_release import compat
@@ -97,7 +104,10 @@ def _header(line: bytes, path: Path) -> TraceHeader:
         got = "another line" if line else "an empty file"
         message = f"{path}, line 1: {expected}, got {got}"
         raise TraceError(message) from None
-    if header.format != TRACE_FORMAT or not TRACE_VERSION <= header.version <= VERSION_WITH_LOGS:
+    if header.format == TRACE_FORMAT and header.version > VERSION_WITH_LOGS:
+        got = f"{header.version} (written by a later version of paxos-des)"
+        raise TraceError(mismatch(f"{path}, line 1, version", f"1 to {VERSION_WITH_LOGS}", got))
+    if header.format != TRACE_FORMAT or header.version < TRACE_VERSION:
         got = f"format {header.format[:40]!r}, version {header.version}"
         message = f"{path}, line 1: {expected}, got {got}"
         raise TraceError(message)
@@ -177,9 +187,11 @@ def check_lines(suite: Suite, lines: Lines) -> tuple[int, str]:
     """Run checks on a saved trace. Return its number of entries and its digest."""
     observers: defaultdict[type, list[Callable[[Any], None]]] = defaultdict(list)
     suite.observe(observers)
+    emitted = {kind.__name__: kind for kind in observers if issubclass(kind, msgspec.Struct)}
     count = end_us = 0
     digest = sha256()
-    for line, entry in lines:
+    for line, found in lines:
+        entry = _with_class(found, emitted) if type(found) is EmitEvent else found
         count += 1
         digest.update(line)
         if entry is not None:
@@ -189,10 +201,21 @@ def check_lines(suite: Suite, lines: Lines) -> tuple[int, str]:
             kind = type(entry.message)
         elif isinstance(entry, DurableEvent):
             kind = type(entry.value)
+        elif type(entry) is EmitEvent and entry is not found:
+            kind = type(entry.what)
         for observer in observers[kind]:
             observer(entry)
     suite.finish(end_us)
     return count, digest.hexdigest()
+
+
+def _with_class(entry: EmitEvent, kinds: Mapping[str, type]) -> EmitEvent:
+    """Return an event with the object that a node has emitted, if it is of one of these classes."""
+    name = entry.what.get("type") if isinstance(entry.what, dict) else None
+    if isinstance(name, str) and name in kinds:
+        with suppress(msgspec.ValidationError):
+            return replace(entry, what=msgspec.convert(entry.what, kinds[name]))
+    return entry
 
 
 def read_known_entries(path: Path) -> Iterator[dict[str, Any]]:

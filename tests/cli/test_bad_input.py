@@ -148,7 +148,7 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 LEARN = b'{"index":0,"time_us":1,"event":"learn","node":"leader-0",'
 HEADS: list[tuple[str, bytes, bytes]] = [
     ("got format 'other', version 2", b"paxos-des-trace", b"other"),
-    ("got format 'paxos-des-trace', version 99", b'"version":2', b'"version":99'),
+    ("got 99 (written by a later version of paxos-des)", b'"version":2', b'"version":99'),
     ("got another line", b'"version":2', b'"version":"2"'),
     ("line 1, scenario: acceptors: expected", b'"acceptors":3', b'"acceptors":0'),
     ("got another line", b'"acceptors":3', b'"acceptors":' + b"[" * 100_000),
