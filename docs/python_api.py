@@ -72,8 +72,8 @@ _INTRODUCTION = """# Python API
 Import each name as its entry shows; other modules are internal. `Scenario` takes the
 [scenario keys](scenario-keys.md). Its `protocol` is a class, or the `name` of a
 [registered](#register) protocol. Names that end in `_us` are whole microseconds.
-`ScenarioError`, `ScheduleError`, `FailureError` and `NotReproducibleError` are kinds of
-`InputError`: catch that.
+`ScenarioError`, `ScheduleError`, `FailureError`, `NotReproducibleError` and `NotSimulatedError`
+are kinds of `InputError`: catch that.
 `simulate(extend=…)` [adds your own SimPy processes](../simpy.md#add-your-own-processes)."""
 
 

@@ -3,9 +3,10 @@
 import pytest
 
 from paxos_des import InputError, Node, Scenario, register, registered, simulate
+from paxos_des.checks import read_history
 from paxos_des.paxos import Acceptor, register_mutant
 from paxos_des.search import explore, fuzz
-from paxos_des.testing import UntestedWarning
+from paxos_des.testing import LiveCluster, UntestedWarning
 
 DUEL = Scenario.named("duel")
 
@@ -27,6 +28,10 @@ def test_a_text_is_the_name_of_one_check():
     ("call", "sentence"),
     [
         (lambda: simulate(Node), "scenario: expected a Scenario, or the name of one"),
+        (lambda: LiveCluster(Node), "scenario: expected a Scenario, or the name of one"),
+        (lambda: read_history("h.edn", initial=3), "initial: expected a text"),
+        (lambda: read_history("h.edn", "m.py:f"), "or the function itself"),
+        (lambda: DUEL.replace(faults=[{"at": "0s", "cut": ["leader-0"] * 2}]), "two nodes"),
         (lambda: fuzz(DUEL, 10), "seeds: expected a range"),
         (lambda: fuzz(DUEL, [1, 2]), "seeds: expected a range"),
         (lambda: register(Node), "register: expected a variant of Paxos"),

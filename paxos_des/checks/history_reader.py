@@ -156,8 +156,11 @@ def read_history(
         The first value, in JSON or EDN.
     """
     if isinstance(model, str) and model not in MODELS:
-        expected, hint = f"{', '.join(MODELS)} or file.py:function", did_you_mean(model, MODELS)
+        function = "the function itself" if ":" in model else "file.py:function"
+        expected, hint = f"{', '.join(MODELS)} or {function}", did_you_mean(model, MODELS)
         raise InputError(mismatch("--model", expected, short_repr(model), hint))
+    if not isinstance(initial, str | None):
+        raise InputError(mismatch("initial", "a text in JSON or EDN", short_repr(initial)))
     first = ABSENT if initial is None else _parse_initial(initial)
     path = Path(path)
     where = short_path(path)

@@ -61,7 +61,7 @@ def _rows(mutant: Mutant) -> Iterator[Row]:
     yield "check", mutant.check
     yield "scenario", f"{mutant.preset}: {mutant.scenario.summary}"
     if mutant.random_delays_only is not None:
-        yield "strategies", f"only random delays can find it: {mutant.random_delays_only}"
+        yield "strategies", f"only timed runs can find it: {mutant.random_delays_only}"
 
 
 def _document(mutant: Mutant) -> dict[str, object]:

@@ -237,7 +237,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
         ):
             yield "", f"{check}: {why_skipped(check, done.scenario)}"
     yield "digest", done.digest or "none"
-    yield "took", f"{wall_s:.2f} s for {stats.events:,} events"
+    yield "took", f"{wall_s:.2f} s for {stats.events:,} steps of the simulator"
 
 
 def _latencies(times_us: Sequence[int]) -> str:
@@ -283,7 +283,8 @@ def _faults(done: Run) -> Iterator[Row]:
     if faults is None:
         return
     limit = "at most as many as the protocol tolerates" if faults.bounded else "without a limit"
-    yield "faults", f"{', '.join(faults.kinds) or 'none'}; {limit}"
+    some = "some of " if done.scenario.definition.fault_mix.swarms and len(faults.kinds) > 1 else ""
+    yield "faults", f"{some}{', '.join(faults.kinds) or 'none'}; {limit}"
     yield "injected", format_counts(faults.happened)
     for name, reason in faults.refused.items():
         yield "stopped", f"{name} did not restart: {reason}"
@@ -293,7 +294,8 @@ def _end(done: Run) -> str:
     at = f"after {format_duration(done.stats.simulated_us)} of simulated time"
     violated = {check for check, verdict in done.verdicts.items() if verdict == "violated"}
     if violated - {"linearizability", *deadline_checks(done.scenario)}:  # judged after the end
-        return f"{at}, at the first violation"
+        is_at_start = any(one.time_us == 0 for one in done.violations) and done.stats.simulated_us
+        return f"{at}, {'despite a violation at 0 µs' if is_at_start else 'at the first violation'}"
     if done.gap is not None:
         return f"{at}: {done.gap}"
     if done.finished:

@@ -33,12 +33,11 @@ RecordType = Literal["invoke", "ok", "fail", "info"]
 class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     """An event in the history of a client, as in Jepsen.
 
-    `invoke`: the client sent a request. `ok`: it was answered. `fail`: the operation did not take
-    effect. `info`: the outcome is unknown.
+    `invoke`: the client sent a request. `ok`: it was answered. `info`: the outcome is unknown.
     """
 
     at_us: int  # simulated time of the event
-    type: RecordType  # `invoke`, `ok`, `fail` or `info`
+    type: RecordType  # `invoke`, `ok` or `info`
     client: NodeId  # the client's name
     sequence: int  # the number of the request at this client
     operation: Any  # what the client asks for
@@ -98,7 +97,7 @@ class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
     """What the nemesis, which injects random faults, did in a run."""
 
     bounded: bool  # whether it injected only faults under which the protocol must make progress
-    kinds: tuple[str, ...]  # the enabled kinds of fault
+    kinds: tuple[str, ...]  # the enabled kinds of fault; with your own protocol, it uses some
     happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
     refused: dict[NodeId, str]
     """Nodes that refused to recover after a restart, each with what its disk had lost."""

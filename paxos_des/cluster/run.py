@@ -76,7 +76,7 @@ def simulate(
     observe: Callable[[Cluster, ChosenValues], object] | None = None,
     stop_at: Collection[str] | None = None,
 ) -> "Run":
-    """Simulate a scenario once. The same arguments give the same run. Invalid ones are an
+    """Simulate a scenario once. The same arguments give the same run. Invalid values are an
     InputError.
 
     Parameters
@@ -192,11 +192,12 @@ class Run:
     reached
         How often nodes have reached each mark: see `Node.reached`.
     leader_histories
-        For each leader, a tuple of the values that it has learned, by slot: None in a gap, and
-        `FORGOTTEN` where a snapshot has replaced them.
+        For each leader, the values that it has learned, by slot: None in a gap, and `FORGOTTEN`
+        where a snapshot has replaced them. Use `tuple(history)` to print one, or to compare it with
+        a tuple.
     logs
-        What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`. The
-        log None has the texts and tuples that name no log. `leader_histories` has none of these.
+        What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`.
+        `logs[None]` has the indexes without a log that are texts, or tuples other than pairs.
     stats
         Counts and latencies: see `Stats`.
     nemesis
@@ -208,7 +209,7 @@ class Run:
     override_numbers
         The number of each override in the schedule: see `ChoiceKey`.
     finished
-        Whether the run reached its stop condition, rather than its horizon.
+        Whether the run reached its stop condition before the horizon, a violation or a `gap`.
     """
 
     def __init__(  # noqa: PLR0917 - those of `simulate`

@@ -66,9 +66,10 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     ]
     if failure.core is not None:
         events = pluralize(len(failure.core), "event")
+        are = "is" if len(failure.core) == 1 else "in this order are"
         lines += [
             "",
-            f"core       {events} in this order are enough to violate the check",
+            f"core       {events} {are} enough to violate the check",
             *_first_of([str(event.get("says", event)) for event in failure.core]),
         ]
     lines += ["", *_commands(failure, file_name)]

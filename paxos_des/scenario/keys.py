@@ -111,7 +111,9 @@ class CommonKeys:
     interarrival_max_us: Duration = 10_000
     """Longest time between two requests of a client, with open arrivals."""
     first_contact: Text = "highest"
-    """Leader that a client asks first: `highest`, `spread` (each in turn), `own`, or a name."""
+    """Leader that a client asks first: `highest`, `spread` (each in turn), `own` (client i asks
+    leader i), or a name. In your own protocol, `highest` is the same as `spread`.
+    """
     client_retries: Literal["on", "off"] = "on"
     """`off`: a client sends a request once. After `request_timeout` its outcome is unknown, and the
     client goes on.

@@ -219,7 +219,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def replace(self, **keys: object) -> "Scenario":
         """Return this scenario with some keys changed.
 
-        `replace(**{"nemesis.bounded": False})` changes one key of a table, and keeps the others.
+        `replace(**{"nemesis.bounded": "no"})` changes one key of a table, and keeps the others.
         """
         return self._but(("", keys))
 
@@ -229,7 +229,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         return self._but(("--set ", keys)) if keys else self
 
     def to_dict(self) -> dict[str, Any]:
-        """Return all keys, as a file has them. `from_dict` makes the same scenario of them."""
+        """Return the keys, as a file has them; some are left out if they have their defaults.
+        `from_dict` makes the same scenario of them.
+        """
         fields = self.fields
         keys = format_keys({key: getattr(self, key) for key in fields})
         if "nodes" not in keys and self.nodes.groups:  # for a protocol that may replace this one

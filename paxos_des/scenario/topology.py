@@ -33,7 +33,9 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
         require_known(f"{where}, peer", fault.peer, tuple(peers))
     aim = fault.rule.aim
     if aim == "link" and not has_link(fault, roles):
-        parse.reject(where, " → ".join(fault.nodes), "a link with a leader's end")
+        is_loop = len(set(fault.nodes)) == 1
+        expected = "a link between two nodes" if is_loop else "a link with a leader's end"
+        parse.reject(where, " → ".join(fault.nodes), expected)
     if aim == "parts" and not has_link(fault, roles):
         found = fault.shape or [list(group) for group in fault.groups]
         parse.reject(where, found, "a partition that cuts some link of the cluster")

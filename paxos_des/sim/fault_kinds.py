@@ -73,7 +73,9 @@ RULES: dict[FaultKind, Rule] = {
         lasts=True, stops="paused"),
     "resume": Rule("resume", "node", "The node continues after a pause.", ends=("pause",)),
     "slow": Rule(
-        "slow", "node", "The node needs more time for each message.", ("amount",), _END,
+        "slow", "node", "The node needs more time for each message. Without a `receive_cost` or "
+        "ordered links, later messages can overtake the waiting ones when it ends.",
+        ("amount",), _END,
         says="slow {aim} down by {amount} per message", lasts=True),
     "crash-loop": Rule(
         "crash-loop", "node", "The node crashes and restarts repeatedly.", _LOOP,

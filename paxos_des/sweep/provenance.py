@@ -23,7 +23,7 @@ FORMAT_VERSION = 2
 def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
     """Return how a table was made; nothing if it does not say so.
 
-    The keys are `version`, `format_version`, `scenario` (all its keys), `points` (the varied
+    The keys are `version`, `format_version`, `scenario` (its `to_dict()`), `points` (the varied
     `columns` of each, and its `changes` of the scenario), `seed` (the first), `replications`,
     `warm_up`, `deadline`, and the names of `metrics` and `extend`.
     """

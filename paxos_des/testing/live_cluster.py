@@ -13,7 +13,7 @@ from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.node.runtime.logs import Logs, logs_of
 from paxos_des.scenario.faults import fault as parse_fault
 from paxos_des.scenario.parse import unparse_duration
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.scenario.topology import require_known
 from paxos_des.sim.choices import Choice, ChoiceSource
 from paxos_des.sim.events import LearnEvent
@@ -30,15 +30,15 @@ class LiveCluster:
     is violated: later calls do nothing. Without a seed, all choices have their default answers.
     """
 
-    def __init__(self, scenario: Scenario, *, seed: int | None = None) -> None:
-        self.scenario = scenario.replace(stop_when="horizon")  # what is simulated
+    def __init__(self, scenario: Scenario | str, *, seed: int | None = None) -> None:
+        self.scenario = as_scenario(scenario).replace(stop_when="horizon")  # what is simulated
         self._seed = seed
         self._is_busy = (
             False  # it stays True if an exception leaves a node in the middle of an event
         )
         self._injections: list[Choice] = []
         self._learned: dict[NodeId, dict[Slot, Value]] = {
-            name: {} for name in scenario.leader_names
+            name: {} for name in self.scenario.leader_names
         }
         trace = Trace("digest")
         trace.observe(LearnEvent, self._on_learn)

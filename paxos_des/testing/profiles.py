@@ -1,7 +1,6 @@
 """Hypothesis profiles for development, continuous integration and deep runs.
 
-Importing this module, mostly in `conftest.py`, makes them known to Hypothesis as `paxos-des-dev`,
-`paxos-des-ci` and `paxos-des-deep`:
+Hypothesis knows them as `paxos-des-dev`, `paxos-des-ci` and `paxos-des-deep`:
 
     python -m pytest --hypothesis-profile paxos-des-ci
 

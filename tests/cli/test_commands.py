@@ -11,8 +11,9 @@ from types import ModuleType
 import pytest
 from shell import assert_refuses, in_process
 
-from paxos_des import Scenario, __version__
+from paxos_des import Node, Scenario, __version__, simulate
 from paxos_des.__main__ import main as start
+from paxos_des.paxos import schedule_path
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot
@@ -184,3 +185,34 @@ def test_show_aligns_long_times_and_names_the_faults_of_a_nemesis(tmp_path):
 
     assert any("bounded faults: pause" in line for line in lines)
     assert any(line.startswith(" 123.456 ms ") and line[12] != " " for line in lines)
+
+
+@pytest.mark.parametrize("check", ["pumps-run", "one-slot-each"])
+def test_check_applies_further_checks_or_says_that_it_lacks_them(tmp_path, check):
+    bug = "crashes-on-late-answer" if check == "pumps-run" else "retries-in-a-new-slot"
+    failure = Failure.load(schedule_path(f"paxos-2009-{bug}"))
+    run = simulate(failure.scenario, schedule=failure.schedule, checks=[check, "agreement"])
+    run.trace.save(trace := tmp_path / "run.jsonl")
+
+    code, printed, _ = in_process("check", str(trace), "--json")
+    assert (code, json.loads(printed)["verdicts"][check]) == (1, "violated")
+
+    trace.write_text(trace.read_text().replace(f"paxos-2009-{bug}", "not-registered"))
+    code, printed, _ = in_process("check", str(trace))
+    assert code == 3
+    assert f"Only the code of not-registered can check {check}." in printed
+
+
+class FailsAtOnce(Node):
+    def on_start(self):
+        raise ValueError
+
+    def on_request(self, request):
+        self.reply(request)
+
+
+def test_run_says_that_it_uses_some_faults_and_goes_on_after_a_violation_at_its_start():
+    printed = in_process("run", "--protocol", f"{__file__}:FailsAtOnce", "--set", "requests=1")[1]
+
+    assert "despite a violation at 0 µs" in printed
+    assert "some of crash, pause, partition; at most" in printed

@@ -96,7 +96,7 @@ class Mutant:
     scenario_changes: Mapping[str, object] = field(default_factory=dict)
     """The keys that differ from the preset."""
     random_delays_only: str | None = None
-    """Why only the strategy `random-delays` can find the bug; None if others can."""
+    """Why only timed runs can find the bug, and `pct` cannot; else None."""
 
     @property
     def scenario(self) -> Scenario:  # the scenario in which the bug shows

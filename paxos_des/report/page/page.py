@@ -92,12 +92,13 @@ def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str]:
             gc.enable()
     encoded = b64encode(compress(data, COMPRESSION, mtime=0)).decode()
     here = files(__package__)
+    label = "To repeat it as it was found" if "--as-found" in command else "To repeat it"
     parts = {
         "style": (here / "page.css").read_text("utf-8"),
         "data": encoded,
         "script": "\n".join((here / name).read_text("utf-8") for name in ("page.js", "charts.js")),
         "title": escape(title),
-        "repeat": command and f'<p id="repeat">To repeat it: <code>{escape(command)}</code></p>',
+        "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
         "still": still_of(story),
     }
     page = (here / "page.html").read_text("utf-8")

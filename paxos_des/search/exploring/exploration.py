@@ -36,7 +36,7 @@ class Exploration:
     Attributes
     ----------
     verdict
-        "ok" only if the search is complete and something was decided.
+        "ok" only if the search is complete and had something to judge.
     complete
         Whether all schedules of the scope were covered.
     states

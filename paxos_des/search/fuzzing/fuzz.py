@@ -115,7 +115,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     Raises
     ------
     InputError
-        If an argument is wrong, the folder cannot be used or belongs to another run, the strategy
+        If a value is wrong, the folder cannot be used or belongs to another run, the strategy
         cannot explore the scenario, or a worker process dies.
     NotSimulatedError
         If a hosted library uses something that is not simulated, before any bug is found.

@@ -175,10 +175,10 @@ class FuzzReport:
     def verdict(self) -> Verdict:
         """One verdict for all schedules.
 
-        It is "violated" if a failure could be replayed. It is "unknown" if none could, a schedule
-        is not reproducible, an assertion failed, all verdicts are unknown, a check that was
-        selected by name was never checked, a required mark was never reached, or the search was
-        interrupted. Else, it is "ok".
+        It is "violated" if a failure could be replayed. It is "unknown" if there were failures but
+        none could, a schedule is not reproducible, an assertion failed, all verdicts are unknown, a
+        check that was selected by name was never checked, a required mark was never reached, or the
+        search was interrupted. Else, it is "ok".
         """
         if self.bugs:
             return "violated"

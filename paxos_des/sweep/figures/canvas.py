@@ -60,8 +60,8 @@ def new_figure(rows: int = 1, height_in: float = HEIGHT_IN) -> tuple[Figure, Any
 def save(figure: Figure, path: str | Path, formats: Sequence[str] = FORMATS) -> list[Path]:
     """Write a figure to `path` plus the suffix of each format, and return the files.
 
-    The same figure gives the same files. Their metadata name this package and its version, and
-    have the provenance of each table as a list in JSON.
+    The same code and table give the same files. Their metadata name this package and its version,
+    and have the provenance of each table as a list in JSON.
     """
     files = [Path(f"{path}.{form}") for form in formats]
     for file, form in zip(files, formats, strict=True):

@@ -67,7 +67,7 @@ class Client2009(Node):
 def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
     """Return the 2009 program with these of its `BUGS`. Without any, it is safe.
 
-    It is not registered yet. An unknown bug is an InputError.
+    To `register` it, give it a name: the default one is taken. An unknown bug is an InputError.
     """
     chosen = _checked(bugs)
     return Paxos(
