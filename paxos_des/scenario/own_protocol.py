@@ -8,7 +8,7 @@ import os
 import re
 import sys
 import threading
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import redirect_stdout, suppress
 from functools import lru_cache, reduce
 from importlib import import_module
@@ -47,11 +47,14 @@ def name_of(protocol: object) -> str:
         for group in protocol:
             if not re.fullmatch("[a-z][a-z0-9_]{0,30}", str(group)) or group == "client":
                 reject("protocol", group, "a group with a name such as 'worker'")
-        return ",".join(f"{group}={_name_of_class(kind)}" for group, kind in protocol.items())
+        names: dict[str, str] = {}
+        for group, kind in protocol.items():
+            names[group] = _name_of_class(kind, names.values())
+        return ",".join(f"{group}={name}" for group, name in names.items())
     return _name_of_class(protocol)
 
 
-def _name_of_class(kind: object) -> str:
+def _name_of_class(kind: object, of_other_groups: Collection[str] = ()) -> str:
     if isinstance(kind, str):
         return kind
     if not isinstance(kind, type) or not issubclass(kind, Node):
@@ -64,7 +67,10 @@ def _name_of_class(kind: object) -> str:
             module = Path(file).resolve().relative_to(Path.cwd()).as_posix()
     name = base = f"{module}:{kind.__qualname__}"
     number = 1
-    while "<locals>" in base and _KINDS.get(name, kind) is not kind:
+    home = sys.modules.get(kind.__module__)
+    is_defined = home is None or hasattr(home, kind.__qualname__.partition(".")[0])
+    is_made = "<locals>" in base or not is_defined
+    while (is_made or name in of_other_groups) and _KINDS.get(name, kind) is not kind:
         # A function has made another class before; scenarios may still name that one.
         number += 1
         name = f"{base}#{number}"

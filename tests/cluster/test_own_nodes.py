@@ -712,3 +712,24 @@ def outside(*arguments: str, cwd: Path) -> tuple[int, str]:
         capture_output=True, text=True, check=False,
     )  # fmt: skip
     return ran.returncode, ran.stdout
+
+
+class Versioned(Node):
+    def on_start(self):
+        self.learned(0, self.version)
+
+
+@pytest.mark.parametrize("name", ["MadeByType", "Versioned"])
+def test_classes_with_the_same_name_stay_apart(name):
+    old, new = (type(name, (Versioned,), {"version": number}) for number in (1, 2))
+
+    run = simulate(Scenario(protocol={"old": old, "new": new}, nodes={"old": 1, "new": 1}))
+
+    assert run.first_violation.check == "agreement"
+
+
+def test_a_scenario_keeps_its_class_if_a_function_makes_another_of_that_name():
+    kinds = (type("MadeLater", (Versioned,), {"version": number}) for number in (1, 2))
+    scenarios = [Scenario(protocol=kind, nodes=1) for kind in kinds]
+
+    assert [simulate(one).leader_histories["node-0"][0] for one in scenarios] == [1, 2]
