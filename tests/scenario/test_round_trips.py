@@ -228,3 +228,23 @@ def test_a_delay_that_equals_the_default_wins_over_the_diagonal_of_a_table():
         scenario = Scenario(**keys, **more)
         for one in (scenario, Scenario.from_dict(scenario.to_dict(), where="saved")):
             assert delay(one, "client-0", "leader-0") == Constant(delay_us)
+
+
+@pytest.mark.parametrize(
+    ("heading", "delay_us"),
+    [
+        ("RTT in us between regions", 300), ("Latency in usec (mean)", 300), ("rtt_us_avg", 300),
+        ("rttUs", 300), ("latency_us_east", 300_000), ("Latency in US for May", 300_000),
+    ],
+)  # fmt: skip
+def test_a_unit_inside_a_heading_counts(heading, delay_us, tmp_path):
+    path = written(tmp_path, f"from,to,{heading}\nRome,Oslo,600\n")
+    scenario = Scenario(latency_matrix=str(path), regions=CITIES)
+
+    assert delay(scenario, "leader-0", "acceptor-1") == Constant(delay_us)
+
+
+def test_a_heading_with_both_ways_to_read_it_gets_a_warning(tmp_path):
+    path = written(tmp_path, "from,to,one-way (rtt/2)\nRome,Oslo,60\n")
+    with pytest.warns(UserWarning, match="took the times as round trips"):
+        Scenario(latency_matrix=str(path), regions=CITIES)

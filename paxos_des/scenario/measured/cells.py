@@ -32,6 +32,8 @@ _GAPS = frozenset(("", "n/a", "n.a.", "na", "#n/a", "#nv", "nan", "null", "none"
 _UNIT_IN_HEADING = re.compile(
     rf"(?:[(\[_/]|\bin |, |\b(?:rtt|time|latency|delay|unit:) |^)({_UNIT})(?=[)\]]|$)"
     r"|\bin (\w*seconds)|\b(\u03bcs|microseconds)\b"
+    rf"|\bin ({_UNIT})(?=[,;:]| \(| (?:between|for|from|per)\b)"
+    rf"|_({_UNIT})_(?:avg|mean|median|min|max|p[0-9]+)\b|\b(?:rtt|latency|delay)({_UNIT})$"
 )
 _TIME_HEADINGS = (
     "avg|average|mean", "median|p50", "rtt|round.?trip|latency|delay", r"ping|ms\b", "sync|duration"
@@ -125,7 +127,11 @@ def is_gap(cell: str) -> bool:
 
 
 def says_one_way(heading: str) -> bool:
-    return bool(re.search("one.?way", fold_name(heading))) and not says_round_trip(heading)
+    return mentions_one_way(heading) and not says_round_trip(heading)
+
+
+def mentions_one_way(heading: str) -> bool:
+    return bool(re.search("one.?way", fold_name(heading)))
 
 
 def says_round_trip(heading: str) -> bool:
@@ -150,7 +156,7 @@ def comments_in(text: str) -> list[str]:
 def _unit_in(heading: str) -> str:
     country = "" if heading.isupper() else "US"  # "Latency (US)" is about a country
     found = _UNIT_IN_HEADING.search(fold_name(heading.replace(country, "")))
-    return (found[1] or found[2] or found[3]) if found else ""
+    return next(filter(None, found.groups())) if found else ""
 
 
 class TimeFormat:

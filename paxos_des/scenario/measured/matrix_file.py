@@ -19,6 +19,7 @@ from paxos_des.scenario.measured.cells import (
     is_gap,
     is_json,
     is_time,
+    mentions_one_way,
     says_one_way,
     split_rows,
     time_column,
@@ -67,6 +68,9 @@ def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fracti
     form.warn_of_remarks([*comments_in(text), *_texts(notes)], where, is_round_trip=factor == 1)
     if factor != 1:
         warn_about_input(f"{where}: took the times as one-way delays, as its heading says")
+    elif mentions_one_way(" ".join(headings)):
+        advice = "if they are one-way, take RTT and ping out of the heading"
+        warn_about_input(f"{where}: took the times as round trips; {advice}")
     back = {(target, source): us for (source, target), us in times_us.items() if source != target}
     # Other matrices than triangles have gaps, and so has a matrix with a single time.
     is_triangle = 1 < len(back) == len(cities) * (len(cities) - 1) // 2
