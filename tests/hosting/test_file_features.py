@@ -131,8 +131,8 @@ def test_a_lock_ends_with_a_crash_and_waiting_for_one_is_unknown():
 @pytest.mark.parametrize(
     ("call", "what"),
     [
-        (lambda: (os.chmod("a", 0o444), open("a", "w")), "a against its permissions"),
-        (lambda: (os.chmod(".", 0o500), os.remove("a")), "/node against its permissions"),
+        (lambda: (os.chmod("a", 0o444), open("a", "w")), "the path a against its"),
+        (lambda: (os.chmod(".", 0o500), os.remove("a")), "the path /node against its"),
         (lambda: os.link("a", "b"), "os.link"),
         (lambda: os.truncate("a", 2**40), "a file of over 2 GiB"),
         (lambda: os.lseek(os.open("a", 0), 0, 3), "a seek with whence=3"),

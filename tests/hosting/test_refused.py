@@ -84,3 +84,13 @@ def test_a_package_is_refused_while_a_node_first_imports_it(host, tmp_path, monk
         assert import_module("uvloop").Loop()
     finally:
         sys.modules.pop("uvloop", None)
+
+
+@pytest.mark.parametrize(
+    "start", ["threading.Thread(target=int).start()", "_thread.start_new_thread(int, ())"]
+)
+def test_the_import_of_a_shared_module_starts_no_real_thread(host, tmp_path, start):
+    (tmp_path / "starts.py").write_text(f"import _thread, threading; {start}")
+
+    with pytest.raises(NotSimulatedError, match=r"uses a thread, .*\(starts.py, line 1"):
+        host("import starts")

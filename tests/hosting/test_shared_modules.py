@@ -173,13 +173,16 @@ def test_runs_of_aiohttp_with_a_crash_repeat_in_a_new_process(kind):
 def test_a_fixed_seed_does_not_count_for_another_generator_of_the_module(write):
     def draw(_):
         module = import_module("dependency")
-        return module.table.random(), module.jitter.random()
+        return module.table.random(), module.jitter.random(), module.Kind.own.random(), module.f()
 
-    source = "import random\njitter = random.Random()\ntable = random.Random(7)"
-    write(source)
+    write(
+        "import random\njitter = random.Random()\ntable = random.Random(7)\n"
+        "class Kind: own = random.Random()\n"
+        "def f(low=0, by=random.Random(), high=1): return by.uniform(low, high)"
+    )
     first, second = found = results_of(draw, nodes=2)
     del sys.modules["dependency"]
 
     assert first[0] == second[0] == random.Random(7).random()  # noqa: S311
-    assert first[1] != second[1]
+    assert not set(first[1:]) & set(second)
     assert results_of(draw, nodes=2) == found

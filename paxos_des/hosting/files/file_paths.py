@@ -40,7 +40,7 @@ class Place(NamedTuple):
 def require_permission(inode: Inode, bits: int) -> None:
     """Refuse what only root may do: the result depends on who runs the library."""
     if inode.mode & bits != bits:
-        gap(f"{from_home(inode.path)} against its permissions")
+        gap(f"the path {from_home(inode.path)} against its permissions")
 
 
 @lru_cache(maxsize=1024, typed=True)

@@ -71,7 +71,7 @@ _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _NAMES = {
     "open": "a real file",
     "mmap.__new__": "a real file",
-    "sqlite3.connect": "SQLite in a shared module's import, or without sqlite3.connect",
+    "sqlite3.connect": "SQLite without sqlite3.connect, or in a shared module's import",
     **dict.fromkeys(
         ("sqlite3.enable_load_extension", "sqlite3.load_extension"), "an extension of SQLite"
     ),

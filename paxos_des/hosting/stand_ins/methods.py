@@ -32,7 +32,8 @@ from paxos_des.hosting.threads.thread_locals import SHARED_LOCALS
 _OF_GENERATORS = ("random", "getrandbits", "gauss", "seed", "getstate", "setstate")
 """The methods of `Random` that use its state. The others call these."""
 _FIXED_SEED = re.compile(rb"""(Random|\.seed)\((\w+=)?(\d|b?["']|[A-Z_]+\))""")
-_UNSEEDED = rb"(?m)^%s\s*(:.*)?=\s*(\w+\.)?Random\(\)"
+_SEEDING = rb"\b%s(?:\s*(?::[^=\n]*)?=\s*(?:\w+\.)?Random|\.seed)\((\)?)"
+"""Finds where a name gets a generator or a seed. Its group is empty if there is an argument."""
 
 
 def _now(kind: Any, tz: dt.tzinfo | None = None) -> Any:
@@ -81,29 +82,28 @@ def _stored_methods() -> list[Any]:
     return list(filter(_is_replaced, methods))
 
 
-def _generators_in(names: Any, *, is_class: bool = False) -> Iterator[Random]:
-    """Find those in the variables, classes and default arguments of a module."""
-    for value in list(names.values()):
+def _generators_in(names: Any, *, is_class: bool = False) -> Iterator[tuple[str, Random]]:
+    """Find those in the variables, classes and default arguments of a module, with their names."""
+    for name, value in list(names.items()):
         if type(value) is Random:
-            yield value
-        elif type(value) is FunctionType:
-            defaults = *(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()
-            yield from (one for one in defaults if type(one) is Random)
+            yield name, value
+        elif type(value) is FunctionType and (value.__defaults__ or value.__kwdefaults__):
+            parameters = value.__code__.co_varnames[: value.__code__.co_argcount]
+            last_first = zip(parameters[::-1], (value.__defaults__ or ())[::-1], strict=False)
+            defaults = *last_first, *(value.__kwdefaults__ or {}).items()
+            yield from (one for one in defaults if type(one[1]) is Random)
         elif not is_class and issubclass(type(value), type):
             members = type.__getattribute__(value, "__dict__")
             if members.get("__module__") == names.get("__name__"):
                 yield from _generators_in(members, is_class=True)
 
 
-def _has_fixed_seed(names: dict[str, Any], generator: Random) -> bool:
-    """Whether a module may seed a generator with a constant. Its state does not tell."""
+def _has_fixed_seed(names: dict[str, Any], name: str) -> bool:
+    """Whether a module may seed this generator with a constant. Its state does not tell."""
     with suppress(OSError):
         source = Path(str(names.get("__file__"))).read_bytes()
-        variables = (name.encode() for name, value in list(names.items()) if value is generator)
-        is_unseeded = any(
-            re.search(_UNSEEDED % re.escape(name), source) and name + b".seed(" not in source
-            for name in variables
-        )
+        word = re.escape(str(name).encode(errors="replace"))
+        is_unseeded = set(re.findall(_SEEDING % word, source)) == {b")"}
         return bool(_FIXED_SEED.search(source)) and not is_unseeded
     return False
 
@@ -158,8 +158,8 @@ class _Methods:
         seen, self._seen, self._seen_size = self._seen, foreign_modules(), len(sys.modules)
         for name, module in self._seen.items():
             if seen.get(name) is not module:
-                for generator in _generators_in(names := attributes_of(module)):
-                    is_fixed = self._generators.get(generator) or _has_fixed_seed(names, generator)
+                for variable, generator in _generators_in(names := attributes_of(module)):
+                    is_fixed = self._generators.get(generator) or _has_fixed_seed(names, variable)
                     self._generators[generator] = is_fixed
 
 
