@@ -136,7 +136,10 @@ def _console() -> "Console":
 
 
 def verdict_rows(verdicts: Mapping[str, Verdict]) -> list[Row]:
-    """Return a row for each verdict, with its checks."""
+    """Return a row for each verdict, with its checks. `no-exceptions` runs even if it is not
+    selected.
+    """
+    verdicts = {k: v for k, v in verdicts.items() if (k, v) != ("no-exceptions", "not checked")}
     by_verdict = {
         verdict: [name for name, found in verdicts.items() if found == verdict]
         for verdict in (*EXIT_CODES, "not checked")

@@ -91,8 +91,8 @@ def simulate(
         `digest` computes the hash of the trace, `trace` also keeps the trace, `nothing` does
         neither.
     checks
-        Names of the checks to run. The run stops when one of them is violated. The default is all
-        checks that apply to the protocol.
+        Names of the checks to run. The run stops when one of them is violated, unless that is
+        `linearizability` or happens while the nodes start. The default is all that apply.
     extend
         Called with the cluster before it starts, for example to add SimPy processes.
     observe
@@ -101,7 +101,7 @@ def simulate(
         simulation.
     stop_at
         Names of the checks whose violation ends the run; by default, all. Violations of other
-        checks are reported too, but the run goes on. An exception in a node always ends it.
+        checks are reported too, but the run goes on. `no-exceptions` is always one of these names.
     """
     stop_import()
     scenario = as_scenario(scenario)
@@ -209,7 +209,7 @@ class Run:
     override_numbers
         The number of each override in the schedule: see `ChoiceKey`.
     finished
-        Whether the run reached its stop condition before the horizon, a violation or a `gap`.
+        Whether the run ended by its stop condition, and not by the horizon, a violation or a `gap`.
     """
 
     def __init__(  # noqa: PLR0917 - those of `simulate`

@@ -153,7 +153,8 @@ def resolve_old_name(module: str, name: str) -> object:
     if name not in names:
         if name.startswith("_") or f"{module}.{name}".removeprefix("paxos_des.") in HOMES:
             raise AttributeError(name)
-        message = f"{module}.{name} of version 0.1.0 is not available: use {_successor(module)}"
+        advice = _successor(f"{module}.{name}")
+        message = f"{module}.{name} of version 0.1.0 is not available: use {advice}"
         # `from … import` would replace the message of an AttributeError.
         raise ImportError(message) if _is_importing() else AttributeError(message)
     home, new = names[name]

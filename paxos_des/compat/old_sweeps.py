@@ -1,5 +1,6 @@
 """Runs old plans with today's `sweep`, and reads the folders of old sweeps."""
 
+import warnings
 from dataclasses import dataclass
 from functools import cached_property
 from math import nan
@@ -136,16 +137,19 @@ def _run(
     first = points[0]
     seed = plan.seed + (first.case.weather == "own") * (1 + first.number) * _SEEDS_PER_POINT
     part = f"parts/{first.number}"
-    runs = sweep(
-        {"point": {one.number: one.scenario.to_dict() for one in points}},
-        first.scenario,
-        metrics=metric_functions(plan),
-        out=folder / part,
-        replications=first.case.replications,
-        seed=seed,
-        warm_up=f"{plan.measure.warm_up_us}us",
-        deadline="1us",  # the plan's may be longer than a run; only its own metrics use it
-        **options,
-    )
+    # That warning would name the numbers of points, and is about columns that old plans lack.
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "the clients' timeout hides")
+        runs = sweep(
+            {"point": {one.number: one.scenario.to_dict() for one in points}},
+            first.scenario,
+            metrics=metric_functions(plan),
+            out=folder / part,
+            replications=first.case.replications,
+            seed=seed,
+            warm_up=f"{plan.measure.warm_up_us}us",
+            deadline="1us",  # the plan's may be longer than a run; only its own metrics use it
+            **options,
+        )
     failures = runs["failure"].map(lambda name: f"{part}/{FAILURES}/{name}", na_action="ignore")
     return runs.assign(replication=runs["seed"] - seed, failure=failures)

@@ -68,7 +68,7 @@ FILL = Timer("fill")
 class Leader(Node):
     """One leader: its learner, its proposer, and the clients that wait for its answers.
 
-    To replace a part, pass its class to `__init__`: `learner=`, `per_slot=`, `stable=` or `lease=`.
+    `learner=`, `per_slot=`, `stable=` and `lease=` replace internal parts, as the mutants do.
     """
 
     batcher: Batcher | None = None

@@ -57,7 +57,7 @@ class Accepted(Message, frozen=True, gc=False):
 
 
 class Nack(Message, frozen=True, gc=False):
-    """Refuses a `Prepare` or an `Accept` of `ballot`, because of a promise to `promised`."""
+    """Refuses a `Prepare` or `Accept` of `ballot`, for a promise to `promised`, or for a lease."""
 
     ballot: Ballot  # the refused ballot
     promised: Ballot  # the ballot that the acceptor has promised

@@ -49,7 +49,8 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     if failure.found:
         found = (f"{key} {short_repr(value)}" for key, value in failure.found.items())
         lines += labelled("found", ", ".join(found))
-    if "seed" in failure.found:
+    is_repeated = failure.found.get("strategy") == "random-delays" and as_found(failure) is not None
+    if "seed" in failure.found and not is_repeated:
         advice = "the file has only this one" if as_found(failure) is None else "use --as-found"
         lines += labelled("", f"`run --seed` may give another run; {advice}")
     schedule, faults = failure.words()

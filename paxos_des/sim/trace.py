@@ -69,7 +69,8 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
 class Trace:
     """Records the events of one `Simulation`, and passes them to observers.
 
-    With `digest`, it computes their hash; with `trace`, it also keeps them; `nothing` does neither.
+    With `digest`, it computes their hash; with `trace`, it also keeps them for `lines()`; `nothing`
+    does neither.
     """
 
     def __init__(self, recording: Recording) -> None:

@@ -33,8 +33,8 @@ COLUMNS = {
     "leader_changes": "number of times that a node took the lead after the warm-up, except at "
     "time 0",
     "false_elections": "number of those while another primary was running",
-    "leaderless_us": "length of each time in which no primary was running, even one that is cut "
-    "off, as far as it lies between the warm-up and the end",
+    "leaderless_us": "length of each time without a running primary, between the warm-up and the "
+    "end; a primary that is cut off counts as running",
     "quorum_up": "share of the time after the warm-up in which enough of the initial voters were "
     "up to make progress",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "

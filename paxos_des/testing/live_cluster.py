@@ -58,9 +58,9 @@ class LiveCluster:
 
     @property
     def leader_histories(self) -> dict[NodeId, tuple[Value, ...]]:
-        """The requests that each leader has learned, in the order of their slots, up to the first
-        slot that it lacks. In contrast to `Run.leader_histories`, crashes and snapshots remove
-        nothing.
+        """The requests that each leader has learned, from slot 0 up to the first slot that it
+        lacks; so none if your log starts at 1. In contrast to `Run.leader_histories`, crashes and
+        snapshots remove nothing.
 
         A request that was chosen twice, because the client had repeated it, is listed once. No-ops
         are left out. With a protocol of your own, both stay.

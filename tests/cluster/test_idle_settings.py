@@ -10,7 +10,9 @@ from hypothesis import given, settings
 from shell import in_process
 
 from paxos_des import Node, Program, Scenario, simulate
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.errors import InputError
+from paxos_des.paxos import MUTANTS
 from paxos_des.search.exploring import explore
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.testing import UntestedWarning, assert_safe, runs, scenarios
@@ -460,3 +462,22 @@ def test_the_program_of_2009_names_the_keys_that_it_ignores(key):
 
     assert "lack this feature" in sentence
     assert said_by(simulate, Scenario(**keys, **key)) == []
+
+
+def test_a_cost_applies_to_clients_only_by_their_name():
+    (sentence,) = said_by(simulate, Scenario(requests=1, send_cost={"c*": "1ms"}))
+
+    assert sentence.startswith("c* in send_cost has no effect")
+    assert said_by(simulate, Scenario(requests=1, send_cost={"client*": "1ms"})) == []
+
+
+def test_no_mutant_has_a_setting_that_is_known_to_be_idle():
+    watches = (SettingsWatch(mutant.scenario) for mutant in MUTANTS.values())
+
+    assert [str(one) for watch in watches for one in watch.open if one.is_wrong is False] == []
+
+
+def test_explore_warns_of_nodes_that_may_crash_without_a_crash():
+    (sentence,) = said_by(explore, "duel", requests=1, crashing="acceptor-*")
+
+    assert sentence.startswith("crashing has no effect")

@@ -15,6 +15,7 @@ from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime.messages import Request
 from paxos_des.node.runtime.own_methods import eventually_of, uses_name
 from paxos_des.node.runtime.programs import is_program
+from paxos_des.scenario.costs import patterns_of
 from paxos_des.scenario.faults import NEEDS_DISK
 from paxos_des.scenario.protocol.nodes_needed import declaration_of, declared_count
 from paxos_des.scenario.protocol.partitions import Link
@@ -110,6 +111,15 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     for place, rule in asked.items("links"):
         yield from _doubts_about_link_rule(it, place, rule)
     yield from _doubts_about_regions(it, asked)
+    yield from _doubts_about_costs(it, asked)
+
+
+def _doubts_about_costs(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    for key in sorted(asked.keys & {"receive_cost", "send_cost"}):
+        for pattern in patterns_of(getattr(it, key)):
+            is_used = any(fnmatchcase(name, pattern) for name in it.roles.servers)
+            why = "a pattern for clients has to begin with client"
+            yield Doubt(f"{pattern} in {key}", why, is_used or pattern.startswith("client"))
 
 
 def _doubts_about_regions(it: Scenario, asked: Asked) -> Iterator[Doubt]:
@@ -213,7 +223,8 @@ def _general_rules(it: Scenario) -> list[_Rule]:
         (("request_timeout_max",), 'it needs client_retries = "on"', it.client_retries == "on"),
         (("request_timeout_max",), "it is not above request_timeout",
          it.request_timeout_max_us > it.request_timeout_us),
-        (("first_contact",), "clients can ask only one node", len(it.names_asked) != 1),
+        (("first_contact",), "clients can ask only one node",
+         len(it.names_asked) != 1 or it.first_contact in it.names_asked),
         (("first_contact",), "clients of this protocol spread their requests anyway",
          it.first_contact != "spread" or not it.definition.client_habits.asks_any),
         (("pump_wait", "pump_skip"), 'it needs pump = "adversarial"', it.pump == "adversarial"),

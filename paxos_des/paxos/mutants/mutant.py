@@ -104,9 +104,10 @@ class Mutant:
 
     def scenario_with(self, protocol: str) -> Scenario:
         """Return the same scenario with another protocol: the correct one passes it."""
-        return Scenario.named(self.preset).replace(
-            **{**self.scenario_changes, "protocol": protocol}
-        )
+        keys = {**self.scenario_changes, "protocol": protocol}
+        scenario = Scenario.named(self.preset).replace(**keys)
+        # Keys that only the correct protocol needs are no reason for a warning.
+        return scenario.with_given_keys(scenario.given_keys - set(self.protocol.ignored_keys))
 
 
 def register_mutant(

@@ -4,6 +4,7 @@ import gc
 import os
 import sys
 import time
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, redirect_stdout
 from dataclasses import dataclass, field, replace
@@ -13,7 +14,7 @@ from typing import Any
 from paxos_des.checks.check import Verdict
 from paxos_des.cluster.scheduled_run import scheduled_choices
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.cluster.untested import warn_of_unused_classes
+from paxos_des.cluster.untested import UntestedWarning, warn_of_unused_classes
 from paxos_des.names import NodeId
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario, as_scenario
@@ -103,6 +104,9 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     scenario = as_scenario(scenario)
     scope = Scope.of(scenario, Budget(crashes, timeouts, duplicates), requests, crashing)
     warn_of_unused_classes(scope.scenario)
+    if crashing != "*" and not crashes:
+        message = "crashing has no effect: it needs crashes of 1 or more"
+        warnings.warn(message, UntestedWarning, stacklevel=2)
     limits = _Limits(max_seconds, max_memory_mib, lambda: on_progress(len(search.visited)))
     simulation = Simulation(scope.scenario, scheduled_choices(scope.scenario), Trace("nothing"))
     needed: set[tuple[int, int, int]] | None = None if full else set()

@@ -99,7 +99,7 @@ class FuzzReport:
     reached: Counter[str] = field(default_factory=Counter)
     """By mark: number of schedules that have reached it. See `Node.reached`."""
     errors: list[tuple[int, str]] = field(default_factory=list)
-    """Seeds under which an assertion failed, each with its message. They count as unknown too."""
+    """Seeds under which an assertion failed outside nodes, with its message. They are unknown."""
     behaviours: int = 0  # number of distinct behaviours: sequences of what each node did
     once: int = 0  # number of behaviours that only one schedule showed
     steps: int = 0  # number of events in the longest run
@@ -176,7 +176,7 @@ class FuzzReport:
         """One verdict for all schedules.
 
         It is "violated" if a failure could be replayed. It is "unknown" if there were failures but
-        none could, a schedule is not reproducible, an assertion failed, all verdicts are unknown, a
+        none could, a schedule is not reproducible, there are `errors`, all verdicts are unknown, a
         check that was selected by name was never checked, a required mark was never reached, or the
         search was interrupted. Else, it is "ok".
         """
