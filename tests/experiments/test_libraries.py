@@ -88,11 +88,32 @@ REPAIRS = {
 }
 
 
+SNAPSHOT_INSTALLED = "self.__sendNextNodeIdx(node, success=True)\n\n            # If the log"
+REPAIRS_OF_PYSYNCOBJ = {
+    # Only a message that has checked or replaced the log may move the commit index.
+    "A": (
+        SNAPSHOT_INSTALLED,
+        SNAPSHOT_INSTALLED.replace(
+            "\n", "\n                else: return\n            else: return\n", 1
+        ),
+    ),
+    # A journal that has the last entry of the snapshot is kept.
+    "B": (
+        "self.__raftLog[0] != data[2] or \\\n                    self.__raftLog[1] != data[1]:",
+        "data[1] not in self.__raftLog[:]:",
+    ),
+}
+
+
 @pytest.fixture
 def repaired(tmp_path):
-    """The environment of a process that imports a repaired copy of pyraftlog."""
-    copy = shutil.copytree(Path(find_spec("pyraftlog").origin).parent, tmp_path / "pyraftlog")
-    for name, (old, new) in REPAIRS.items():
+    return with_repairs(tmp_path, "pyraftlog", REPAIRS.items())
+
+
+def with_repairs(tmp_path, package, repairs):
+    """Return the environment of a process that imports a repaired copy of a package."""
+    copy = shutil.copytree(Path(find_spec(package).origin).parent, tmp_path / package)
+    for name, (old, new) in repairs:
         source = (copy / name).read_text()
         assert source.count(old) == 1
         (copy / name).write_text(source.replace(old, new))
@@ -118,3 +139,16 @@ def test_a_repaired_pyraftlog_passes_the_saved_failure(repaired):
 def test_pyraftlog_loses_an_entry_without_the_simulator_until_it_is_repaired(repaired):
     assert "missing ['lost']" in output_of("experiments/pyraftlog/confirm.py")
     assert "missing []" in output_of("experiments/pyraftlog/confirm.py", env=repaired)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("bugs", "verdicts"), [("A", "ok violated"), ("AB", "ok ok")])
+def test_each_failure_of_pysyncobj_passes_once_its_bug_is_repaired(tmp_path, bugs, verdicts):
+    repairs = [("syncobj.py", REPAIRS_OF_PYSYNCOBJ[bug]) for bug in bugs]
+    source = (
+        "from paxos_des.search.failures import Failure\n"
+        "for name in ('partial-snapshot', 'interrupted-compaction'):\n"
+        "    print(Failure.load(f'experiments/pysyncobj/{name}.json').replay().verdict)"
+    )
+    printed = output_of("-c", source, env=with_repairs(tmp_path, "pysyncobj", repairs))
+    assert printed.split() == verdicts.split()
