@@ -41,7 +41,7 @@ def shrink(
     shrunk = shrink_failure(current)
     if out is None:  # the failures of mutants belong to the package: write beside, not over them
         name = failure.check if is_token(file) else file.name
-        out = file if file.is_file() else Path(f"{name}.json")
+        out = file if _is_saved(file) else Path(f"{name}.json")
     small = _moved(shrunk.failure, file, out)
     test, page = save_with_test(small, out), out.with_suffix(".html")
     if shrunk.was_interrupted:
@@ -67,13 +67,15 @@ def shrink(
         )
         return 0
     print_page(failure_page(small, str(out)))
+    replays = out.name in test.read_text(errors="replace")
+    about_test = f"and {test}, a regression test" if replays else f"but no test: {test} exists"
     after = pluralize(len(small.schedule), "override")
     print_text("")
     print_table(
         [
             ("shrunk", f"from {shrunk.before:,} to {after}, in {pluralize(shrunk.runs, 'run')}"),
             *changed_rows(small),
-            ("saved", f"{out}, and {test}, a regression test"),
+            ("saved", f"{out}, {about_test}"),
             *([("page", f"{page}: open it in a browser")] if page.is_file() else []),
         ]
     )
@@ -82,6 +84,11 @@ def shrink(
         print_text("")
         print_command("To share it in one line", f"paxos-des replay {token}")
     return 0
+
+
+def _is_saved(file: Path) -> bool:
+    """Whether the argument names a file. A token may be too long for the name of one."""
+    return not is_token(file) and file.is_file()
 
 
 def _moved(failure: Failure, file: Path, out: Path) -> Failure:
@@ -114,7 +121,7 @@ def _not_found(file: Path, out: Path | None, failure: Failure, *, as_json: bool)
         f"{failure.check} is not violated, also in similar runs with {SEARCH_EVENTS:,} events: the "
         "bug may be fixed"
     )
-    out, done = out or (file if file.is_file() else None), "Nothing was saved."
+    out, done = out or (file if _is_saved(file) else None), "Nothing was saved."
     if out is not None and replay_failure(failure).verdict != "ok":
         _moved(replace(failure, schedule=failure.replay().schedule), file, out).save(out)
         done = f"{out} now has only the overrides that are still used."

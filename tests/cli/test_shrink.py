@@ -8,7 +8,9 @@ import pytest
 from failures import duel_failure
 from shell import in_process
 
+from paxos_des.paxos import schedule_path
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.tokens import token_of
 
 
 @pytest.fixture
@@ -92,3 +94,16 @@ def test_a_fixed_failure_is_rewritten_only_if_replay_cannot_decide(path, monkeyp
 
     in_process("shrink", str(path))
     assert (path.read_text() == before) == (verdict == "ok")
+
+
+@pytest.mark.lengthy
+def test_a_long_token_is_shrunk_and_another_test_file_is_not_claimed(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    token = token_of(Failure.load(schedule_path("accept-below-promise")))
+    Path("test_agreement.py").write_text("def test_mine(): pass")
+
+    code, printed, _ = in_process("shrink", token)
+
+    assert len(token) > 255
+    assert (code, Path("agreement.json").is_file()) == (0, True)
+    assert "but no test: test_agreement.py exists" in printed
