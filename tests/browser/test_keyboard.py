@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from browser.runs import of_mutant, of_preset
+from browser.runs import of_mutant, of_preset, of_raft
 from playwright.sync_api import Page, expect
 
 from paxos_des.report.page.page import page_of
@@ -126,3 +126,13 @@ def test_space_plays_up_to_the_last_event_and_stops(open_page: Callable[..., Pag
     expect(page.locator("#play")).to_have_text("Stop")
     expect(page.locator("#play")).to_have_text("Play")
     assert page.evaluate("cursor") == page.evaluate("run.size") - 1
+
+
+def test_an_arrow_key_brings_the_diagram_into_the_window(open_page):
+    page = open_page(page_of(of_raft()))
+    is_below = "document.getElementById('diagram').getBoundingClientRect().bottom > innerHeight + 1"
+    assert page.evaluate(is_below)
+
+    page.keyboard.press("ArrowRight")
+
+    assert not page.evaluate(is_below)

@@ -652,6 +652,7 @@ function onKey(event) {
   if (actions[event.key]) {
     event.preventDefault();
     actions[event.key]();
+    if (target === document.body) byId("diagram").scrollIntoView({ block: "nearest" });
   }
 }
 
