@@ -3,8 +3,8 @@
 import pytest
 
 from paxos_des import InputError, Node, Scenario, register, registered, simulate
-from paxos_des.checks import read_history
-from paxos_des.paxos import Acceptor, register_mutant
+from paxos_des.checks import Check, read_history
+from paxos_des.paxos import MULTI_PAXOS, Acceptor, mutant_named, register_mutant
 from paxos_des.search import explore, fuzz
 from paxos_des.testing import LiveCluster, UntestedWarning
 
@@ -47,3 +47,23 @@ def test_a_wrong_argument_is_an_input_error(call, sentence):
 def test_a_limit_of_no_failures_gets_a_warning():
     with pytest.warns(UntestedWarning, match="max_failures=0 has no effect"):
         fuzz(DUEL, range(1), max_failures=0)
+
+
+def test_a_check_cannot_observe_a_text():
+    class ByName(Check):
+        name = "by-name"
+
+        def observers(self):
+            return {"send": print}
+
+    variant = MULTI_PAXOS.replace("observes-text", checks=(lambda _: ByName(),))
+    with registered(variant), pytest.raises(InputError, match="by-name, observers: expected"):
+        simulate(DUEL.replace(protocol=variant.name))
+
+
+def test_a_protocol_that_was_known_before_a_block_stays_known():
+    mutant = mutant_named("accept-below-promise")
+    with registered(mutant.protocol):
+        pass
+
+    assert simulate(mutant.scenario).verdict == "violated"

@@ -16,6 +16,7 @@ import msgspec
 from paxos_des.checks.check import Check, CheckContext, VoterSet
 from paxos_des.checks.suite import CHECKS, Selection
 from paxos_des.cluster.workload import workload_of
+from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId, client_name, index_of
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import Workload
@@ -219,7 +220,13 @@ class Paxos(ProtocolDefinition):
         return CHECKS
 
     def further_checks(self, scenario: Scenario) -> tuple[Check, ...]:
-        return tuple(make(cluster_config(scenario)) for make in self.checks)
+        checks = tuple(make(cluster_config(scenario)) for make in self.checks)
+        for check in checks:
+            for key in check.observers():
+                if not isinstance(key, type):  # nothing would call its observer
+                    expected = "the class of an event, a message or a record"
+                    raise InputError(mismatch(f"{check.name}, observers", expected, repr(key)))
+        return checks
 
     def check_context(self, scenario: Scenario) -> CheckContext:
         context = super().check_context(scenario)

@@ -68,11 +68,12 @@ def module_to_import(name: str) -> str | None:
 def registered(protocol: ProtocolDefinition) -> Iterator[ProtocolDefinition]:
     """Make a protocol known by its name, as `register` does, but only in a `with` block."""
     _require_definition(protocol)
-    register(protocol, home=protocol.home)
+    was_known = _PROTOCOLS.get(protocol.name) is protocol
+    register(protocol, home=_HOMES.get(protocol.name) if was_known else protocol.home)
     try:
         yield protocol
     finally:
-        if protocol.name != DEFAULT_PROTOCOL:
+        if not was_known:
             _PROTOCOLS.pop(protocol.name, None)
             _HOMES.pop(protocol.name, None)
 
