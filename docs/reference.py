@@ -11,6 +11,7 @@ from paxos_des.checks import CHECKS, Check
 from paxos_des.cli.commands import PROGRAM
 from paxos_des.paxos import MULTI_PAXOS
 from paxos_des.paxos.adapter.partitions import ROLE_SHAPES
+from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime, OneSlotEach, PumpsRun
 from paxos_des.scenario.faults import OPTIONS, Fault
 from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
 from paxos_des.scenario.protocol.partitions import SHAPES
@@ -103,6 +104,7 @@ See [Scenarios and faults](../scenarios-and-faults.md) for examples.
 def checks() -> str:
     found = {check.name: check for check in _subclasses(Check) if hasattr(check, "name")}
     rows = ((f"`{name}`", _summary(found[name])) for name in CHECKS)
+    of_2009 = ((f"`{one.name}`", _summary(one)) for one in (PumpsRun, OneSlotEach, LearnedInTime))
     return f"""# Checks
 
 Every run is checked while it goes on. These checks read only the trace, so `paxos-des check` can
@@ -112,7 +114,11 @@ With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state
 `liveness` needs a `liveness_deadline`.
 [Nodes](../nodes.md#checks) has the checks of your own protocol.
 
-{_table(("check", "what must hold"), rows)}"""
+{_table(("check", "what must hold"), rows)}
+
+The [program of 2009](../gallery.md) has further checks:
+
+{_table(("check", "what must hold"), of_2009)}"""
 
 
 def trace_events() -> str:

@@ -227,7 +227,8 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from _faults(done)
     yield "ended", _end(done)
     yield from verdict_rows(done.verdicts)
-    if done.scenario.liveness_deadline_us and done.verdicts.get("liveness") == "not checked":
+    is_skipped = "liveness" in done.checks and done.verdicts.get("liveness") == "not checked"
+    if done.scenario.liveness_deadline_us and is_skipped:
         yield "", f"liveness: {why_skipped('liveness', done.scenario)}"
     for check in done.scenario.definition.declared.eventually_names:
         if done.verdicts[check] == "unknown" and done.verdict == "unknown" and done.gap is None:

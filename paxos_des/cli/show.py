@@ -35,7 +35,7 @@ from paxos_des.search.failures import limit_trace
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.sim.trace import TRACE_FORMAT
 from paxos_des.support.files import short_path
-from paxos_des.support.text import stream_lines
+from paxos_des.support.text import stream_lines, warn_about_input
 
 Shown = tuple[str, Violation | None, Iterable[dict[str, Any]], Scenario]
 """What a file holds: the lines above the diagram, the violation, the trace, and the scenario."""
@@ -51,6 +51,8 @@ def show(
     as_json: bool,
 ) -> int:
     if html is not None or svg is not None:
+        if form is not None:
+            warn_about_input(f"--{form} has no effect: --html and --svg save a file in its place")
         _save(file, html, svg, trust=trust)
         saved = {key: str(path) for key, path in (("html", html), ("svg", svg)) if path}
         if as_json:

@@ -33,8 +33,8 @@ class Acceptor(Node):
     A slot is bound by the highest of three ballots: the promise for all slots (to stable leaders),
     the one for this slot, and the own vote there.
 
-    Where values are chosen, in all slots below `truncated_below`, it has deleted its promises and
-    votes. It takes no part in these slots, because it could undo a choice.
+    All slots below `truncated_below` have chosen values, and it has deleted its promises and votes
+    there. It takes no part in these slots, because it could undo a choice.
     """
 
     def __init__(

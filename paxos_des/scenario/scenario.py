@@ -83,9 +83,9 @@ class _HasDefaultSettings(type):
 class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """What is simulated: a cluster, its workload, its faults, and when the run ends.
 
-    It takes the scenario keys as keywords, and has them as attributes. A duration is read in
-    microseconds, as `horizon_us`. A protocol of your own refuses the keys of Paxos. As attributes,
-    they keep their defaults: `acceptors` is 5.
+    It takes the scenario keys as keywords, and has them as attributes. The attribute of a duration
+    is in microseconds: `horizon="1s"` gives `horizon_us`. A protocol of your own refuses the keys
+    of Paxos, but their attributes keep the defaults: `acceptors` is 5.
 
     Raises
     ------

@@ -143,8 +143,9 @@ the time up to which the fault may last."""
 
 
 class NemesisEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="nemesis"):
-    """Any other fault: of the node, or, with a `peer`, of the link to it. `detail` says how much;
-    the rate of a clock is in millionths. `node` is `nemesis` if the fault has no node.
+    """Any other fault, its end, or the start or end of the nemesis. A fault is of the node or, with
+    a `peer`, of the link to it. `detail` says how much; the rate of a clock is in millionths.
+    `node` is `nemesis` if the event has no node.
     """
 
     peer: NodeId | None

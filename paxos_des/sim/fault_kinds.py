@@ -82,10 +82,10 @@ RULES: dict[FaultKind, Rule] = {
         says="crash and restart {aim} {count} times, every {interval}",
         needs="disk", stops="down", ends_like="crash"),
     "cut": Rule(
-        "cut", "link", "All messages on the link are lost.", (), _LINK,
+        "cut", "link", "Messages sent on the link are lost; those on their way arrive.", (), _LINK,
         says="cut the link {aim}", lasts=True),
     "heal-link": Rule(
-        "heal", "link", "Ends all faults of the link.", (), ("ways",),
+        "heal", "link", "Ends all faults of the link, but a `flap` goes on.", (), ("ways",),
         says="heal the link {aim}", ends=("cut", "latency", "hold", "filter", "bandwidth")),
     "latency": Rule(
         "latency", "link", "Messages on the link take longer.", ("amount",), _LINK,
@@ -94,7 +94,7 @@ RULES: dict[FaultKind, Rule] = {
         "hold", "link", "Messages on the link wait until they are released.", (), _LINK,
         says="hold the messages {aim}", lasts=True),
     "release": Rule(
-        "release", "link", "Waiting messages are delivered in order.", (), ("ways",),
+        "release", "link", "Waiting messages leave, each with its own delay.", (), ("ways",),
         says="release the messages {aim}", ends=("hold",)),
     "filter": Rule(
         "filter", "link", "Messages of some types are lost on the link.", ("types",), _LINK,

@@ -46,13 +46,14 @@ def runs(
 
     A run goes on after a violation, until histories disagree or a node raises an exception. Such an
     exception fails the test, unless the test reads the run's verdict or violations. A test that
-    passes gives an `UntestedWarning` for what it has not tested.
+    passes gives an `UntestedWarning` for what it has not tested. Without a scenario, this is the
+    function of version 0.1.0, which draws other objects.
 
     Each example is the run of a random seed. If there is a nemesis, its faults begin at steps of
     nodes in a third of them. If a test fails, Hypothesis shrinks the example. If the test fails
-    because a check is violated, the example becomes as small as `paxos-des shrink` makes it, which
-    may also simplify the scenario. Otherwise, most overrides that the test does not need are
-    removed from the schedule, in at most half a minute. The example is shown as code for
+    because a check is violated, the example is shrunk as by `paxos-des shrink`, which may also
+    simplify the scenario. Otherwise, overrides that the test does not need are removed from the
+    schedule. Both end after half a minute, so a long run may keep many. It is shown as code for
     `@example(…)`.
     """
     if scenario is None or old:

@@ -216,3 +216,16 @@ def test_run_says_that_it_uses_some_faults_and_goes_on_after_a_violation_at_its_
 
     assert "despite a violation at 0 µs" in printed
     assert "some of crash, pause, partition; at most" in printed
+
+
+def test_run_gives_no_reason_for_a_check_that_was_not_selected():
+    printed = in_process("run", "crashes", "--set", "requests=1", "--check", "agreement")[1]
+
+    assert "liveness:" not in printed
+    assert "no-exceptions" not in printed
+
+
+def test_show_warns_of_a_format_that_it_does_not_print(tmp_path):
+    said = in_process("show", "accept-below-promise", "--mermaid", "--svg", str(tmp_path / "a.svg"))
+
+    assert "--mermaid has no effect" in said[2]

@@ -481,3 +481,18 @@ def test_explore_warns_of_nodes_that_may_crash_without_a_crash():
     (sentence,) = said_by(explore, "duel", requests=1, crashing="acceptor-*")
 
     assert sentence.startswith("crashing has no effect")
+
+
+@pytest.mark.parametrize("when", ["before-durable", "after-durable", "after-send"])
+def test_a_crash_at_a_write_needs_a_write_while_it_lasts(when):
+    keys = {"arrivals": "open", "interarrival_min": "100ms", "interarrival_max": "100ms"}
+    crash = {"at": "150ms", "crash": "acceptor-0", "when": when}
+    short, long = (
+        Scenario(requests=2, fsync="1ms", faults=[crash | {"duration": duration}], **keys)
+        for duration in ("10ms", "60ms")
+    )
+
+    (said,) = said_by(simulate, short)
+
+    assert "raise its duration" in said
+    assert said_by(simulate, long) == []

@@ -222,8 +222,13 @@ def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[D
     why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
     if fault.when != "now":
         yield Doubt(f"when of {subject}", why, is_written)
-        if fault.when == "after-send":
+        if fault.duration_us is not None and fault.when != "after-send":
+            why = "no write came while it lasted (raise its duration)"
+            yield Doubt(subject, why, partial(_has_crashed_at_write, names))
+        elif fault.when == "after-send":
             why = "no message waited for a write, or came just before one (set an fsync above 0)"
+            if fault.duration_us is not None:
+                why = why.replace("above 0", "above 0, or raise its duration")
             yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, names))
     elif fault.rule.at_write:
         yield Doubt(subject, why, is_written)

@@ -70,7 +70,7 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
         return hash(self._content)
 
     def __repr__(self) -> str:
-        return f"LeaderHistory(length={self.length}, chain={self.hash[:12]}…)"
+        return f"LeaderHistory(length={self.length}, hash={self.hash[:12]}…)"
 
     @cached_property
     def length(self) -> int:

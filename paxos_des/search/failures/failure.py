@@ -69,7 +69,7 @@ class Failure:
     numbers
         For each override in `schedule`, the number of its choice: see `ChoiceKey`.
     digest
-        The digest of the run, which ends with the violation.
+        The digest of the run.
     found
         How the failure was found (`seed`, `strategy`, …), for people to read. A replay reads only
         what it notes about timers and missing answers.
