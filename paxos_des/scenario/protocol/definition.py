@@ -169,13 +169,7 @@ class ProtocolDefinition(OldHooks):
         return self.kinds[name.rpartition("-")[0]]
 
     def unused_classes(self, scenario: "Scenario") -> tuple[str, ...]:
-        """Return a sentence for each of its classes and handlers that no node of a scenario
-        uses.
-        """
-        return self._unused_handlers
-
-    @cached_property
-    def _unused_handlers(self) -> tuple[str, ...]:
+        """Return a sentence for each class or handler that no node of a scenario uses."""
         # With several groups, an `on_request` also tells the clients whom to ask.
         asked = ("on_request",) if len(self.kinds) == 1 else ()
         return tuple(
