@@ -27,6 +27,7 @@ from scipy.special import bdtrik, ndtri, stdtrit  # scipy.stats takes a second t
 from paxos_des.errors import InputError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
+from paxos_des.sweep.provenance import provenance_of
 
 TAIL = 0.025
 """Probability that a value lies above its interval, and the same below."""
@@ -133,13 +134,17 @@ def warn_of_unanswered(table: pd.DataFrame, column: str, *, is_figure: bool = Fa
 def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataFrame:
     """Return by how much the mean of a column differs from that at `base`, compared run by run.
 
-    Runs with the same seed are compared, so that the random choices that they share cancel out. The
-    result has a row for each other value of `by`, and the columns of `summarize`.
+    Runs with the same seed are compared, so that the random choices that they share cancel out. If
+    other keys vary too, only those of their combinations count that both values have. The result
+    has a row for each other value of `by`, and the columns of `summarize`.
     """
     check_columns(table, column, by)
     numbers = [_numbers(one, column) for one in table[column]]
     means = table.assign(mean=[one.mean() if len(one) else np.nan for one in numbers])
-    wide = means.pivot_table(index="seed", columns=by, values="mean")
+    varied = {key for one in provenance_of(table).get("points", ()) for key in one["columns"]}
+    others = [key for key in table if key in varied - {by}] if by in varied else []
+    means = means.astype(dict.fromkeys(others, str))  # a missing value is a value, too
+    wide = means.pivot_table(index=["seed", *others], columns=by, values="mean")
     if base not in wide:
         message = f"compare: no run with {by} = {base!r} has a value of {column}"
         raise InputError(message)
@@ -147,7 +152,7 @@ def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataF
     cut_off = set(table.loc[_is_cut_off(table, column), by])
     rows = []
     for other in wide.columns.drop(base):
-        differences = (wide[other] - wide[base]).dropna().to_numpy()
+        differences = (wide[other] - wide[base]).dropna().groupby(level="seed").mean().to_numpy()
         low, high = _hall(differences) if len(differences) > 1 else (np.nan, np.nan)
         interval = -np.inf if base in cut_off else low, np.inf if other in cut_off else high
         rows.append((other, np.mean(differences), *interval, len(differences)))

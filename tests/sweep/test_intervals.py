@@ -10,6 +10,7 @@ from numpy.random import Generator, default_rng
 from scipy.stats import norm
 
 from paxos_des.errors import InputError
+from paxos_des.sweep import sweep
 from paxos_des.sweep.intervals import compare, summarize, warn_of_unanswered
 
 RUNS = 50
@@ -239,3 +240,13 @@ def test_late_requests_count_as_answered_in_a_table_that_does_not_say():
     table = pd.DataFrame({"latency_us": latencies, "deadline_us": 5, "availability": 0.5})
 
     assert summarize(table, "latency_us", "deadline_us")["high"][0] < 10
+
+
+@pytest.mark.lengthy
+def test_only_combinations_that_both_sides_have_are_compared():
+    with pytest.warns(UserWarning, match="left out 1"):
+        table = sweep({"acceptors": [1, 3], "failed_acceptors": [0, 2]}, replications=2)
+
+    (row,) = compare(table, "availability", by="acceptors", base=1).to_dict("records")
+
+    assert (row["estimate"], row["runs"]) == (0, 2)
