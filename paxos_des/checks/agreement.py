@@ -139,7 +139,8 @@ class NeverUnlearned(Check):
 
 
 class SomethingChosen(Check):
-    """A request is answered, or a node learns a command; otherwise the verdict is `unknown`.
+    """A request is answered, or a node learns a command; otherwise the verdict is `unknown`. A
+    `Program` has to answer.
 
     A run without progress breaks no safety rule, but it does not show that the protocol works.
     """

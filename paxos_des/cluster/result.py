@@ -97,7 +97,8 @@ class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
     """What the nemesis, which injects random faults, did in a run."""
 
     bounded: bool  # whether it injected only faults under which the protocol must make progress
-    kinds: tuple[str, ...]  # the enabled kinds of fault; with your own protocol, it uses some
+    kinds: tuple[str, ...]
+    """The enabled kinds of fault. With your own protocol, each run uses a random subset of them."""
     happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
     refused: dict[NodeId, str]
     """Nodes that refused to recover after a restart, each with what its disk had lost."""

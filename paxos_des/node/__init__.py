@@ -273,7 +273,7 @@ class Node:
         log: str | tuple[Any, ...] | None = None,
     ) -> None:
         """Report what this node knows to be decided at an index of the log. All nodes have to agree
-        on that. `log` names one of several logs; the index `(log, index)` means the same.
+        on that value, which is not None. `log` names one of several logs, as `(log, index)` does.
         """
         self.host.learned(index if log is None else (log, index), value)
 

@@ -58,8 +58,8 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     the damage. After `fsync-fails`, `wipe` and `power-loss`, it then restarts."""
     when: When = "now"
     """`now`, or at the next write to disk: `before-durable` or `after-durable`. `duration` counts
-    from `at` all the same. With `after-send`, the node crashes when a message has left that waited
-    for a write, which needs an `fsync` above 0, or that came just before one. It restarts after
+    from `at` all the same. With `after-send`, the node crashes once it has sent a message just
+    before a write, or one that waited for a write; that needs an `fsync` above 0. It restarts after
     1 ms. Without such a message, it crashes and restarts at the end of `duration`."""
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""

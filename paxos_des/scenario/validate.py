@@ -255,6 +255,8 @@ def _check_quorum_remains(it: "Scenario", failed: Iterable[NodeId], turn: int) -
             if it.definition.kinds:
                 why += " (a class that needs fewer nodes says so with nodes_needed)"
             if is_given:
+                if any(one.trigger for one in it.faults):
+                    why += "; a fault at a step needs the duration"
                 reject("faults", str(last), f"a duration, or healing: {why}")
             group = group_of(voters.members[0] if _has_leader(it, down) else it.leader_names[0])
             key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"

@@ -496,3 +496,4 @@ def test_a_crash_at_a_write_needs_a_write_while_it_lasts(when):
 
     assert "raise its duration" in said
     assert said_by(simulate, long) == []
+    assert len(said_by(simulate, short.replace(requests=1, stop_when="horizon", horizon="1s"))) == 1

@@ -220,16 +220,17 @@ def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Do
 
 def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[Doubt]:
     why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
-    if fault.when != "now":
+    if fault.when == "after-send":
         yield Doubt(f"when of {subject}", why, is_written)
-        if fault.duration_us is not None and fault.when != "after-send":
+        longer = "" if fault.duration_us is None else ", or raise its duration"
+        advice = f"set an fsync above 0{longer}"
+        why = f"no message waited for a write, or came just before one ({advice})"
+        yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, names))
+    elif fault.when != "now":
+        yield Doubt(subject, why, is_written)
+        if fault.duration_us is not None:
             why = "no write came while it lasted (raise its duration)"
             yield Doubt(subject, why, partial(_has_crashed_at_write, names))
-        elif fault.when == "after-send":
-            why = "no message waited for a write, or came just before one (set an fsync above 0)"
-            if fault.duration_us is not None:
-                why = why.replace("above 0", "above 0, or raise its duration")
-            yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, names))
     elif fault.rule.at_write:
         yield Doubt(subject, why, is_written)
     elif fault.kind == "corrupt":

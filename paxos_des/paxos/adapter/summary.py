@@ -14,10 +14,10 @@ PARTS = {
     "phase_2_us": "from there until the leader had a quorum of votes",
     "network_us": "the way to the leader and back",
 }
-"""The parts of a latency, by column. Their sum is the latency."""
+"""The columns of a sweep that add up to the latency, each with a sentence that explains it."""
 PAXOS_COLUMNS = {
-    **{name: f"part of each latency: {says}" for name, says in PARTS.items()},
-    "chosen": "number of commands that were chosen in the whole run",
+    **{name: f"in Paxos, part of each latency: {says}" for name, says in PARTS.items()},
+    "chosen": "in Paxos, number of commands that were chosen in the whole run",
 }
 
 CONSENSUS_MESSAGES = ("Prepare", "Promise", "Accept", "Accepted", "Nack")

@@ -44,8 +44,9 @@ class Replayed:
     Attributes
     ----------
     verdict
-        "violated" if the same check is; "ok" if that check passes, no other is violated, clients
-        still get answers, and the run is reproducible; else "unknown".
+        "violated" if the same check is; an exception has to be of the same class, in the same
+        function. "ok" if that check passes, no other is violated, clients still get answers, and
+        the run is reproducible. Else "unknown".
     run
         Checked by the failure's check and, if that passes, by all checks, perhaps with a later
         horizon. None if it raised an exception.

@@ -53,8 +53,8 @@ def plot_metric(
     table
         The table of a sweep: see `sweep`.
     x, by
-        The varied column on the horizontal axis, and the one that has a line for each value. There
-        must be no others, or the runs of different scenarios would be mixed.
+        The varied column on the horizontal axis, and the one that has a line for each value. Filter
+        out other varied columns first, or their runs are mixed.
     y, statistic
         The measured column, and `mean` or a quantile such as `p99`: see `summarize`.
     theory

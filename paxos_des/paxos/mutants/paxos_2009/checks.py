@@ -58,10 +58,10 @@ class OneSlotEach(Check):
 
 
 class LearnedInTime(Check):
-    """Some leader learns each request within two minutes, which is time for eight housekeepings.
+    """Some leader learns each request within two minutes. Only two mutants have this check.
 
-    The program does not resend messages, so this check makes no sense if messages are lost. Only
-    the mutants that name it use it.
+    That is time for eight housekeepings. The program does not resend messages, so this check makes
+    no sense if messages are lost.
     """
 
     name: ClassVar[str] = "learned-in-time"

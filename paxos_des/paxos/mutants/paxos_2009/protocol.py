@@ -87,7 +87,7 @@ def program_2009(name: str = "paxos-2009", bugs: Iterable[str] = BUGS) -> Paxos:
 
 def with_bugs(*bugs: str) -> Paxos:
     """Return the 2009 program with these of its `BUGS`, under a name that lists them. It is not
-    registered yet.
+    registered yet. For more than a few bugs, that name is too long: use `program_2009`.
     """
     chosen = _checked(bugs)
     name = "-and-".join(("paxos-2009-with", *chosen)) if chosen else "paxos-2009-correct"
