@@ -199,8 +199,9 @@ def _of_strategy(wanted: _Wanted, strategy: str, seeds: range) -> _Wanted:
     config = FuzzConfig(
         scenario=wanted.scenario, strategy=strategy, checks=wanted.checks, first_seed=seeds.start
     )
-    with closing(Worker(config)) as worker:
+    with closing(Worker(config)) as worker, worker.watch.watching():
         attempt, schedule = worker.attempt_again(seeds.stop - 1)
+    IdleSettings([worker.watch]).warn()
     # A scheduler may delay a node for any time, so other checks could fail falsely.
     checks = tuple(check for check, one in attempt.verdicts.items() if one != "not checked")
     if attempt.violation is not None:

@@ -229,3 +229,22 @@ def test_show_warns_of_a_format_that_it_does_not_print(tmp_path):
     said = in_process("show", "accept-below-promise", "--mermaid", "--svg", str(tmp_path / "a.svg"))
 
     assert "--mermaid has no effect" in said[2]
+
+
+class StoresNothing(Node):
+    def on_request(self, request):
+        self.send(self.peers, request)
+        self.reply(request)
+
+    def on_message(self, sender, message):
+        pass
+
+
+@pytest.mark.lengthy
+def test_a_run_of_a_strategy_warns_only_of_keys_that_the_user_has_set():
+    protocol = f"{__file__}:StoresNothing"
+    options = "--seed", "20", "--strategy", "coverage-guided", "--set", "pump_wait=3ms"
+
+    said = in_process("run", "--protocol", protocol, *options)[2]
+
+    assert said.count("has no effect") == said.count("pump_wait has no effect") == 1

@@ -156,7 +156,9 @@ def explore(  # noqa: PLR0913 - each is an option of its own
     if len(judge.histories) > 1 or moves.has_answer or has_only_invariants:
         checked = scope.checks if len(judge.histories) > 1 else scope.checks[2:]
         return result("ok", f"all schedules pass {', '.join(checked)}", complete=True)
-    reason = "no schedule learns a value or answers a request: allow more timeouts"
+    is_asked = scope.scenario.requests or judge.watched
+    advice = "allow more timeouts" + ("" if is_asked else ", or add requests or an invariant")
+    reason = f"no schedule learns a value or answers a request: {advice}"
     return result("unknown", reason, complete=True)
 
 
