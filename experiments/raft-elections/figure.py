@@ -19,7 +19,8 @@ with mpl.rc_context(STYLE):
         trials = table.groupby("election_timeout", sort=False)["leaderless_us"]
         colours = COLOURS if name == "randomness" else (*COLOURS[:4], COLOURS[5])
         for colour, (timeout, times_us) in zip(colours, trials, strict=False):
-            times_ms = np.concatenate(list(times_us)) / 1_000
+            # A new leader may be deposed at once, which gives its trial a second time.
+            times_ms = np.concatenate([one[:1] for one in times_us]) / 1_000
             axes.ecdf(times_ms, color=colour, label=timeout, linewidth=1.2)
             if timeout in PUBLISHED:
                 axes.plot(*PUBLISHED[timeout], "x", color=colour, clip_on=False)
