@@ -111,7 +111,7 @@ Every run is checked while it goes on. These checks read only the trace, so `pax
 apply them to a saved trace. [Limits](../limits.md) says what a result proves.
 
 With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state_machine`, and
-`liveness` needs a `liveness_deadline`.
+`liveness` needs a `liveness_deadline`, and a nemesis has to be bounded.
 [Nodes](../nodes.md#checks) has the checks of your own protocol.
 
 {_table(("check", "what must hold"), rows)}

@@ -92,7 +92,8 @@ def simulate(
         neither.
     checks
         Names of the checks to run. The run stops when one of them is violated, unless that is
-        `linearizability` or happens while the nodes start. The default is all that apply.
+        `linearizability`, has a deadline as `liveness` does, or happens while the nodes start. The
+        default is all that apply.
     extend
         Called with the cluster before it starts, for example to add SimPy processes.
     observe

@@ -85,8 +85,8 @@ class LiveCluster:
         return tuple(one for one in found if one is not None)
 
     def judge(self) -> tuple[Violation, ...]:
-        """Return all violations, also those of checks that need the whole run. The invariants are
-        called as if the run ended now.
+        """Return the violations as if the run ended now, also those of `linearizability`, the
+        invariants and `eventually`. For `liveness` and `Check.finish`, use `to_run`.
         """
         if not self._is_busy:
             self._simulation.check_invariants()

@@ -22,7 +22,8 @@ from paxos_des.sim.events import DurableEvent, SendEvent
 
 
 class Promises(Check):
-    """An acceptor never promises or votes in a ballot below one that it has promised or voted in.
+    """In each slot, an acceptor never promises or votes in a ballot below one that it has promised
+    or voted in.
 
     PMS 2.2, P1a: "An acceptor can accept a proposal numbered n iff it has not responded to a
     prepare request having a number greater than n". A Promise message counts even if the promise

@@ -49,7 +49,7 @@ class Replayed:
         the run is reproducible. Else "unknown".
     run
         Checked by the failure's check and, if that passes, by all checks, perhaps with a later
-        horizon. None if it raised an exception.
+        horizon. None after a `gap`, or an exception outside the nodes.
     similar
         The failure of a similar run or of the original one, if the schedule itself no longer
         violates the check.
