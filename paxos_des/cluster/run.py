@@ -76,8 +76,8 @@ def simulate(
     observe: Callable[[Cluster, ChosenValues], object] | None = None,
     stop_at: Collection[str] | None = None,
 ) -> "Run":
-    """Simulate a scenario once. The same arguments give the same run. Invalid values are an
-    InputError.
+    """Simulate a scenario once. The same arguments give the same run. An invalid scenario, seed,
+    recording, override or name of a check is an InputError.
 
     Parameters
     ----------

@@ -382,7 +382,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def total_requests(self) -> int:
-        """`requests`, plus those that faults and the protocol's own clients make."""
+        """`requests`, plus those of the protocol's own clients, and of faults that it waits for."""
         return self.requests + self.scripted_requests + self.definition.further_requests(self)
 
     @cached_property

@@ -112,7 +112,7 @@ def sweep(
     Raises
     ------
     InputError
-        If an argument is wrong, there is nothing to measure, or a worker process died.
+        If an argument is wrong, all requests fall outside the measured time, or a worker died.
     NotSimulatedError
         If a hosted library uses something that is not simulated, in any run.
     """

@@ -58,8 +58,9 @@ def plot_metric(
     y, statistic
         The measured column, and `mean` or a quantile such as `p99`: see `summarize`.
     theory
-        A function that gets the varied columns of a point as a dict, and returns the expected
-        value. That is drawn as a line in the colour of its series, and the measurements as markers.
+        A function that gets a dict with a point's values of `x` and `by`, among others, and returns
+        the expected value. That is drawn as a line in the colour of its series, and the
+        measurements as markers.
     steps
         Whether the quantity changes in steps, between two values of x.
 
