@@ -497,3 +497,20 @@ def test_a_crash_at_a_write_needs_a_write_while_it_lasts(when):
     assert "raise its duration" in said
     assert said_by(simulate, long) == []
     assert len(said_by(simulate, short.replace(requests=1, stop_when="horizon", horizon="1s"))) == 1
+
+
+@pytest.mark.parametrize("kind", ["wipe", "power-loss"])
+def test_an_open_connection_feels_more_than_a_crash(kind):
+    class Connects(Hosts):
+        async def main(self):
+            import asyncio  # noqa: PLC0415 - that of the node
+
+            await asyncio.start_server(lambda *_: asyncio.sleep(1), "0.0.0.0", 7000)  # noqa: S104
+            if self.name == "node-0":
+                await asyncio.sleep(0.001)
+                self.connection = await asyncio.open_connection("node-1", 7000)
+
+    keys = {"transport": "ordered", "faults": [{"at": "50ms", kind: "node-1"}]}
+
+    assert any("beyond a crash" in one for one in said_by(simulate, own(Hosts, **keys)))
+    assert said_by(simulate, own(Connects, **keys)) == []

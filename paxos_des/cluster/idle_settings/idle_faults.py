@@ -269,7 +269,8 @@ def _doubts_about_kind(
             why = "the Program called no fsync while it lasted"
             yield Doubt(subject, why, partial(_has_failed_fsync, names))
     elif kind == "wipe":
-        yield Doubt(subject, NOTHING_STORED, partial(has_stored, names), " beyond a crash")
+        is_felt = partial(_passes_any, [partial(has_stored, names), _has_streams])
+        yield Doubt(subject, NOTHING_STORED, is_felt, " beyond a crash")
     elif kind == "power-loss":
         is_hosted, rest = it.definition.declared.has_programs, " beyond a crash"
         yield Doubt(subject, "only a Program has files that are not synced", is_hosted, rest)
@@ -452,7 +453,14 @@ def _has_failed_fsync(names: Names, cluster: Cluster) -> bool:
 def _has_files_or_streams(names: Names, cluster: Cluster) -> bool:
     nodes = (cluster.machines[name].node for name in names)
     logs = (one.storage.get("files", ()) for one in nodes if is_program(one))
-    return any(logs) or bool(cluster.roster.hosted.tcp_senders)
+    return any(logs) or _has_streams(cluster)
+
+
+def _has_streams(cluster: Cluster) -> bool:
+    """Whether a `Program` has accepted a connection of TCP, even one without data."""
+    if cluster.roster.hosted.tcp_senders:
+        return True
+    return cluster.scenario.definition.declared.has_programs and _was_sent("Connected", cluster)
 
 
 def _has_filtered(links: list[Link], types: tuple[str, ...], cluster: Cluster) -> bool:
