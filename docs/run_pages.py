@@ -93,7 +93,7 @@ def gallery() -> str:
 
 _INTRODUCTION = """# Gallery of bugs
 
-These are the [built-in bugs](built-in-paxos.md), each with its smallest known failure.
+These are the [built-in bugs](built-in-paxos.md), each with a small saved failure.
 `paxos-des show NAME --html bug.html` saves a [page](run-pages.md) that explains the failure step by
 step. On the website that `make docs` builds, each name links to its page.
 

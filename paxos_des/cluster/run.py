@@ -196,6 +196,7 @@ class Run:
         For each leader, the values that it has learned, by slot: None in a gap, and `FORGOTTEN`
         where a snapshot has replaced them. Use `tuple(history)` to print one, or to compare it with
         a tuple. With your own protocol, values have their form from the trace: see `same_value`.
+        A leader of Paxos loses its values when it restarts.
     logs
         What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`.
         `logs[None]` has the indexes without a log that are texts, or tuples other than pairs.

@@ -279,7 +279,6 @@ def _role_of(kind: type[Node]) -> str | None:
 
 MULTI_PAXOS = Paxos("multi-paxos", acceptor=make_acceptor, leader=Leader)
 """The correct built-in protocol. `MULTI_PAXOS.replace(name, **changes)` returns a variant for
-`register` or `registered`. Its `leader` is a class, its `acceptor` a function of the name and the
-configuration, and each of its `checks` a function of the configuration. A subclass of `Acceptor`
-needs no variant: use `Scenario(protocol=MyAcceptor)`."""
+`register` or `registered`. Its `leader` is a class, and each of its `checks` a function of the
+configuration. A subclass of `Acceptor` needs no variant: use `Scenario(protocol=MyAcceptor)`."""
 register(MULTI_PAXOS)

@@ -115,8 +115,7 @@ def assert_histories_agree(run: Run) -> None:
     The error is that of `assert_safe`. If nothing was learned, it gives an `UntestedWarning`; in a
     Hypothesis test, only if that holds for all runs.
 
-    A run ends when any check is violated. If this is another one than `agreement`, the run is
-    repeated without the other checks.
+    If a violation of another check may have ended the run, it is repeated with `agreement` alone.
     """
     __tracebackhide__ = True
     _require_run(run)

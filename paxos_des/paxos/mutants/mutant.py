@@ -60,7 +60,7 @@ FAILOVER: dict[str, object] = {
 """A stable primary, and a second leader that takes over when heartbeats stop."""
 
 SCHEDULES = Path(__file__).parent / "schedules"
-"""Folder with the smallest known failure of each mutant."""
+"""Folder with a small failure of each mutant."""
 
 HOW_TO_MAKE_SCHEDULES = "python -m experiments.strategies.schedules"
 """Command that makes them, in a clone of the repository."""

@@ -88,9 +88,9 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     checks
         Names of the checks that judge the runs.
     jobs
-        Number of processes; with 1, everything runs in this process. With more, each process
-        imports the main module, which therefore needs `if __name__ == "__main__":`. None: this
-        process starts alone, and all cores join if the search is long.
+        Number of processes that search. With more than 1, each imports the main module, which
+        therefore needs `if __name__ == "__main__":`. None: this process starts alone, and all cores
+        join if the search is long. One further process imports your own protocol to repeat runs.
     executor
         What tries the seeds instead, for example that of a Dask client; `jobs` is then the number
         of its workers.
@@ -101,8 +101,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     shrink
         False: report and save failures as they are found.
     folder
-        Where failures and the journal are saved. If the folder has a journal of the same run and
-        the same code, the run continues where it stopped.
+        Where failures and the journal are saved. If the folder has a journal of the same run, the
+        run continues there, unless your code or a data file beside it has changed.
     save
         Saves a shrunk failure in a file of the folder.
     on_progress
@@ -148,7 +148,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             check_size(scenario, "scenario")  # else a failure would be found that cannot be saved
             journal = stack.enter_context(closing(Journal(folder, config, seeds.start)))
             if journal.has_other_code:
-                tell("the code has changed since the last run with this folder: starting again")
+                changed = "the code has changed since the last run with this folder"
+                tell(f"{changed}, or a data file beside it: starting again")
             before = sum(chunk.stop - chunk.start for chunk in journal.chunks)
         worker.start_process()
         report = FuzzReport(
