@@ -19,7 +19,7 @@ SECTIONS = {
     "Run step by step": "Cluster Simulation ChoiceSource Trace",
     "Write a protocol": """Node Program Request UNKNOWN Storage NodeId same_value register
         registered""",
-    "Check": "checks.CHECKS checks.Violation checks.Check checks.read_history",
+    "Check runs": "checks.CHECKS checks.Violation checks.Check checks.read_history",
     "Find, shrink and replay failures": """search.fuzz search.FuzzReport search.FuzzProgress
         search.Failure search.replay search.replay_failure search.Replayed search.shrink
         search.Shrunk search.explore search.Exploration""",

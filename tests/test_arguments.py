@@ -3,7 +3,7 @@
 import pytest
 
 from paxos_des import InputError, Node, Scenario, register, registered, simulate
-from paxos_des.checks import Check, read_history
+from paxos_des.checks import CHECKS, Check, read_history
 from paxos_des.paxos import MULTI_PAXOS, Acceptor, mutant_named, register_mutant
 from paxos_des.search import explore, fuzz
 from paxos_des.testing import LiveCluster, UntestedWarning
@@ -68,3 +68,17 @@ def test_a_protocol_that_was_known_before_a_block_stays_known():
         pass
 
     assert simulate(mutant.scenario).verdict == "violated"
+
+
+def never_holds(nodes):
+    raise AssertionError(nodes)
+
+
+class Broken(Node):
+    invariants = (never_holds,)
+
+
+def test_all_checks_in_any_order_include_the_invariants():
+    run = simulate(Scenario(protocol=Broken, requests=0), checks=sorted(CHECKS))
+
+    assert run.verdicts["never-holds"] == "violated"

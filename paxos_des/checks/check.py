@@ -45,7 +45,7 @@ class Violation(msgspec.Struct, frozen=True):
 
 class Check:
     """Base class of checks. A subclass sets `name`, returns its functions from `observers`, and
-    calls `violate` when the rule is broken.
+    calls `violate` when the rule is broken. Only a variant of Paxos takes one: see `MULTI_PAXOS`.
     """
 
     name: ClassVar[str]  # the check's name in verdicts and violations

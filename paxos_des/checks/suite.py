@@ -38,7 +38,8 @@ _BUILT_IN: dict[str, Literal["common", "paxos", "final"]] = {
 depends on when the run ends."""
 
 CHECKS = tuple(_BUILT_IN)
-"""The names of all built-in checks."""
+"""The names of all built-in checks. As `checks=`, they stand for all that apply, also your
+invariants; a collection of other names has to list these."""
 COMMON_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] != "paxos")
 FINAL_CHECKS = tuple(name for name in CHECKS if _BUILT_IN[name] == "final")
 

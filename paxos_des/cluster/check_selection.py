@@ -42,7 +42,7 @@ def current_checks(scenario: Scenario, checks: Collection[str]) -> tuple[str, ..
     names = names_of_checks(checks)
     if names is not CHECKS and not OLD_CHECKS.isdisjoint(names):
         names = compat("old_keys").new_checks(names, known_checks(scenario))
-    return names
+    return CHECKS if names is CHECKS or set(names) == set(CHECKS) else names
 
 
 def checks_of(scenario: Scenario) -> tuple[str, ...]:

@@ -262,7 +262,7 @@ class Node:
 
     def trace(self, kind: type, *fields: Any, waits: bool = False) -> None:  # noqa: ANN401
         """Add a built-in event to the trace; `waits`: only when all that was written before is
-        durable.
+        durable. It is for the roles of Paxos: in your own protocol, use `emit`.
         """
         self.host.trace(kind, fields, waits=waits)
 

@@ -16,7 +16,7 @@ from paxos_des.node.runtime.commands import freeze as freeze  # noqa: PLC0414
 class Ballot(NamedTuple):
     """A totally ordered pair, round first: no two leaders share a ballot.
 
-    Source: *The Part-Time Parliament* 2.3 (a ballot number is a pair of number and priest);
+    Source: *The Part-Time Parliament* 2.2 (a ballot number is a pair of number and priest);
     *Paxos Made Moderately Complex* 2.2.
     """
 

@@ -85,7 +85,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     It takes the scenario keys as keywords, and has them as attributes. The attribute of a duration
     is in microseconds: `horizon="1s"` gives `horizon_us`. A protocol of your own refuses the keys
-    of Paxos, but their attributes keep the defaults: `acceptors` is 5.
+    of Paxos, but their attributes keep the defaults: `acceptors` is 5. Some attributes, such as
+    `nodes` and `delay`, are internal objects: use `to_dict()`.
 
     Raises
     ------

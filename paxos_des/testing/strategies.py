@@ -45,9 +45,9 @@ def runs(
     """Return a strategy for runs of a scenario, or of drawn ones: `@given(runs(scenarios()))`.
 
     A run goes on after a violation, until histories disagree or a node raises an exception. Such an
-    exception fails the test, unless the test reads the run's verdict or violations. A test that
-    passes gives an `UntestedWarning` for what it has not tested. Without a scenario, this is the
-    function of version 0.1.0, which draws other objects.
+    exception fails the test, unless the test reads `verdict`, `violations` or `first_violation`. A
+    test that passes gives an `UntestedWarning` for what it has not tested. Without a scenario, this
+    is the function of version 0.1.0, which draws other objects.
 
     Each example is the run of a random seed. If there is a nemesis, its faults begin at steps of
     nodes in a third of them. If a test fails, Hypothesis shrinks the example. If the test fails
