@@ -93,13 +93,17 @@ def gallery() -> str:
 
 _INTRODUCTION = """# Gallery of bugs
 
-These are the [built-in bugs](built-in-paxos.md), each with a small saved failure.
+These are the [built-in bugs](built-in-paxos.md), each with a saved failure.
 `paxos-des show NAME --html bug.html` saves a [page](run-pages.md) that explains the failure step by
 step. On the website that `make docs` builds, each name links to its page.
 
 Good ones to begin with: **accept-below-promise**, **ignores-accepted-values** and
 **volatile-vote**. `paxos-2009` is the program of 2009 from which this project grew. A *quorum* is
-usually any majority."""
+usually any majority.
+
+`counts-promises-not-acceptors` and `counts-votes-not-acceptors` give each answer a sender of its
+own. So their first broken rule needs no duplicate, and is not the cause: only `agreement` shows the
+real bug."""
 
 
 def _row(mutant: Mutant, run: Run) -> str:
