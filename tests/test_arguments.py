@@ -2,7 +2,17 @@
 
 import pytest
 
-from paxos_des import InputError, Node, Scenario, register, registered, simulate
+from paxos_des import (
+    ChoiceSource,
+    InputError,
+    Node,
+    Scenario,
+    Simulation,
+    Trace,
+    register,
+    registered,
+    simulate,
+)
 from paxos_des.checks import CHECKS, Check, read_history
 from paxos_des.paxos import MULTI_PAXOS, Acceptor, mutant_named, register_mutant
 from paxos_des.search import explore, fuzz
@@ -82,3 +92,6 @@ def test_all_checks_in_any_order_include_the_invariants():
     run = simulate(Scenario(protocol=Broken, requests=0), checks=sorted(CHECKS))
 
     assert run.verdicts["never-holds"] == "violated"
+    with Simulation(run.scenario, ChoiceSource(0), Trace("nothing"), set(CHECKS)) as simulation:
+        simulation.run()
+    assert simulation.suite.verdict == "violated"

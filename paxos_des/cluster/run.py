@@ -93,7 +93,7 @@ def simulate(
     checks
         Names of the checks to run. The run stops when one of them is violated, unless that is
         `linearizability`, has a deadline as `liveness` does, or happens while the nodes start. The
-        default is all that apply.
+        default is all that apply. `no-exceptions` always runs.
     extend
         Called with the cluster before it starts, for example to add SimPy processes.
     observe

@@ -9,7 +9,12 @@ from typing import Self
 from paxos_des.checks.check import NoErrors
 from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.suite import CHECKS
-from paxos_des.cluster.check_selection import deadline_checks, make_check_suite
+from paxos_des.cluster.check_selection import (
+    current_checks,
+    deadline_checks,
+    make_check_suite,
+    names_of_checks,
+)
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.contact import why_no_contact
 from paxos_des.cluster.guard.guard import Guard
@@ -49,7 +54,8 @@ class Simulation:
         is_quiet: bool = False,
     ) -> None:
         self.scenario, self.choices, self.trace = scenario, choices, trace
-        self.suite = make_check_suite(scenario, checks, trace)
+        stop_at = None if stop_at is None else names_of_checks(stop_at)
+        self.suite = make_check_suite(scenario, current_checks(scenario, checks), trace)
         self.cluster = Cluster(scenario, choices, trace, env)
         self.env = self.cluster.env
         self.suite.stop_on_violation(self.env.stop, stop_at)

@@ -94,7 +94,8 @@ def assert_safe(run: Run) -> None:
     schedule may prevent all progress.
 
     The error shows the schedule, a diagram, and the command that replays it. The run of a seed is
-    shrunk before. The failure is saved in the folder of `--paxos-failures`, or in a temporary one.
+    shrunk before. The failure is saved in the folder of `--paxos-failures`, else in pytest's
+    cache; without pytest, in a temporary folder.
     """
     __tracebackhide__ = True  # pytest shows the line of the test
     _require_run(run)

@@ -128,8 +128,8 @@ class Linearizability(Check):
         }
 
     def conclude(self) -> None:
-        """Search the history, unless the witness proves it linearizable. To be called at the end of
-        the run; further calls do nothing.
+        """Search the history, unless the witness proves it linearizable. Further calls do nothing,
+        until the history grows.
         """
         if self._witness.holds or self._result is not None:
             return
@@ -169,6 +169,8 @@ class Linearizability(Check):
 
     def _on_complete(self, entry: CompleteEvent) -> None:
         self._witness.on_complete(entry)
+        if self.violation is None:
+            self._result = None  # that of an earlier search says nothing about this answer
         if entry.outcome in ("ok", "fail"):
             operation = self._open.pop((entry.command.client, entry.command.sequence), None)
             if operation is not None:
