@@ -101,9 +101,9 @@ Good ones to begin with: **accept-below-promise**, **ignores-accepted-values** a
 **volatile-vote**. `paxos-2009` is the program of 2009 from which this project grew. A *quorum* is
 usually any majority.
 
-`counts-promises-not-acceptors` and `counts-votes-not-acceptors` give each answer a sender of its
-own. So their first broken rule needs no duplicate, and is not the cause: only `agreement` shows the
-real bug."""
+`counts-promises-not-acceptors` and `counts-votes-not-acceptors` rename the sender of each answer,
+as in `acceptor-0, promise 0`. So they break a rule even without a duplicate. To search for the real
+bug, use `--check agreement`."""
 
 
 def _row(mutant: Mutant, run: Run) -> str:
