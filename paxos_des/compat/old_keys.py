@@ -103,7 +103,9 @@ def _words(value: object) -> str:
     )
 
 
-def translate_keys(keys: Mapping[str, Any], where: str, pump: str) -> tuple[dict[str, Any], str]:
+def translate_keys(
+    keys: Mapping[str, Any], where: str, pump: str = "plain"
+) -> tuple[dict[str, Any], str]:
     """Return today's keys, and a sentence that lists the changes; it is empty if there are none."""
     translation = Translation()
     found = translation.scenario(keys, pump)
