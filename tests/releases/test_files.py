@@ -1,4 +1,4 @@
-"""The files that the commits 0139ed0 and 9d8db074 wrote still open, and runs keep their digests.
+"""The files that the releases after 0.1.0 wrote still open, and runs keep their digests.
 
 Never write the files in those folders again: they stand for those that users have.
 """
@@ -27,6 +27,9 @@ FAILURES = [
     ("9d8db074", "paxos"),
     ("9d8db074", "liveness"),
     ("9d8db074", "program"),
+    ("66b47dc7", "paxos"),
+    ("66b47dc7", "liveness"),
+    ("66b47dc7", "threads"),
 ]
 WRONG_RUNS = {
     "0139ed0": {
@@ -53,15 +56,29 @@ def scenario_of(row):
     return scenario.replace(**row["changes"]) if "changes" in row else scenario
 
 
-@pytest.mark.parametrize("release", ["0139ed0", "9d8db074"])
+def run_of(row):
+    return simulate(scenario_of(row), seed=row.get("seed"), schedule=row.get("schedule"))
+
+
+@pytest.mark.parametrize(
+    "release", ["0139ed0", "9d8db074", pytest.param("66b47dc7", marks=pytest.mark.lengthy)]
+)
 def test_a_scenario_and_a_seed_keep_their_digest(project, release, monkeypatch):
     if release == "0139ed0":  # it names files in `experiments`
         monkeypatch.chdir(ROOT)
     rows = map(json.loads, (project / "digests.jsonl").read_bytes().splitlines())
-    runs = ((row, simulate(scenario_of(row), seed=row["seed"])) for row in rows)
-    changed = {row["digest"] for row, run in runs if not run.digest.startswith(row["digest"])}
+    changed = {row["digest"] for row in rows if not run_of(row).digest.startswith(row["digest"])}
 
     assert changed == WRONG_RUNS.get(release, set())
+
+
+@pytest.mark.parametrize("release", ["66b47dc7"])
+def test_a_run_with_sqlite_keeps_its_history(project):
+    # Its digest covers the header of the database, which has the version of SQLite.
+    for row in map(json.loads, (project / "sqlite.jsonl").read_bytes().splitlines()):
+        history = run_of(row).client_history
+
+        assert [[one.at_us, one.client, one.result] for one in history] == row["history"]
 
 
 @pytest.mark.parametrize(("release", "folder"), FAILURES)
@@ -110,6 +127,9 @@ def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
     [
         ("9d8db074", "liveness", "store.py", "class IgnoresRepeats(Store): pass"),
         ("9d8db074", "program", "adapter.py", "class Unsynced(Tickets): pass"),
+        ("66b47dc7", "paxos", "roles.py", "class Hasty(Careful): pass"),
+        ("66b47dc7", "liveness", "shards.py", "class IgnoresRepeats(Shards): pass"),
+        ("66b47dc7", "threads", "adapter.py", "class Unlocked(Counter): pass"),
     ],
 )
 def test_a_generated_test_passes_after_the_fix(project, folder, file, fix):
@@ -130,6 +150,8 @@ def test_a_generated_test_passes_after_the_fix(project, folder, file, fix):
         ("0139ed0", "register.jsonl"),
         ("9d8db074", "store.jsonl"),
         ("9d8db074", "tickets.jsonl"),
+        ("66b47dc7", "shards.jsonl"),
+        ("66b47dc7", "counter.jsonl"),
     ],
 )
 def test_a_trace_is_checked_and_shown(project, trace):
@@ -139,16 +161,23 @@ def test_a_trace_is_checked_and_shown(project, trace):
     assert "client-0" in in_process("show", str(project / trace))[1]
 
 
-@pytest.mark.parametrize("release", ["0139ed0", "9d8db074"])
+@pytest.mark.parametrize(
+    ("release", "folder", "notice"),
+    [
+        ("0139ed0", "paxos", "the code has changed"),
+        ("9d8db074", "paxos", "the code has changed"),
+        ("66b47dc7", "mutant", ""),  # the same code continues this journal, without the notice
+    ],
+)
 @pytest.mark.lengthy
-def test_fuzzing_takes_the_folder_of_its_journal(project):
+def test_fuzzing_takes_the_folder_of_its_journal(project, folder, notice):
     command = "fuzz duel --protocol accept-below-promise --check agreement --seeds 0:200"
 
-    code, _, told = in_process(*command.split(), "--max-failures", "1", "--out", "paxos")
+    code, _, told = in_process(*command.split(), "--max-failures", "1", "--out", folder)
 
     assert code == 1, told
-    assert "the code has changed" in told
-    assert (project / "paxos/agreement-6815261ca4.json").exists()
+    assert notice in told
+    assert (project / folder / "agreement-6815261ca4.json").exists()
 
 
 def test_the_table_of_a_sweep_is_summarized():
@@ -157,12 +186,19 @@ def test_the_table_of_a_sweep_is_summarized():
     assert list(summarize(table, "availability", by=["failed_acceptors"]).estimate) == [1, 0]
 
 
-def test_the_table_of_a_sweep_has_its_provenance():
-    table = pd.read_parquet(RELEASES / "9d8db074/sweep/table.parquet")
-    summary = summarize(table, "availability", by=["params.resend"])
+@pytest.mark.parametrize(
+    ("release", "varied", "availability", "warm_up"),
+    [
+        ("9d8db074", "params.resend", [(13 / 17 + 11 / 16) / 2] * 2, "100ms"),
+        ("66b47dc7", "bandwidth", [0, 8 / 11], "20ms"),
+    ],
+)
+def test_the_table_of_a_sweep_has_its_provenance(release, varied, availability, warm_up):
+    table = pd.read_parquet(RELEASES / release / "sweep/table.parquet")
+    summary = summarize(table, "availability", by=[varied])
 
-    assert list(summary.estimate) == pytest.approx([(13 / 17 + 11 / 16) / 2] * 2)
-    assert (provenance(table)["format_version"], provenance(table)["warm_up"]) == (2, "100ms")
+    assert list(summary.estimate) == pytest.approx(availability)
+    assert (provenance(table)["format_version"], provenance(table)["warm_up"]) == (2, warm_up)
 
 
 @pytest.mark.parametrize(
@@ -170,6 +206,7 @@ def test_the_table_of_a_sweep_has_its_provenance():
     [
         ("0139ed0", "--vary failed_acceptors=0,3 --set requests=10 --quick"),
         ("9d8db074", "plan.toml"),
+        ("66b47dc7", "plan.toml"),
     ],
 )
 def test_a_sweep_takes_its_folder_and_keeps_the_points(project, arguments):

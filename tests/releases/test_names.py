@@ -1,4 +1,4 @@
-"""All names and arguments that the commits 0139ed0 and 9d8db074 offer are still there."""
+"""All names and arguments that the releases after 0.1.0 offer are still there."""
 
 import inspect
 import json
@@ -21,7 +21,7 @@ from paxos_des.sim.choices import KINDS
 from paxos_des.sweep import read_plan
 from paxos_des.testing import ClusterMachine, LiveCluster, SafetyViolation
 
-RELEASES = [Path(__file__).with_name(commit) for commit in ("0139ed0", "9d8db074")]
+RELEASES = [Path(__file__).with_name(commit) for commit in ("0139ed0", "9d8db074", "66b47dc7")]
 
 
 def lines_of(file):
@@ -66,7 +66,7 @@ def exists(name):
     module, _, path = name.partition(":")
     first, _, member = path.partition(".")
     owner = getattr(__import__(module, fromlist=[first]), first)
-    if path in ("Node.params", "Program.packages"):  # only subclasses have a value
+    if path in ("Node.params", "Program.packages", "Check.name"):  # only subclasses have a value
         return member in inspect.get_annotations(owner)
     fields = getattr(owner, "__dataclass_fields__", ())
     return not member or member in (*dir(owner), *fields, *members_of_instances().get(first, ()))
@@ -121,14 +121,15 @@ def test_presets_and_protocols_have_their_names():
 
 
 def test_the_nemesis_and_schedules_have_their_keys():
-    assert set(released("nemesis-key")) <= set(Scenario.named("own").to_dict()["nemesis"])
+    assert set(released("nemesis-key")) <= set(Scenario.named("lasting").to_dict()["nemesis"])
     assert set(released("choice-kind")) <= set(KINDS)
 
 
 def test_a_plan_has_its_keys():
     plans = [read_plan(release / "plan.toml") for release in RELEASES]
+    sizes = [(one["replications"], one["scenario"].requests) for one in plans]
 
-    assert [(one["replications"], one["scenario"].requests) for one in plans] == [(2, 10), (2, 20)]
+    assert sizes == [(2, 10), (2, 20), (2, 12)]
 
 
 def test_make_pytest_and_hypothesis_have_their_names(pytestconfig):
