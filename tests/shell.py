@@ -2,15 +2,14 @@
 
 import io
 import os
-import pty
 import signal
 import subprocess
 import sys
-import termios
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout, suppress
 from pathlib import Path
 
+import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 
@@ -106,10 +105,16 @@ def heed_interrupts() -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
+def _terminal(columns: int) -> tuple[int, int]:
+    termios = pytest.importorskip("termios")  # Windows has none
+    ours, theirs = os.openpty()
+    termios.tcsetwinsize(theirs, (24, columns))
+    return ours, theirs
+
+
 def at_a_terminal(columns: int, *arguments: str, **environment: str) -> str:
     """Run a command at a terminal of some width; return what it printed there."""
-    ours, theirs = pty.openpty()
-    termios.tcsetwinsize(theirs, (24, columns))
+    ours, theirs = _terminal(columns)
     kept = {
         name: value for name, value in os.environ.items() if name not in ("COLUMNS", "NO_COLOR")
     }
@@ -131,8 +136,7 @@ def interrupted_at_a_terminal(is_begun: Callable[[], bool], *arguments: str) -> 
     """Run a command with its errors at a terminal, and interrupt it and its workers when it shows
     its progress and has begun.
     """
-    ours, theirs = pty.openpty()
-    termios.tcsetwinsize(theirs, (24, 80))  # with no columns, nothing would be shown
+    ours, theirs = _terminal(80)  # with no columns, nothing would be shown
     process = subprocess.Popen(
         [sys.executable, "-m", "paxos_des", *arguments],
         stdout=subprocess.PIPE, stderr=theirs, start_new_session=True,

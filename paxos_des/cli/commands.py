@@ -194,7 +194,7 @@ EXPLORE = LazyCommand(
                 ("--duplicates", "Messages that arrive twice in one schedule."),
             )
         ),
-        Option(["--crashing"], default="*", metavar="NODES", help="Who may crash: 'acceptor-*'."),
+        Option(["--crashing"], default="*", metavar="NODES", help='Who may crash: "acceptor-*".'),
         Option(["--full"], is_flag=True, help="Use no reductions."),
         Option(
             ["--max-seconds"],
@@ -310,7 +310,9 @@ SWEEP = LazyCommand(
     "sweep",
     "Run every combination of some scenario keys, and save a table of what was measured.",
     [
-        Argument(["plan"], required=False, type=Path, help="TOML file, instead of --vary."),
+        Argument(
+            ["plan"], required=False, type=options.input_file, help="TOML file, instead of --vary."
+        ),
         Option(
             ["--vary"],
             multiple=True,

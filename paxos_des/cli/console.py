@@ -6,6 +6,8 @@ and every row of a table is one plain line, so that `grep` and `cut` work.
 Rich is imported when something is printed with it: `--json` does without.
 """
 
+import codecs
+import json
 import os
 import re
 import sys
@@ -22,6 +24,7 @@ from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cli.options import wrap_command
 from paxos_des.errors import printable
 from paxos_des.sim.describe import format_duration
+from paxos_des.support.shell_words import is_windows
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -58,7 +61,10 @@ def only_json() -> Iterator[None]:
 
 def print_json(document: object) -> None:
     text = msgspec.json.format(msgspec.json.encode(document), indent=1).decode()
-    _JSON_OUTPUT.get(sys.stdout).write(text + "\n")
+    output = _JSON_OUTPUT.get(sys.stdout)
+    if codecs.lookup(getattr(output, "encoding", None) or "utf-8").name != "utf-8":
+        text = re.sub(r"[^\0-\x7f]+", lambda found: json.dumps(found[0])[1:-1], text)
+    output.write(text + "\n")
 
 
 def print_text(*paragraphs: str) -> None:
@@ -117,7 +123,8 @@ def print_diagram(text: str) -> None:
     print_page(legend)
     needed = max(map(len, lines), default=0)
     if needed > width:
-        print_text("", f"Cut at {width} of {needed} columns. To see all, add `| less -S`.")
+        whole = "> diagram.txt" if is_windows() else "| less -S"
+        print_text("", f"Cut at {width} of {needed} columns. To see all, add `{whole}`.")
 
 
 def _console() -> "Console":

@@ -31,6 +31,7 @@ from paxos_des.search.failures.trust import IMPORTS
 from paxos_des.sim.trace import TraceHeader
 from paxos_des.support.files import short_path, write_text
 from paxos_des.support.first_release import compat
+from paxos_des.support.shell_words import with_slashes
 
 CPU_SECONDS_MAX = 60
 """CPU time that the replay of a failure may take."""
@@ -48,7 +49,7 @@ def scenario_of(name: str | None, settings: Sequence[str], protocol: str | None)
             if one.startswith("protocol=")
         )
         name = definition_of(protocol or next(named, DEFAULT_PROTOCOL)).preset
-    is_file = name.endswith(".toml") or os.sep in name or os.path.lexists(name)
+    is_file = name.endswith(".toml") or "/" in with_slashes(name) or os.path.lexists(name)
     if is_file and name not in (*Scenario.names(), *_mutants().MUTANTS):
         return Scenario.load(name, protocol=protocol, settings=settings)
     scenario = _scenario_named(name)

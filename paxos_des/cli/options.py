@@ -3,8 +3,10 @@
 Click turns the ValueError of a type into an error message that starts with the argument's name.
 """
 
+import os
 from collections.abc import Callable
 from contextlib import suppress
+from glob import glob
 from math import inf
 from pathlib import Path
 from textwrap import wrap
@@ -13,10 +15,12 @@ from click import Argument, Context, Option, Parameter
 from click.shell_completion import CompletionItem
 
 from paxos_des.errors import short_repr
+from paxos_des.support.shell_words import is_windows
 
 PACKAGE = Path(__file__).parents[1]
 SCENARIOS, MUTANTS = "scenario/presets/*.toml", "paxos/mutants/schedules/*.json"
 """Files of the package whose names a shell completes: nothing has to be imported for it."""
+_NAMES_MAX = 3
 
 
 def integer_option(text: str) -> int:
@@ -66,9 +70,29 @@ def folder(text: str) -> Path:
     return Path(text)
 
 
+def expand_pattern(text: str) -> str:
+    """Return the one file that a pattern such as `found/*.json` names. cmd.exe and PowerShell leave
+    that to the program. As on Windows, only `*` and `?` are special.
+    """
+    if not {"*", "?"} & set(text) or "\0" in text or os.path.lexists(text):
+        return text
+    found = sorted(glob(text.replace("[", "[[]")))  # noqa: PTH207 - the pattern may be absolute
+    if len(found) != 1:
+        names = ", ".join(found[:_NAMES_MAX]) + ", ..." * (len(found) > _NAMES_MAX)
+        got = f"{len(found)}: {names}" if found else "none"
+        message = f"expected one file that matches {short_repr(text)}, got {got}"
+        raise ValueError(message)
+    return found[0]
+
+
+def input_file(text: str) -> Path:
+    return Path(expand_pattern(text))
+
+
 def wrap_command(command: str, width: int) -> str:
     """Return an indented command in lines that fit, which a shell still reads as one command."""
-    if "'" in command:  # between single quotes, a backslash does not join lines
+    # A backslash joins no lines between single quotes. cmd.exe and PowerShell share no such sign.
+    if "'" in command or is_windows():
         return f"  {command}\n"
     lines = wrap(command, width - 6, break_on_hyphens=False, break_long_words=False)
     return "  " + " \\\n    ".join(lines) + "\n"
@@ -88,12 +112,13 @@ def complete(
 
 
 def file(text: str, name: str = "file") -> Argument:
-    return Argument([name], type=Path, shell_complete=complete(MUTANTS), help=text)
+    return Argument([name], type=input_file, shell_complete=complete(MUTANTS), help=text)
 
 
 SCENARIO = Argument(
     ["scenario"],
     required=False,
+    type=expand_pattern,
     shell_complete=complete(SCENARIOS, MUTANTS),
     help="Name from `paxos-des scenarios`, name of a mutant, or TOML file.  [default: 2009, or own "
     "for a protocol of your own]",

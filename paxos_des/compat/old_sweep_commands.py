@@ -73,7 +73,7 @@ def _summary(results: Results) -> str:
     for column in results.measured:
         one = summarize(results.table, column, ["point"]).set_index("point")
         found[[column, f"{column}_low", f"{column}_high"]] = one[["estimate", "low", "high"]]
-    return str(found.map(csv_cell).rename(columns=csv_cell).to_csv())
+    return str(found.map(csv_cell).rename(columns=csv_cell).to_csv(lineterminator="\n"))
 
 
 def _print(document: dict[str, object], *, as_json: bool) -> None:

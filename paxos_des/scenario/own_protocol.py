@@ -13,7 +13,7 @@ from contextlib import redirect_stdout, suppress
 from functools import lru_cache, reduce
 from importlib import import_module
 from importlib.util import find_spec, module_from_spec, spec_from_file_location
-from inspect import getattr_static, isfunction, signature
+from inspect import getattr_static, isfunction
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
@@ -30,6 +30,8 @@ from paxos_des.node.runtime.own_methods import (
 from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.parse import read_text, reject, text, written_as
 from paxos_des.support.lazy_imports import without_bytecode
+from paxos_des.support.shell_words import with_slashes
+from paxos_des.support.signatures import signature
 
 Kinds = dict[str, type[Node]]
 """The class of each group of nodes."""
@@ -95,7 +97,7 @@ def protocol_name(found: object, where: str) -> str:
         if found.endswith(".py"):
             reject(where, found, f"the name of a class, too: {found}:CLASS")
         return text(found, where)
-    return name_of(found)
+    return with_slashes(name_of(found))  # the name is saved, and has to work on other systems
 
 
 def protocol_in(folder: Path, protocol: object) -> object:

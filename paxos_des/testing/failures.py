@@ -2,10 +2,10 @@
 
 import sys
 from pathlib import Path
-from shlex import quote
 
 from paxos_des.report.failure_text import failure_page
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.shell_commands import path_word, shell_command
 from paxos_des.search.failures.verdict import replay_failure
 from paxos_des.support.first_release import old_names
 
@@ -26,5 +26,5 @@ def assert_fixed(path: str | Path, *, trust: bool = False) -> None:
         return
     more = f"\n\n{failure_page(failure, str(path))}"
     if replayed.verdict == "unknown":
-        more = f". To search for the failure again: paxos-des shrink {quote(str(path))}"
+        more = f". To search for the failure again: {shell_command('shrink', path_word(path))}"
     raise AssertionError(replayed.reason + more)

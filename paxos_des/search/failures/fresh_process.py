@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.scenario.own_protocol import folders_searched, search_in
 from paxos_des.scenario.protocols import defining_module, import_plugins, protocol_named
 from paxos_des.scenario.scenario import Scenario
@@ -96,7 +96,8 @@ class FreshProcess:
             process.stdin.write(msgspec.json.encode(request) + b"\n")
             process.stdin.flush()
             return msgspec.json.decode(process.stdout.readline(), type=Repeated | None)
-        except (BrokenPipeError, msgspec.DecodeError):  # it has ended
+        except (OSError, msgspec.DecodeError) as error:  # it has ended: EPIPE, on Windows EINVAL
+            raise_if_from_outside(error)
             return None
 
     def close(self) -> None:

@@ -57,7 +57,7 @@ def _class_for(folder: Path, name: str) -> str:
         if found_from(path, starts) == found_from(path, (Path.cwd(), *starts)) == file:
             search_in(common)
             return f"{path}:{kind}"
-    return f"{file}:{kind}"
+    return f"{file.as_posix()}:{kind}"
 
 
 class NotImported(Node):

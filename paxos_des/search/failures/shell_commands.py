@@ -6,33 +6,44 @@ values, and each word is quoted.
 
 import json
 import os
-import re
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
-from shlex import quote
 
+from paxos_des.errors import InputError
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocols import defining_module, module_to_import
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.trust import needs_trust
+from paxos_des.support.shell_words import is_windows, quote_word, with_slashes
 
 
 def shell_command(*words: str) -> str:
     """Return a line that calls `paxos-des` with these arguments."""
-    return " ".join(("paxos-des", *map(_quoted, words)))
+    quoted = (
+        quote_setting(word) if before == "--set" else quote_word(word)
+        for before, word in pairwise(("", *words))
+    )
+    return " ".join(("paxos-des", *quoted))
 
 
-def _quoted(word: str) -> str:
-    if word.isprintable():
-        return quote(word)
-    escaped = re.sub(rb"[^\w ./:=-]", lambda byte: rb"\x%02x" % ord(byte[0]), os.fsencode(word))
-    return f"$'{escaped.decode()}'"
+def quote_setting(setting: str) -> str:
+    """Quote the argument of `--set`. Windows PowerShell drops double quotes within an argument, so
+    strings get the single quotes of TOML where that means the same.
+    """
+    literal = setting.replace('"', "'")
+    with suppress(InputError):
+        if is_windows() and parse_setting(literal) == parse_setting(setting):
+            return quote_word(literal)
+    return quote_word(setting)
 
 
 def path_word(path: str | Path) -> str:
     """Return a path as an argument that is not taken for an option."""
-    return f"./{path}" if str(path).startswith("-") else str(path)
+    word = with_slashes(path)
+    return f"./{word}" if word.startswith("-") else word
 
 
 def plugin_options(protocol: str) -> list[str]:

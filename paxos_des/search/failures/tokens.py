@@ -14,12 +14,15 @@ import msgspec
 from paxos_des.errors import FailureError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import NOTES, Failure
+from paxos_des.support.shell_words import is_windows
 
 PREFIX = "px1-"
 TOKEN_MAX = 700
 """Maximum length of a token. A failure that needs more is shared as a file."""
-ARGUMENT_MAX = 100_000
-"""The same in a command that is only printed: a shell passes on so many characters in one word."""
+ARGUMENT_MAX = 7_500 if is_windows() else 100_000
+"""The same in a command that is only printed: a shell passes on so many characters in one word.
+A whole line of cmd.exe has at most 8,191.
+"""
 _BYTES_MAX = 1_000_000
 
 

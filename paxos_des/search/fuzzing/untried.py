@@ -6,10 +6,11 @@ from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
+from paxos_des.search.failures.shell_commands import quote_setting
 from paxos_des.search.fuzzing.strategies import strategy_class
 
 _OF_FILES = frozenset(("power-loss", "fsync-fails"))
-_LEAVES = """--set 'nemesis.leaves=["crash","isolated","mute"]'"""
+_LEAVES = 'nemesis.leaves=["crash","isolated","mute"]'
 
 
 def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
@@ -29,7 +30,7 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
             )
         return
     if lacks_lasting_faults(scenario):
-        advice = f"Add {_LEAVES}, as the preset lasting does"
+        advice = f"Add --set {quote_setting(_LEAVES)}, as the preset lasting does"
         if nemesis is None:
             advice = "Add a crash without a duration, or fuzz the preset lasting"
         elif is_healed_later(scenario):
@@ -47,7 +48,7 @@ def untried_of_programs(attempt: Attempt, scenario: Scenario) -> Iterator[str]:
         kinds = ",".join(f'"{kind}"' for kind in (*own, *off))
         yield (
             f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
-            f"Add --set 'nemesis.kinds=[{kinds}]'"
+            f"Add --set {quote_setting(f'nemesis.kinds=[{kinds}]')}"
         )
 
 
