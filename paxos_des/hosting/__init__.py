@@ -11,6 +11,7 @@ What a library gets:
 - `files` and `sqlite`
 - `network`: sockets and pipes
 - `threads`, and the `loops` of asyncio
+- `linux_names`: the constants and paths of Linux, also on Windows
 
 How it gets them, and nothing else:
 

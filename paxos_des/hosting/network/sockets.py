@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import ScenarioError
 from paxos_des.hosting.gaps import abandon, gap, os_error, running_system
+from paxos_des.hosting.linux_names import SOCKET_CONSTANTS
 from paxos_des.hosting.network.host_names import ANY_HOST, LOOPBACK, PORT_MAX, Address, HostNames
 from paxos_des.hosting.network.localhost import SharedLocalhost
 from paxos_des.hosting.network.packets import Packet, PacketKind
@@ -23,7 +24,7 @@ DATAGRAM_BYTES_MAX = 65_507
 _LARGE_BYTES, _FLOOD_BYTES = 1023, 2**26
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 REUSE_ADDRESS = socket.SOL_SOCKET, socket.SO_REUSEADDR
-REUSE_PORT = socket.SOL_SOCKET, getattr(socket, "SO_REUSEPORT", -1)
+REUSE_PORT = socket.SOL_SOCKET, SOCKET_CONSTANTS["SO_REUSEPORT"]
 LINGER = socket.SOL_SOCKET, socket.SO_LINGER
 _FREE_PORTS = range(49_152, PORT_MAX + 1)
 

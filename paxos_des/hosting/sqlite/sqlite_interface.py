@@ -18,6 +18,7 @@ from typing import Any
 
 from paxos_des.hosting.gaps import RUNNING, running_system
 from paxos_des.hosting.sqlite.sqlite_files import RESERVED, DatabaseFile, DatabaseFiles
+from paxos_des.support.shell_words import is_windows
 
 VFS_NAME = "paxos_des"
 OK, BUSY, IO_ERROR, NOT_FOUND, CANNOT_OPEN, SHORT_READ, FSYNC_ERROR = 0, 5, 10, 12, 14, 522, 1034
@@ -246,7 +247,9 @@ def register_interface() -> Callable[[int], object] | None:
     this Python hides the functions of SQLite.
     """
     try:
-        library = ctypes.CDLL(getattr(import_module("_sqlite3"), "__file__", None))
+        file = getattr(import_module("_sqlite3"), "__file__", None)
+        # On Windows, a library does not show the functions of those that it has loaded.
+        library = ctypes.CDLL("sqlite3.dll" if is_windows() else file)
         register, control = library.sqlite3_vfs_register, library.sqlite3_test_control
     except (OSError, AttributeError):
         return None

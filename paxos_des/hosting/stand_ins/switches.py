@@ -26,6 +26,7 @@ Entry = tuple[dict[str, Any], str, Any]
 """The names of a module, one of them, and a value for it."""
 _OF_CLOCKS_AND_CHANCE = re.compile(
     r"(time|random|uuid|sqlite3)\..+|os\.(getrandom|getpid)|select\.(select|poll)|io\.open"
+    r"|ntpath\.(l?exists|is(dir|file|link))"
 )
 """These are followed too. `random._urandom` is `os.urandom`."""
 _OPENING_CODE = ("tokenize", "_builtin_open"), ("_io", "open")
