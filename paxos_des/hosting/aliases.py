@@ -33,12 +33,11 @@ def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> lis
     them would change the counts of `switches`, so that each run would search again.
     """
     wanted = set(map(id, functions))
-    holders = gc.get_referrers(*functions) if functions else []
-    functions.clear()
+    holders = _referrers(functions)
     # Those that may be the defaults of a function, or the names of a class. Each one takes time.
     parts: list[Any] = [one for one in holders if type(one) is tuple]
     parts += [one for one in holders if type(one) is dict and "__module__" in one]
-    owners = gc.get_referrers(*parts) if parts else []
+    owners = _referrers(parts)
     classes = {
         id(part): owner
         for owner in owners
@@ -61,6 +60,16 @@ def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> lis
                 if id(names) in classes:  # Python caches the attributes of classes
                     write = partial(type.__setattr__, classes[id(names)], name)
                 found.append(Alias(partial(dict.get, names, name), write))
+    return found
+
+
+def _referrers(objects: list[Any]) -> list[Any]:
+    """Return what refers to some objects, and empty their list."""
+    given = tuple(objects)
+    objects.clear()
+    found = gc.get_referrers(*given) if given else []
+    found = [one for one in found if one is not given]  # Python 3.13 lists its own arguments
+    given = ()
     return found
 
 

@@ -26,7 +26,7 @@ _KNOWN_MODULES = re.compile(
     r"|suggestions|symtable|sysconfig|thread|tokenize|tracemalloc|types|typing|warnings|weakref"
     r"|zoneinfo|zstd)|array|audioop|binascii|builtins|cmath|gc|grp|itertools|marshal|math|pwd"
     r"|pyexpat|select|sys|unicodedata|zlib"
-    r"|_ctypes|_io|_sqlite3"
+    r"|_math_integer|_ctypes|_io|_sqlite3"
 )
 """Their functions only compute, change what `process_settings` restores, or raise audit events."""
 _KNOWN_FUNCTIONS = {
