@@ -7,6 +7,8 @@ from itertools import pairwise
 from types import CodeType
 from typing import Any, TypeVar, cast
 
+from paxos_des.support.signatures import annotated_names
+
 T = TypeVar("T")
 
 
@@ -45,9 +47,10 @@ def _is_own(kind: type, owner: type, name: str) -> bool:
 
 
 def _sets(kind: type, name: str) -> bool:
+    if name in annotated_names(kind):
+        return True
     codes = (getattr(unwrap(one), "__code__", None) for one in vars(kind).values() if callable(one))
-    is_annotated = name in vars(kind).get("__annotations__", ())
-    return is_annotated or any(_assigns(code, name) for code in codes if code)
+    return any(_assigns(code, name) for code in codes if code)
 
 
 def _assigns(code: CodeType, name: str) -> bool:

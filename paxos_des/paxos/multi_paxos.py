@@ -8,7 +8,6 @@ A variant replaces a role:
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from inspect import signature
 from typing import Any, Self
 
 import msgspec
@@ -50,6 +49,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules_of
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.trace import Conversion, Trace
+from paxos_des.support.signatures import signature_of
 
 
 @dataclass(frozen=True)
@@ -272,7 +272,7 @@ def _role_of(kind: type[Node]) -> str | None:
     """Return the role that a class extends. One that takes no arguments configures itself, and is a
     plain node.
     """
-    if not issubclass(kind, Acceptor | Leader) or len(signature(kind.__init__).parameters) == 1:
+    if not issubclass(kind, Acceptor | Leader) or len(signature_of(kind.__init__).parameters) == 1:
         return None
     return "acceptor" if issubclass(kind, Acceptor) else "leader"
 

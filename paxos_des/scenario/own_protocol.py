@@ -31,7 +31,7 @@ from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.parse import read_text, reject, text, written_as
 from paxos_des.support.lazy_imports import without_bytecode
 from paxos_des.support.shell_words import with_slashes
-from paxos_des.support.signatures import signature
+from paxos_des.support.signatures import signature_of
 
 Kinds = dict[str, type[Node]]
 """The class of each group of nodes."""
@@ -227,7 +227,7 @@ def _check_settings(kind: type[Node]) -> None:
         reject(f"{kind.__name__}.must_reach", marks, "a list of names")
     if not isinstance(kind.operations, list | tuple):
         try:
-            signature(kind.operations).bind("random", "client", "number")  # type: ignore[arg-type]
+            signature_of(kind.operations).bind("random", "client", "number")  # type: ignore[arg-type]
         except (TypeError, ValueError):
             allowed = "a list, or a function of (random, client, number)"
             reject(f"{kind.__name__}.operations", kind.operations, allowed)
@@ -241,7 +241,7 @@ def _check_eventually(kind: type[Node]) -> None:
     """
     found, where = getattr_static(kind, "eventually", ()), f"{kind.__name__}.eventually"
     if isfunction(found) and found.__name__ != "eventually":
-        is_meant = [*signature(found).parameters][:1] != ["self"]
+        is_meant = [*signature_of(found).parameters][:1] != ["self"]
     else:
         is_meant = isinstance(found, list | set | dict) and bool(found)
         is_meant |= isinstance(found, tuple) and any(map(callable, found))
@@ -249,7 +249,7 @@ def _check_eventually(kind: type[Node]) -> None:
         reject(where, getattr(found, "__name__", found), "a list of functions")
     for function in eventually_of(kind):
         try:
-            signature(function).bind("nodes", *further_arguments(function))
+            signature_of(function).bind("nodes", *further_arguments(function))
         except TypeError:
             reject(where, function.__name__, "functions of (nodes) or (nodes, seen)")
 

@@ -22,13 +22,14 @@ from paxos_des.errors import raise_if_from_outside
 from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, versions_of
 
 _IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
-_OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
+OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
 """A run of this package is the same with any version of its dependencies."""
 _LOOKUPS = frozenset(("globals", "eval", "exec", "modules", "get_type_hints"))
 """A function with one of these names may use any name of its module."""
 _CACHES = frozenset(
-    ("__slotnames__", "__builtins__", "__spec__", "__loader__", "__warningregistry__")
-)
+    ("__slotnames__", "__builtins__", "__spec__", "__loader__", "__warningregistry__",
+     "__annotate_func__", "__annotations_cache__", "__firstlineno__")
+)  # fmt: skip
 _PLAIN = frozenset((type(None), bool, int, float, complex, str, bytes))
 
 
@@ -196,9 +197,9 @@ def hashes_of_packages(names: Iterable[str]) -> Hashes:
     """
     found: Hashes = {}
     todo = set(names)
-    while todo := todo - found.keys() - sys.stdlib_module_names - _OURS:
+    while todo := todo - found.keys() - sys.stdlib_module_names - OURS:
         name = todo.pop()
-        files = _files_of(name)
+        files = files_of(name)
         is_compiled = any(file.suffix != ".py" for file in files)
         if is_compiled and (versions := versions_of(name)):
             found[name] = hash_of_files(files[:1]) and versions
@@ -210,7 +211,7 @@ def hashes_of_packages(names: Iterable[str]) -> Hashes:
     return dict(sorted(found.items()))
 
 
-def _files_of(package: str) -> list[Path]:
+def files_of(package: str) -> list[Path]:
     try:
         spec = find_spec(package)
     except (ImportError, ValueError):

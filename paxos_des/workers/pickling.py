@@ -18,6 +18,8 @@ from weakref import WeakKeyDictionary
 import cloudpickle
 import msgspec
 
+from paxos_des.support.signatures import annotated_names
+
 _STRUCT_OPTIONS = (
     "frozen", "eq", "order", "array_like", "gc", "repr_omit_defaults", "omit_defaults",
     "forbid_unknown_fields", "weakref", "dict", "cache_hash", "tag", "tag_field",
@@ -108,7 +110,7 @@ def _reduce_struct(kind: type[msgspec.Struct]) -> tuple[Any, ...]:
     defaults = dict(zip(names[::-1], kind.__struct_defaults__[::-1], strict=False))
     fields: dict[str, dict[str, Any]] = {}
     for name, encoded in zip(names, kind.__struct_encode_fields__, strict=True):
-        if name in kind.__annotations__:
+        if name in annotated_names(kind):
             default = defaults.get(name, msgspec.NODEFAULT)
             is_factory = type(default).__name__ == "Factory"
             fields[name] = (

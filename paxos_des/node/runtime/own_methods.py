@@ -7,12 +7,13 @@ leaves a method alone if the class calls it itself.
 from collections.abc import Callable, Iterator
 from collections.abc import Set as AbstractSet
 from functools import lru_cache
-from inspect import isfunction, signature, unwrap
+from inspect import isfunction, unwrap
 from types import CodeType
 from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
+from paxos_des.support.signatures import signature_of
 
 
 class OwnMethods(NamedTuple):
@@ -35,7 +36,7 @@ def own_methods(kind: type) -> OwnMethods:
         if not any(other == name for other, _ in methods):
             return False
         try:
-            signature(getattr(kind, name)).bind(kind, *[None] * arguments)
+            signature_of(getattr(kind, name)).bind(kind, *[None] * arguments)
         except (TypeError, ValueError):
             return False
         return not any(name in used for other, used in methods if other != name)

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cached_property
-from inspect import signature
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import prepare
@@ -20,6 +19,7 @@ from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.values import state_key
 from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.support.signatures import signature_of
 
 REQUESTS_MAX, REQUESTS = 4, 2
 """A scenario with more requests than the first number gets the second."""
@@ -149,7 +149,7 @@ class Scope:
         invariants = [one for kind in kinds for one in kind.invariants]
         if invariants and self.budget.crashes:
             yield "invariants after a handler that runs before an earlier write is durable"
-        if any(len(signature(one).parameters) > 1 for one in invariants):
+        if any(len(signature_of(one).parameters) > 1 for one in invariants):
             yield "invariants after an event that changes nothing"
         links = sum(len(one.places) for one in prepare(scenario).plan.classes)
         if self.budget.duplicates and len(allowed_actions(scenario).duplicating) < links:

@@ -39,7 +39,8 @@ _WITHOUT_STATE = (
 _OF_PYTHON = frozenset(
     ("__slotnames__", "__builtins__", "__spec__", "__loader__", "__warningregistry__", "_abc_impl",
      "__annotations__", "__annotations_cache__", "__dataclass_fields__", "__dataclass_params__",
-     "_value2member_map_", "_inverted_")
+     "_value2member_map_", "_inverted_", "__annotate__", "__annotate_func__",
+     "__conditional_annotations__")
 )  # fmt: skip
 """Attributes that Python keeps for itself."""
 _WRAPPERS = {
