@@ -121,7 +121,7 @@ def definition_without_code(name: str, keys: Collection[str]) -> ProtocolDefinit
 def _load(name: str) -> ProtocolDefinition | None:
     """Import what defines a protocol that is not registered."""
     if kinds := kinds_of(name):
-        return _of_classes(name, tuple(kinds.items()))
+        return _of_classes(name, tuple[Any, ...](kinds.items()))
     for module in _SHIPPED:
         if name not in _PROTOCOLS:
             import_module(module)

@@ -247,7 +247,8 @@ def _run_sent(
     run: Callable[[Task], list[Row]], functions: UserFunctions, fields: dict[str, Any]
 ) -> list[Row]:
     scenario = Scenario.from_dict(fields["scenario"], where="scenario")
-    return run(Task(**fields | {"scenario": scenario, "functions": functions}))
+    fields = {**fields, "scenario": scenario, "functions": functions}
+    return run(Task(**fields))
 
 
 def run_task(task: Task) -> list[Row]:

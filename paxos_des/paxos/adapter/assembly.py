@@ -27,17 +27,15 @@ def cluster_config(scenario: Scenario) -> ClusterConfig:
         keys[name] = keys[name] if isinstance(keys[name], int) else None
     settings = settings_of(scenario)
     in_flight = scenario.max_in_flight
-    return ClusterConfig(
-        **keys
-        | {
-            "leaders": scenario.leader_names,
-            "acceptors": settings.member_names,
-            "standby_acceptors": scenario.acceptor_names[settings.acceptors :],
-            "quorums": settings.quorum_system,
-            "session_window": None if in_flight == "all" else in_flight,
-            "may_crash": scenario.has_disks,
-        }
+    keys.update(
+        leaders=scenario.leader_names,
+        acceptors=settings.member_names,
+        standby_acceptors=scenario.acceptor_names[settings.acceptors :],
+        quorums=settings.quorum_system,
+        session_window=None if in_flight == "all" else in_flight,
+        may_crash=scenario.has_disks,
     )
+    return ClusterConfig(**keys)
 
 
 def make_acceptor(

@@ -69,7 +69,8 @@ class OverlappingRounds:
         origin = self._origin_of(parent)
         if event.kind == "fsync" or event.node == origin:
             return "reply"
-        return (event.parent, type(event.content)) if event.peer == origin else "other"
+        kind: object = type(event.content)
+        return (event.parent, kind) if event.peer == origin else "other"
 
     def next_event(
         self, events: list[EnabledEvent], may: frozenset[Action]
