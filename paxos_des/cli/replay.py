@@ -71,6 +71,7 @@ def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
         "violations": () if run is None else run.violations,
         "digest": None if run is None else run.digest,
         "same_digest": replayed.has_same_digest,
+        "changed": replayed.changed,
         "unused_overrides": [
             {**one.to_dict(), "says": Narrator(failure.scenario).describe(one)} for one in unused
         ],
@@ -93,7 +94,7 @@ def _write(path: Path, replayed: Replayed, note: str | None) -> None:
             rows += [row for row in verdict_rows(run.verdicts) if row[0] not in ("ok", "unknown")]
         describe = Narrator(failure.scenario).describe
         rows += [("unused", describe(one)) for one in run.unused_overrides[:ITEMS_MAX]]
-    print_table(rows)
+    print_table([*rows, *_changes(replayed)])
     protocol = failure.scenario.protocol
     refresh = file_command("shrink", path, protocol)
     is_unfit = replayed.verdict == "unknown" and run is not None and run.unused_overrides
@@ -105,3 +106,15 @@ def _write(path: Path, replayed: Replayed, note: str | None) -> None:
         print_command("To see how it happens", file_command("show", path, protocol))
         if note is None and shell_commands.as_found(failure) is not None:
             print_command("To repeat it as it was found", replay_as_found(failure, path))
+
+
+def _changes(replayed: Replayed) -> list[Row]:
+    """Return a row with what has changed, if the replay differs from the run that was saved."""
+    if replayed.verdict == "violated" and replayed.has_same_digest:
+        return []
+    if changed := replayed.changed:
+        return [("changed", "; ".join(changed))]
+    if changed is not None:
+        return [("changed", "neither Python, paxos_des, a library nor your code")]
+    is_puzzling = replayed.verdict == "violated" and replayed.similar is None
+    return [("changed", "not known: the failure does not say what made it")] * is_puzzling

@@ -36,6 +36,7 @@ from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.sim.trace import TRACE_FORMAT
 from paxos_des.support.files import short_path
 from paxos_des.support.text import stream_lines, warn_about_input
+from paxos_des.workers.made_with import changes_since
 
 Shown = tuple[str, Violation | None, Iterable[dict[str, Any]], Scenario]
 """What a file holds: the lines above the diagram, the violation, the trace, and the scenario."""
@@ -124,8 +125,9 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
         )
         if _unordered_digest(run.trace) == saved:
             return require_simulated(run)
+    changed = " or ".join((*changes_since(header.made_with, scenario.protocol), "the code"))
     message = (
-        f"cannot make a page of {short_path(path)}: the code has changed, and this seed and "
+        f"cannot make a page of {short_path(path)}: {changed} has changed, and this seed and "
         "schedule now give another run"
     )
     raise InputError(message)

@@ -23,6 +23,7 @@ from paxos_des.sim.choices import Choice
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, PrimaryEvent
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, Trace, TraceHeader
 from paxos_des.support.first_release import entry_reader
+from paxos_des.support.version import __version__, python_version
 
 _entry_of = msgspec.json.Decoder(dict[str, Any]).decode
 
@@ -284,6 +285,7 @@ def header_of(
             for name in scenario.definition.declared.eventually_names
             if name in checks
         },
+        {"python": python_version(), "paxos_des": __version__},
     )
 
 

@@ -14,6 +14,7 @@ from paxos_des.report.story.story import Story
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.failure import MADE_WITH
 from paxos_des.search.failures.shell_commands import (
     as_found,
     file_command,
@@ -46,8 +47,9 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
         *labelled("scenario", variation(failure.scenario)),
         *labelled("", failure.scenario.summary),
     ]
-    if failure.found:
-        found = (f"{key} {short_repr(value)}" for key, value in failure.found.items())
+    if found := [
+        f"{key} {short_repr(one)}" for key, one in failure.found.items() if key != MADE_WITH
+    ]:
         lines += labelled("found", ", ".join(found))
     is_repeated = failure.found.get("strategy") == "random-delays" and as_found(failure) is not None
     if "seed" in failure.found and not is_repeated:

@@ -52,6 +52,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     files do; `checks`, the names of the checks that judged the run; `code`, the hashes of the files
     that define the protocol, if it is a user's. `own_model` is the verdict on linearizability if a
     function of the protocol judged it, and `eventually` has the verdicts of `Node.eventually`.
+    `made_with` has the versions of Python and of this package.
     """
 
     format: str
@@ -64,6 +65,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
     code: dict[str, str | None] = {}
     own_model: str | None = None
     eventually: dict[str, str] = {}
+    made_with: dict[str, str] = {}
 
 
 class Trace:

@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.support.version import __version__
+from paxos_des.support.version import __version__, python_version
 from paxos_des.sweep.plan import Point, Settings
 
 if TYPE_CHECKING:
@@ -23,9 +23,9 @@ FORMAT_VERSION = 2
 def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
     """Return how a table was made; nothing if it does not say so.
 
-    The keys are `version`, `format_version`, `scenario` (its `to_dict()`), `points` (the varied
-    `columns` of each, and its `changes` of the scenario), `seed` (the first), `replications`,
-    `warm_up`, `deadline`, and the names of `metrics` and `extend`.
+    The keys are `version`, `python`, `format_version`, `scenario` (its `to_dict()`), `points` (the
+    varied `columns` of each, and its `changes` of the scenario), `seed` (the first),
+    `replications`, `warm_up`, `deadline`, and the names of `metrics` and `extend`.
     """
     return dict(json.loads(table.attrs.get(ATTRIBUTE, "{}")))
 
@@ -50,6 +50,7 @@ def provenance_text(
     full = scenario.to_full_dict()
     found = {
         "version": __version__,
+        "python": python_version(),
         "format_version": FORMAT_VERSION,
         **settings.to_dict(),
         "metrics": list(metrics),

@@ -57,6 +57,7 @@ from paxos_des.support.files import (
     write_text,
 )
 from paxos_des.support.first_release import compat, is_old_scenario, old_attributes
+from paxos_des.workers.made_with import made_with
 
 
 @old_attributes("judged_by_all", what="message", at_us="time_us")
@@ -72,7 +73,7 @@ class Failure:
         The digest of the run.
     found
         How the failure was found (`seed`, `strategy`, …), for people to read. A replay reads only
-        what it notes about timers and missing answers.
+        what it notes about timers and missing answers, and what it was `made with`.
     core
         The events that are enough to cause the violation, in order; None if it was not computed.
     original
@@ -121,6 +122,7 @@ class Failure:
         ]
         assert run.digest is not None, "a replay has a digest"
         found = (found or {}) | hosting_record(scenario.definition.declared.hosted_packages)
+        found[MADE_WITH] = made_with(scenario.protocol)
         if run._is_mistimed and not allows_any_timing(scenario):
             found |= _ANY_TIMES
         failure = cls(
@@ -299,8 +301,10 @@ _ANY_TIMES = {"timers": "at any time"}
 """In `found`, it says that an override has moved a timer out of its range."""
 NO_ANSWER = "no answer to"
 """In `found`, what had no answer with the bug, either: see `answers`."""
+MADE_WITH = "made with"
+"""In `found`, the Python and the code that have given the digest: see `made_with`."""
 NOTES = (*_ANY_TIMES, NO_ANSWER)
-"""The keys of `found` that a replay reads."""
+"""The keys of `found` on which the verdict of a replay depends."""
 
 
 def _keep_ranges(cluster: Cluster) -> None:

@@ -12,7 +12,7 @@ from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outside, short_repr
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures.answers import calm_runs, unanswered
-from paxos_des.search.failures.failure import Failure, is_same_bug
+from paxos_des.search.failures.failure import MADE_WITH, Failure, is_same_bug
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.possible_runs import is_possible
 from paxos_des.search.failures.reproducibility import why_not_reproducible
@@ -23,6 +23,7 @@ from paxos_des.search.failures.similar_runs import (
     with_other_names,
 )
 from paxos_des.sim.describe import format_duration
+from paxos_des.workers.made_with import changes_since
 
 SIMILAR_EVENTS = 60_000
 """Events of similar runs that are tried on replay: less than a second."""
@@ -65,6 +66,15 @@ class Replayed:
     def has_same_digest(self) -> bool:
         """Whether the run has exactly the events of the one that was saved."""
         return self.run is not None and self.run.digest == self.failure.digest
+
+    @property
+    def changed(self) -> tuple[str, ...] | None:
+        """What is different since the failure was saved: Python, paxos_des, a library or your code.
+        None if the failure does not say what it was made with.
+        """
+        saved = self.failure.found.get(MADE_WITH)
+        protocol = self.failure.scenario.protocol
+        return changes_since(saved, protocol) if isinstance(saved, dict) else None
 
 
 def replay_failure(failure: Failure) -> Replayed:

@@ -23,6 +23,7 @@ from paxos_des.scenario.user_code import hash_of
 from paxos_des.search.fuzzing.strategies import varied_keys
 from paxos_des.search.fuzzing.worker import Chunk, FuzzConfig, ShrinkReport
 from paxos_des.support.files import fsync_directory, lock, reject_os_errors, short_path
+from paxos_des.support.version import python_version
 from paxos_des.workers.shipment import hashes_in_memory
 
 JOURNAL = "journal.jsonl"
@@ -35,12 +36,13 @@ def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
     """Return the first line: what is fuzzed. The last seed is not in it, because it may change."""
     return {
         "format": "paxos-des-fuzz",
-        "version": 7,
+        "version": 8,
         **config.scenario.to_dict(),
         "strategy": config.strategy,
         "checks": list(config.checks),
         "first seed": first_seed,
         "varied": varied_keys(config.scenario, config.strategy),
+        "python": python_version(),
         "code": _hash_of_code(config.scenario.protocol),
     }
 
@@ -160,9 +162,9 @@ class Journal:
         defaults = format_keys({name: field.default for name, field in self._fields.items()})
         for name in {**header, **self._header}:
             written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
-            if name == "code":
-                self.has_other_code = written != wanted or wanted is None
-            elif written in {"version": (4, 5, 6), "varied": (None,)}.get(name, ()):
+            if name in ("python", "code"):
+                self.has_other_code |= written != wanted or wanted is None
+            elif written in {"version": (4, 5, 6, 7), "varied": (None,)}.get(name, ()):
                 continue  # other code wrote it, so its results are computed again
             elif written != wanted:
                 values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"

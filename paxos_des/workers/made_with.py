@@ -1,0 +1,75 @@
+"""What a run depends on besides its scenario and schedule, and what of that has changed since.
+
+    {"python": "CPython 3.14.2 on linux", "paxos_des": "0.4.0 #5d41402a",
+     "pysyncobj": "0.3.17 #7b52009b", "adapter.py": "#9c1185a5"}
+
+A value has a version, a hash of the source, or both. Line ends do not count.
+"""
+
+import sys
+from collections.abc import Iterable, Mapping
+from functools import cache, lru_cache
+from hashlib import sha256
+from pathlib import Path
+
+from paxos_des.errors import raise_if_from_outside, short_repr
+from paxos_des.scenario.protocols import protocol_named
+from paxos_des.scenario.user_code import versions_of
+from paxos_des.support.version import __version__, python_version
+from paxos_des.workers.fingerprint import OURS, files_of
+from paxos_des.workers.shipment import fingerprint_of
+
+
+def made_with(protocol: str) -> dict[str, str]:
+    """Return Python, this package, and the libraries and files of a user's protocol."""
+    classes: tuple[object, ...] = protocol_named(protocol).classes
+    own = _of_protocol(protocol, classes)
+    return {"python": python_version(), "paxos_des": _of_package(), **own}
+
+
+def changes_since(saved: Mapping[str, object], protocol: str) -> tuple[str, ...]:
+    """Say what differs from an earlier `made_with`, such as `your code (raft.py)`."""
+    now, changes, files = made_with(protocol), [], []
+    for name in filter(saved.__contains__, now):
+        old, _, old_hash = str(saved[name]).partition("#")
+        new, _, new_hash = now[name].partition("#")
+        what = {"python": "Python", "paxos_des": name}.get(name, f"the library {name}")
+        if old.strip() != new.strip():
+            changes.append(f"{what} (from {short_repr(old.strip())[1:-1]} to {new.strip()})")
+        elif old_hash and new_hash and old_hash != new_hash:
+            if name.endswith(".py"):
+                files.append(name)
+            else:
+                changes.append(f"the source of {what}")
+    return (*changes, *([f"your code ({', '.join(files)})"] if files else []))
+
+
+@cache
+def _of_package() -> str:
+    return f"{__version__} {_hash(Path(__file__).parents[1].rglob('*.py'))}".strip()
+
+
+@lru_cache(maxsize=64)
+def _of_protocol(protocol: str, _classes: object) -> dict[str, str]:
+    """Look once for each set of classes: their files may change later, and they do not."""
+    used = fingerprint_of([protocol])
+    hosted = protocol_named(protocol).declared.hosted_packages
+    found = {
+        name: f"{versions_of(name)} {_hash(files_of(name) if name in hosted else ())}".strip()
+        for name in sorted(used.packages - sys.stdlib_module_names - OURS)
+    }
+    files = [Path(getattr(one, "__file__", None) or "") for one in used.modules.values()]
+    for name in sorted({file.name for file in files}):
+        found[name] = _hash(file for file in files if file.name == name)
+    return {name: value for name, value in found.items() if value}
+
+
+def _hash(files: Iterable[Path]) -> str:
+    """Return a short hash of some files of source; an empty text if they cannot be read."""
+    try:
+        sources = [file.read_bytes() for file in files if file.suffix == ".py"]
+    except OSError as error:
+        raise_if_from_outside(error)
+        return ""
+    hashes = sorted(sha256(b"\n".join(one.splitlines())).digest() for one in sources)
+    return f"#{sha256(b''.join(hashes)).hexdigest()[:8]}" if sources else ""
