@@ -6,7 +6,30 @@ BIN := .venv/bin
 NEEDS := pyproject.toml constraints.txt
 AXE := .cache/axe-core/4.14.1.stamp
 
+# Only wheels are installed. The exceptions have none, and are pure Python.
+# To compile a package that has no wheel for your Python, add WHEELS= to the command.
+WHEELS ?= --only-binary :all: --no-binary paxos,pysyncobj,raftos
+INSTALL = -m pip install --quiet --disable-pip-version-check $(WHEELS)
+# It prints a dot every two seconds, until the rest of its line has ended.
+DOTS = (while sleep 2; do printf .; done) & trap "kill $$!; echo" EXIT; trap 'exit 130' INT TERM;
+PIP = $(DOTS) $(BIN)/python $(INSTALL) -c constraints.txt
+
+# Only contributors need these Pythons, which come from conda-forge. CI runs the first and the last.
+PYTHONS := 3.11 3.12 3.13 3.14 3.15
+OLDEST := .cache/python-$(firstword $(PYTHONS))/bin/python
+NEWEST := .cache/python-$(lastword $(PYTHONS))/bin/python
+PYTEST := -m pytest -q -n 2 --dist worksteal
+QUICK_AND_LENGTHY := -m 'not slow and not deep and not browser'
+
+# A .venv of another Python is made anew, if PYTHON is given.
+ifneq ($(origin PYTHON),file)
+ifneq ($(shell $(PYTHON) --version 2>&1),$(shell $(BIN)/python --version 2>&1))
+OTHER_PYTHON := other-python
+endif
+endif
+
 .DEFAULT_GOAL := help
+.PHONY: other-python newest pythons windows
 .PHONY: help demo test suite lint slow platforms deep fixes browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
@@ -25,7 +48,7 @@ test: .venv/dev.stamp  ## run the linters, the type checker and the tests
 
 suite: .venv/dev.stamp
 	@echo "test: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -q -n 2 --dist worksteal
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST)
 
 lint: .venv/dev.stamp  ## run the linters and the type checker
 	@echo "lint: ruff check"
@@ -40,12 +63,26 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 
 slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
 	@echo "slow: pytest, on two cores"
-	@$(BIN)/python -m pytest -q -m 'slow or (lengthy and not deep)' -n 2
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m '(slow or lengthy) and not deep' --durations 10
 
-platforms: .cache/lowest/made.stamp  ## run the tests with the lowest versions, and under spawn
-	@echo "platforms: pytest, with the lowest versions and the start method of macOS and Windows"
-	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python -m pytest -q -n 2 \
-	  -m 'not slow and not deep and not browser'
+platforms: .cache/lowest/made.stamp  ## run the quick tests on the oldest Python, with the lowest versions
+	@echo "platforms: pytest, on the oldest Python with the lowest versions"
+	@env -u PYTHONDONTWRITEBYTECODE .cache/lowest/bin/python $(PYTEST)
+
+newest: $(NEWEST)  ## install the newest Python in .cache, and make .venv with it
+	@$(MAKE) --no-print-directory .venv/made.stamp PYTHON=$(NEWEST)
+
+BETWEEN := $(filter-out $(firstword $(PYTHONS)) $(lastword $(PYTHONS)),$(PYTHONS))
+pythons: .cache/lowest/made.stamp $(BETWEEN:%=.cache/venv-%/made.stamp)  ## test the Pythons between, and spawn
+	@echo "pythons: the lengthy tests too, with the lowest versions and the start method of macOS and Windows"
+	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY)
+	@for version in $(BETWEEN); do \
+	  echo "pythons: pytest, on Python $$version"; \
+	  env -u PYTHONDONTWRITEBYTECODE .cache/venv-$$version/bin/python $(PYTEST) || exit; \
+	done
+
+windows: .venv/dev.stamp  ## test with Python for Windows, under Wine, which has to be installed
+	@bash tests/windows/wine.sh
 
 deep: .venv/slow.stamp  ## run the tests that take minutes each
 	@echo "deep: pytest -m deep, on two cores"
@@ -102,50 +139,62 @@ clean:  ## remove .venv and all caches
 	@rm -rf build dist *.egg-info
 	@find paxos_des tests -name __pycache__ -type d -prune -exec rm -rf {} +
 
-.venv/made.stamp:
+.venv/made.stamp: $(OTHER_PYTHON)
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \
 	  echo "setup: found $$($(PYTHON) --version 2>&1); Python 3.11 or newer is needed: set PYTHON=…"; \
 	  exit 1; }
-	@echo "setup: creating .venv"
-	@$(PYTHON) -m venv .venv
+	@echo "setup: creating .venv with $$($(PYTHON) --version)"
+	@$(DOTS) $(PYTHON) -m venv --clear .venv
 	@touch $@
 
 .venv/core.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the package"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e .
+	@$(PIP) -e .
 	@touch $@
 
 .venv/dev.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the package and the development tools"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[dev]'
+	@$(PIP) -e '.[dev]'
 	@touch $@ .venv/core.stamp .venv/sweeps.stamp
 
 .venv/slow.stamp: .venv/dev.stamp
 	@echo "setup: installing the packages for slow tests"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[dev,slow]'
+	@$(PIP) -e '.[dev,slow]'
 	@# raftos pins a cryptography that no longer builds, and runs without it.
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt --no-deps raftos
+	@$(PIP) --no-deps raftos
 	@# From version 24.1 on, pip refuses the metadata of pyraftlog.
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade --target .cache/old-pip 'pip<24.1'
-	@PYTHONPATH=.cache/old-pip $(BIN)/python -m pip install --quiet --disable-pip-version-check \
-	  -c constraints.txt pyraftlog
+	@$(PIP) --upgrade --target .cache/old-pip 'pip<24.1'
+	@# The variable lets that pip run on a new Python.
+	@export PYTHONPATH=.cache/old-pip _PIP_USE_IMPORTLIB_METADATA=0; $(PIP) pyraftlog
 	@touch $@
 
 .venv/browser.stamp: .venv/dev.stamp
 	@echo "setup: installing the packages for browser tests"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[dev,browser]'
+	@$(PIP) -e '.[dev,browser]'
 	@touch $@
 
-.cache/lowest/made.stamp: pyproject.toml
+.PRECIOUS: .cache/python-%/bin/python
+.cache/python-%/bin/python:
+	@command -v micromamba >/dev/null || { echo "setup: micromamba is missing: it gets Python $* from conda-forge"; exit 2; }
+	@echo "setup: installing Python $* from conda-forge"
+	@$(DOTS) micromamba create --quiet --yes --prefix $(CURDIR)/.cache/python-$* \
+	  --override-channels --channel conda-forge python=$*
+
+.cache/lowest/made.stamp: pyproject.toml | $(OLDEST)
 	@echo "setup: installing the lowest versions that pyproject.toml allows"
-	@$(PYTHON) -m venv $(@D)
-	@$(PYTHON) tests/lowest_versions.py > $(@D)/constraints.txt
-	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check \
-	  -c $(@D)/constraints.txt -e '.[dev]'
+	@$(OLDEST) -m venv --clear $(@D)
+	@$(OLDEST) tests/lowest_versions.py > $(@D)/constraints.txt
+	@$(DOTS) $(@D)/bin/python $(INSTALL) -c $(@D)/constraints.txt -e '.[dev]'
+	@touch $@
+
+.cache/venv-%/made.stamp: $(NEEDS) | .cache/python-%/bin/python
+	@echo "setup: installing the package and the development tools for Python $*"
+	@.cache/python-$*/bin/python -m venv $(@D)
+	@$(DOTS) $(@D)/bin/python $(INSTALL) -c constraints.txt -e '.[dev]'
 	@touch $@
 
 .venv/bench.stamp: .venv/sweeps.stamp
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[bench]'
+	@$(PIP) -e '.[bench]'
 	@touch $@
 
 $(AXE):
@@ -155,16 +204,15 @@ $(AXE):
 
 .venv/sweeps.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the packages for sweeps and figures"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[sweep]'
+	@$(PIP) -e '.[sweep]'
 	@touch $@ .venv/core.stamp
 
 .venv/notebooks.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the packages for notebooks"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt \
-	  -e '.[notebooks,sweep,testing]'
+	@$(PIP) -e '.[notebooks,sweep,testing]'
 	@touch $@ .venv/core.stamp
 
 .venv/docs.stamp: .venv/made.stamp $(NEEDS)
 	@echo "setup: installing the packages for the documentation"
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt -e '.[docs,sweep]'
+	@$(PIP) -e '.[docs,sweep]'
 	@touch $@ .venv/core.stamp
