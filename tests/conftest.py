@@ -1,4 +1,4 @@
-"""Settings of all tests: what Hypothesis does, and the order in which tests run."""
+"""Settings of all tests: what Hypothesis does, the order of tests, and what fails each one."""
 
 import multiprocessing
 import os
@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 
+from paxos_des.errors import SimulatorError
 from paxos_des.testing.profiles import PROFILES
 
 # The same examples each time, and no deadline: a busy machine must not fail a test.
@@ -24,3 +25,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     two workers that begin with them end at about the same time.
     """
     items.sort(key=lambda item: (FIRST not in item.path.parents, item.path.parent != HERE))
+
+
+@pytest.fixture(autouse=True)
+def _no_own_errors(request, monkeypatch):
+    """Fail a test in which the simulator has failed. Its verdict, unknown, could pass for right."""
+    made = []
+    monkeypatch.setattr(SimulatorError, "__init__", lambda _, text: made.append(text))
+    yield
+    assert not made or request.node.get_closest_marker("own_errors"), made

@@ -4,6 +4,7 @@
 could not decide; 130 interrupted.
 """
 
+import codecs
 import os
 import sys
 import warnings
@@ -19,6 +20,7 @@ from click.shell_completion import shell_complete
 from paxos_des.cli.commands import PROGRAM, usage_message
 from paxos_des.errors import InputError, NotSimulatedError, from_outside, printable
 from paxos_des.support.first_release import compat
+from paxos_des.support.shell_words import is_windows
 from paxos_des.support.text import InputWarning
 
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
@@ -27,6 +29,8 @@ SKIP = 125
 BROKEN_PIPE = 141
 """What a shell reports of a program that SIGPIPE ended: nobody reads our output any more."""
 COMPLETE = "_PAXOS_DES_COMPLETE"
+_SPELL_OUT = "paxos-des"
+_IN_ASCII = str.maketrans({"→": "->", "↔": "<->", "…": "...", "✗": "x"})
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -35,9 +39,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         code = _run(given)
     except Exception as error:  # noqa: BLE001 - Python would end with 1, which means "violated"
+        from paxos_des.support.own_errors import own_error  # noqa: PLC0415 - `--help` does without
+
         if not is_bisecting:
             sys.excepthook(type(error), error, error.__traceback__)
-        _complain(f"{type(error).__name__}: {error}")
+        own = own_error(error)
+        _complain(f"unknown: {own}" if own else f"{type(error).__name__}: {error}")
         code = UNKNOWN
     return SKIP if is_bisecting and code in (WRONG_INPUT, UNKNOWN) else code
 
@@ -46,8 +53,7 @@ def _run(arguments: list[str]) -> int:
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:  # the caller has closed it: a print would be an error
             setattr(sys, name, Path(os.devnull).open("w", encoding="utf-8"))  # noqa: SIM115
-    if isinstance(sys.stdout, TextIOWrapper):  # where it cannot hold a letter, escape it
-        sys.stdout.reconfigure(errors="backslashreplace")
+        _choose_encoding(getattr(sys, name))
     try:
         with _as_interrupt(), _short_warnings(), _output_for(arguments):
             code = _dispatch(arguments)
@@ -71,6 +77,21 @@ def _run(arguments: list[str]) -> int:
         _complain(": ".join(("interrupted", *map(str, error.args))))
         return INTERRUPTED
     return code
+
+
+def _choose_encoding(stream: object) -> None:
+    """Write UTF-8 to pipes and files on Windows too, whose code pages lack most signs."""
+    if isinstance(stream, TextIOWrapper):
+        is_free = is_windows() and not os.environ.get("PYTHONIOENCODING")
+        codecs.register_error(_SPELL_OUT, _spell_out)
+        stream.reconfigure(encoding="utf-8" if is_free else None, errors=_SPELL_OUT)
+
+
+def _spell_out(error: UnicodeError) -> tuple[str, int]:
+    """Replace characters that an output cannot hold: our signs by ASCII, and others by escapes."""
+    assert isinstance(error, UnicodeEncodeError)
+    text = error.object[error.start : error.end].translate(_IN_ASCII)
+    return text.encode("ascii", "backslashreplace").decode(), error.end
 
 
 @contextmanager

@@ -17,7 +17,6 @@ from paxos_des.errors import (
     ScenarioError,
     describe_exception,
     mismatch,
-    raise_if_from_outside,
     short_repr,
 )
 from paxos_des.names import NodeId, invariant_name
@@ -32,6 +31,7 @@ from paxos_des.sim.events import (
     TraceEvent,
     stall_end_us,
 )
+from paxos_des.support.own_errors import raise_unless_users
 
 if TYPE_CHECKING:
     from paxos_des.cluster.cluster import Cluster
@@ -180,7 +180,7 @@ class EventuallyWatch:
         except RunawayError:
             raise
         except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
-            raise_if_from_outside(error)
+            raise_unless_users(error)
             if self._env.now == self._due_us:
                 _, text, calls = describe_exception(error)
                 names = [node.name for node in nodes]

@@ -7,6 +7,7 @@ as it gets simulated results.
 
 import os
 import random
+import re
 import secrets
 import sys
 import time
@@ -17,6 +18,7 @@ from functools import lru_cache, wraps
 from types import ModuleType
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import RUNNING
 from paxos_des.scenario.user_code import user_modules
 from paxos_des.support.signals import IN_SIGNAL_HANDLER
@@ -24,10 +26,12 @@ from paxos_des.support.signals import IN_SIGNAL_HANDLER
 DIFFERS = "gives another result in each run"
 _RANDOM = "self.random, which the seed of the run determines"
 _CLOCK = "self.now, the simulated time in seconds"
+_UUIDS = tuple(name for name in vars(uuid) if re.fullmatch(r"uuid(?![35])\d+", name))
+"""Those of versions 3 and 5 are hashes of their arguments."""
 _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (
     (random, tuple(random.__all__), _RANDOM),
     (secrets, tuple(secrets.__all__), _RANDOM),
-    (uuid, ("uuid1", "uuid4"), "uuid.UUID(int=self.random.getrandbits(128))"),
+    (uuid, _UUIDS, "uuid.UUID(int=self.random.getrandbits(128))"),
     (os, ("urandom", "getrandom"), "self.random.randbytes"),
     (
         time,
@@ -105,10 +109,16 @@ def _guarded(
         if RUNNING.system is not None:
             return getattr(vars(module)[name], "simulated", real[0])(*arguments, **options)
         is_allowed = RUNNING.importer is not None or IN_SIGNAL_HANDLER.get()
+        is_allowed = is_allowed or (name == "uuid8" and _has_all_blocks(*arguments, **options))
         if id(sys._getframe(1).f_globals) in callers and not is_allowed:
             message = f"{module.__name__}.{name} {DIFFERS}: use {instead}"
-            raise RuntimeError(message)
+            refuse(RuntimeError(message))
         return real[0](*arguments, **options)
 
     vars(guard)["is_replacement"] = True
     return guard
+
+
+def _has_all_blocks(a: object = None, b: object = None, c: object = None) -> bool:
+    """Whether `uuid8` draws nothing with these arguments."""
+    return None not in (a, b, c)

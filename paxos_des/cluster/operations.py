@@ -8,7 +8,7 @@ from random import Random
 
 import msgspec
 
-from paxos_des.errors import ScheduleError, mismatch, short_repr
+from paxos_des.errors import ScheduleError, mismatch, refuse, short_repr
 from paxos_des.names import NodeId, index_of
 from paxos_des.node.runtime.commands import Operation, freeze
 from paxos_des.node.values import same_value
@@ -53,7 +53,7 @@ def _drawn_operation(
         operation = draw(Random(seed), client, sequence)  # noqa: S311 - it has to be reproducible
         text = canonical_json(freeze(operation))
         if not same_value(operation, msgspec.json.decode(text)):
-            raise TypeError(mismatch("operations", "a plain tuple", short_repr(operation)))
+            refuse(TypeError(mismatch("operations", "a plain tuple", short_repr(operation))))
         return text
 
     place = (client,)

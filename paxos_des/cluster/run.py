@@ -30,6 +30,7 @@ from paxos_des.cluster.result import (
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.untested import warn_of_unused_classes
 from paxos_des.errors import (
+    GAP,
     InputError,
     NotReproducibleError,
     NotSimulatedError,
@@ -44,6 +45,7 @@ from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
 from paxos_des.sim.events import (
     CrashEvent,
+    ErrorEvent,
     FailEvent,
     HealEvent,
     PauseEvent,
@@ -53,6 +55,7 @@ from paxos_des.sim.events import (
 from paxos_des.sim.trace import VERSION_WITH_LOGS, Recording, Trace
 from paxos_des.support.files import write_text
 from paxos_des.support.first_release import old_attributes
+from paxos_des.support.own_errors import own_error
 
 if TYPE_CHECKING:
     from paxos_des.report.picture import Picture
@@ -182,7 +185,8 @@ class Run:
         The verdict of each check, by name.
     gap
         A sentence with the line in which a hosted library used something that is not simulated, or
-        None. The run has ended there, and no check is "ok".
+        in which the simulator itself has failed; else None. The run has ended there, and no check
+        is "ok".
     tolerated
         How often a `Program` has tolerated each exception, by its class and line.
     logged
@@ -428,9 +432,13 @@ class Run:
         with simulation:
             try:
                 simulation.run()
-            except NotSimulatedError:
-                if suite.gap is None:  # it is that of another run, which `extend` has started
-                    raise
+            except Exception as error:
+                if (own := own_error(error)) is None:
+                    # Without a gap, it is that of another run, which `extend` has started.
+                    if suite.gap is None or not isinstance(error, NotSimulatedError):
+                        raise
+                elif suite.gap is None:
+                    trace.add(ErrorEvent, cluster.env.now, "", GAP, "", str(own))
                 simulation.finish()
             histories = cluster.histories()
         return _Finished(

@@ -27,6 +27,7 @@ from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
+from paxos_des.support.own_errors import own_error
 
 _NO_CONTEXT = nullcontext()  # a short run would make five
 
@@ -89,6 +90,8 @@ class Simulation:
                 self._stop_nodes()
         finally:
             self._finalizers.__exit__(kind, error, calls)
+        if error is not None and (own := own_error(error)) is not None:
+            raise own
 
     def run(self) -> None:
         """Simulate from the start up to a violation, the stop condition or the horizon."""

@@ -33,7 +33,7 @@ from paxos_des.sim.events import (
 from paxos_des.sim.trace import TRACE_FORMAT, TRACE_VERSION, VERSION_WITH_LOGS, TraceHeader
 from paxos_des.support.files import short_path
 from paxos_des.support.first_release import compat
-from paxos_des.support.text import stream_lines
+from paxos_des.support.text import TOO_DEEP, stream_lines
 
 LINE_MAX = 2**24
 """Maximum length of a line, in bytes."""
@@ -127,7 +127,8 @@ def _entries(lines: Iterator[bytes], path: Path, decoder: "_EntryDecoder") -> Li
                 raise msgspec.DecodeError(message)  # noqa: TRY301 - the line number is added below
             entry = decoder.decode(line)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-            reason = str(error).replace("\n", " ")[:120]
+            is_deep = isinstance(error, RecursionError)
+            reason = TOO_DEEP if is_deep else str(error).replace("\n", " ")[:120]
             message = f"{path}, line {number}: invalid trace entry: {reason}"
             raise TraceError(message) from None
         yield line, entry

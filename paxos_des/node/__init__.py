@@ -9,6 +9,7 @@ from functools import cached_property
 from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
 
+from paxos_des.errors import refuse
 from paxos_des.node.host import AnsweringHost, DrawingHost, EarlyHost, Host, ProcessHost, SearchHost
 from paxos_des.node.newer_members import default_of, gives_way
 from paxos_des.node.params import has_params, params_of_new_node
@@ -162,17 +163,17 @@ class Node:
     def on_message(self, sender: str, message: Any) -> None:  # noqa: ANN401
         """Handle a message from another node, or from this one."""
         text = f"{self.name} does not expect messages, got {message} from {sender}"
-        raise AssertionError(text)
+        refuse(AssertionError(text))
 
     def on_request(self, request: Request) -> None:
         """Handle a request of a client, with `reply`, `redirect`, or later, or not at all."""
         text = f"{self.name} does not expect requests, got {request}"
-        raise AssertionError(text)
+        refuse(AssertionError(text))
 
     def on_timer(self, timer: Any) -> None:  # noqa: ANN401
         """Handle a timer that has fired; `timer` is the name that `set_timer` got."""
         text = f"{self.name} does not expect timers, got {timer}"
-        raise AssertionError(text)
+        refuse(AssertionError(text))
 
     def on_resume(self) -> None:
         """Handle the end of a time in which the node was failed or paused."""
@@ -248,9 +249,13 @@ class Node:
 
         A jump of the node's clock moves timers, except steady ones.
         """
-        self.host.set_timer(
-            timer, low_us, low_us if high_us is None else high_us, is_steady=is_steady
-        )
+        high_us = low_us if high_us is None else high_us
+        try:
+            self.host.set_timer(timer, low_us, high_us, is_steady=is_steady)
+        except TypeError as error:
+            if type(low_us) is type(high_us) is int:
+                raise
+            refuse(error.with_traceback(None))
 
     def cancel_timer(self, timer: Any) -> None:  # noqa: ANN401
         """Stop a timer, if it runs."""

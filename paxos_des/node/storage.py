@@ -8,7 +8,7 @@ from copy import deepcopy
 from functools import wraps
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, cast
 
-from paxos_des.errors import mismatch, short_repr
+from paxos_des.errors import mismatch, refuse, short_repr
 from paxos_des.node.values import copy_of
 from paxos_des.node.values.classes import SCALARS
 
@@ -108,7 +108,7 @@ class StoredMap(dict[Any, Any]):
     def _refuse_none(self) -> None:
         """Refuse the key None: in a write, it stands for the whole map."""
         message = f"storage, {self._name!r}: expected a key, got None"
-        raise TypeError(message)
+        refuse(TypeError(message))
 
 
 def _then_write_all(change: Callable[..., Any]) -> Any:
@@ -296,5 +296,5 @@ def _restore_key(content: dict[str, Any], change: Change) -> None:
 def _entries(name: str, content: Any) -> Iterable[Any]:
     """Return the entries of a log; refuse what would silently become something else."""
     if not isinstance(content, (list, tuple, deque)):
-        raise TypeError(mismatch(f"storage[{name!r}]", "a list for a log", short_repr(content)))
+        refuse(TypeError(mismatch(f"storage[{name!r}]", "a list for a log", short_repr(content))))
     return content

@@ -8,6 +8,7 @@ timer fires (up): a timer never fires before its clock says so.
 from collections.abc import Callable
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.names import NodeId
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import Subject, event_of_kind
@@ -146,4 +147,4 @@ class Timers:
 def _require_rate(found: object) -> None:
     if type(found) is not int or found <= 0:
         message = f"rate_ppm: expected an integer from 1 (1_000_000 is nominal), got {found!r}"
-        raise ValueError(message)
+        refuse(ValueError(message))

@@ -22,6 +22,7 @@ import simpy
 from simpy.core import EmptySchedule, StopSimulation
 from simpy.events import NORMAL, URGENT, Event, EventPriority
 
+from paxos_des.errors import refuse
 from paxos_des.sim.event_kinds import EnabledEvent, event_of_call
 from paxos_des.sim.node_process import NodeProcess
 
@@ -158,7 +159,7 @@ class DeterministicEnvironment(simpy.Environment):
         """
         if self._is_running:
             message = "run() was called inside a run: yield an event instead"
-            raise RuntimeError(message)
+            refuse(RuntimeError(message))
         self._runs += 1
         if isinstance(until, Event):
             if until.callbacks is None:
@@ -168,7 +169,7 @@ class DeterministicEnvironment(simpy.Environment):
             require_microseconds("until", until)
             if until <= self._now:
                 message = f"until ({until}) must be greater than the current simulation time"
-                raise ValueError(message)
+                refuse(ValueError(message))
             heappush(self._queue, (until, _STOP, self._end_run, self._runs))
         self._is_running = True
         queue, pop, calls = self._queue, heappop, 0
@@ -188,7 +189,7 @@ class DeterministicEnvironment(simpy.Environment):
             self.executed_calls += calls
         if isinstance(until, Event):
             message = f'No scheduled events left but "until" event was not triggered: {until}'
-            raise RuntimeError(message)  # noqa: TRY004 - the type is right, it did not happen
+            refuse(RuntimeError(message))
         return None
 
     def _end_run(self, number: int) -> None:
@@ -218,7 +219,7 @@ def require_microseconds(name: str, found: object) -> None:
             f"{name}: expected whole microseconds as an int (2_000 for 2 ms), got {found!r}, "
             f"a {type(found).__name__}"
         )
-        raise TypeError(message)
+        refuse(TypeError(message))
     if found > MAX_TIME_US:
         message = f"{name}: expected at most {MAX_TIME_US} µs (146,000 years), got {found}"
-        raise ValueError(message)
+        refuse(ValueError(message))

@@ -22,12 +22,14 @@ from paxos_des.errors import (
     describe_exception,
     mismatch,
     raise_if_from_outside,
+    refuse,
     short_repr,
 )
 from paxos_des.node import Node, Sleep
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.events import DuplicateEvent, ErrorEvent, SendEvent, TimerEvent
 from paxos_des.sim.node_process import NodeProcess, Steps
+from paxos_des.support.own_errors import raise_unless_users
 
 if TYPE_CHECKING:
     from paxos_des.sim.machine import Machine
@@ -102,7 +104,7 @@ class Processes:
 
     def _on_error(self, error: BaseException) -> None:
         """Add to the trace that the node has raised an exception, which violates a check."""
-        raise_if_from_outside(error)
+        raise_unless_users(error)
         if isinstance(error, InputError | RunawayError):
             raise error  # it is for the caller: a run is too long, for example
         self._machine.record(ErrorEvent, ("no-exceptions", *describe_exception(error)))
@@ -141,7 +143,7 @@ class Processes:
         """
         if not isinstance(steps, GeneratorType | CoroutineType):
             expected = "a generator or a coroutine, such as self.tick()"
-            raise TypeError(mismatch("start_process", expected, short_repr(steps)))
+            refuse(TypeError(mismatch("start_process", expected, short_repr(steps))))
         self._started += 1
         if name is None:
             is_taken = steps.__name__ in self.others
@@ -149,7 +151,7 @@ class Processes:
         if type(name) is not str or name in self.others:
             steps.close()
             expected = "a name that is a str, and that no running process has"
-            raise ValueError(mismatch("start_process", expected, short_repr(name)))
+            refuse(ValueError(mismatch("start_process", expected, short_repr(name))))
         self._add(name, self._run(node, steps, name, after_step))
         self.others[name].resume()
         return name
@@ -245,8 +247,11 @@ class ProcessTable(Mapping[str, NodeProcess]):
 def _start_sleep(node: Node, timer: Timer, found: object) -> None:
     if not isinstance(found, Sleep):
         expected = "a process that waits for self.sleep() only"
-        raise TypeError(mismatch("start_process", expected, short_repr(found)))
-    Node.set_timer(node, timer, found.after, found.up_to)
+        refuse(TypeError(mismatch("start_process", expected, short_repr(found))))
+    try:
+        Node.set_timer(node, timer, found.after, found.up_to)
+    except (TypeError, ValueError, OverflowError) as error:  # of the times that the process gave
+        refuse(error.with_traceback(None))
 
 
 def _end(node: Node, steps: Any, reason: BaseException) -> None:  # noqa: ANN401 - as above

@@ -165,7 +165,7 @@ LINES: list[tuple[str, bytes]] = [
     ("±2**53", LEARN + b'"slot":1,"value":["c",0,9007199254740993],"ballot":[1,1],"votes":[]}\n'),
     ("invalid trace entry", b'{"index":0,"time_us":1,"event":"fail","node":"\xff"}\n'),
     ("Expected `int` >= 0", b'{"index":-1,"time_us":1,"event":"fail","node":"a"}\n'),
-    ("recursion", LEARN + b'"slot":' + b"[" * 100_000 + b"]" * 100_000 + b"}\n"),
+    ("nested too deeply", LEARN + b'"slot":' + b"[" * 100_000 + b"]" * 100_000 + b"}\n"),
 ]  # fmt: skip
 
 

@@ -11,12 +11,14 @@ told from a state that is a list.
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
-from inspect import isfunction, isgeneratorfunction, signature, unwrap
+from inspect import isfunction, isgeneratorfunction, unwrap
 from typing import Any
 
-from paxos_des.errors import ScenarioError, raise_if_from_outside, short_repr
+from paxos_des.errors import ScenarioError, refuse, short_repr
 from paxos_des.node.values import copy_of, recorded, value_key
 from paxos_des.node.values.restoring import restored
+from paxos_des.support.own_errors import raise_unless_users
+from paxos_des.support.signatures import signature_of
 
 NEXT_STATES_MAX = 100_000
 
@@ -32,7 +34,7 @@ class _Unknown:
     def _refuse(self) -> None:
         if _IS_ASKED.get():
             message = "the result is not known: test `result is paxos_des.UNKNOWN` first"
-            raise TypeError(message)
+            refuse(TypeError(message))
 
     def __eq__(self, other: object) -> bool:
         if other is not self:
@@ -70,7 +72,7 @@ def sees_result(model: Callable[..., Any]) -> bool:
     """Whether a model has the second form. If the third argument is optional, it has to yield."""
     try:
         # A decorator may add an argument, so the outer function counts.
-        found = signature(model, follow_wrapped=False)
+        found = signature_of(model, follow_wrapped=False)
         found.bind("state", "operation", "result")
     except (TypeError, ValueError):
         return False
@@ -88,7 +90,7 @@ def state_and_result(model: Callable[..., Any], state: Any, operation: Any) -> t
         after = copy_of(after)
         value_key(result)
     except Exception as error:
-        raise_if_from_outside(error)
+        raise_unless_users(error)
         expected = "returns, for a state and an operation, the next state and the result"
         raise _wrong(model, expected, f"{type(error).__name__}: {error}") from error
     return after, result
@@ -138,7 +140,7 @@ def _yielded(model: Callable[..., Any], state: Any, operation: Any, result: Any)
                 break
             states.append(copy_of(after, "state"))
     except Exception as error:
-        raise_if_from_outside(error)
+        raise_unless_users(error)
         got = f"{type(error).__name__}: {error}"
         raise wrong(got) from error
     finally:

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.files.file_system import Descriptor, FileSystem
 from paxos_des.hosting.files.inodes import PAGE_BYTES, Inode
 from paxos_des.hosting.gaps import (
@@ -26,6 +27,7 @@ from paxos_des.hosting.gaps import (
     running_system,
     stand_in,
 )
+from paxos_des.hosting.linux_names import NULL_DEVICE, text_newline
 
 _FLAGS = {
     "r": 0,
@@ -38,6 +40,7 @@ _COMPARED_BYTES = 2**16
 """Of a mapped file, on average for each event and each flush."""
 UNRECORDED = "a write to an mmap through its buffer, as by struct.pack_into"
 _RealMap = mmap.mmap
+_PRIVATE = (mmap.MAP_PRIVATE,) if hasattr(mmap, "MAP_PRIVATE") else ()
 
 
 @stand_in
@@ -96,7 +99,7 @@ class RawFile(io.RawIOBase):
 class _NullFile(io.RawIOBase):
     """Stands for `/dev/null`."""
 
-    name = os.devnull
+    name = NULL_DEVICE
 
     def readable(self) -> bool:
         return True
@@ -109,7 +112,7 @@ class _NullFile(io.RawIOBase):
     def write(self, data: Any) -> int:
         return memoryview(data).nbytes
 
-    fileno = gap_function(f"the descriptor of {os.devnull}")
+    fileno = gap_function(f"the descriptor of {NULL_DEVICE}")
 
 
 @stand_in
@@ -137,18 +140,18 @@ def open_simulated(  # noqa: C901, PLR0917
     kind = mode.replace("+", "", 1).replace("b" if "b" in mode else "t", "", 1)
     if kind not in _FLAGS or (encoding and "b" in mode):
         message = f"invalid mode: {mode!r}"
-        raise ValueError(message)
+        refuse(ValueError(message))
     if "b" in mode and (errors, newline) != (None, None):
         message = "binary mode takes neither errors nor newline"
-        raise ValueError(message)
-    if file == os.devnull:
+        refuse(ValueError(message))
+    if file in (os.devnull, NULL_DEVICE):
         return _NullFile() if "b" in mode else io.TextIOWrapper(_NullFile(), "utf-8")
     number = file
     if not isinstance(file, int):
         file = os.fspath(file)
         if not closefd:
             message = "Cannot use closefd=False with file name"
-            raise ValueError(message)
+            refuse(ValueError(message))
         access = os.O_RDWR if plus else os.O_RDONLY if kind == "r" else os.O_WRONLY
         number = (opener or partial(files.open, mode=0o666))(file, _FLAGS[kind] | access)
     if files.descriptor(number).inode.is_folder:
@@ -163,7 +166,7 @@ def open_simulated(  # noqa: C901, PLR0917
             return raw
         raw.close()  # Python has opened the file by now, too
         message = "can't have unbuffered text I/O"
-        raise ValueError(message)
+        refuse(ValueError(message))
     buffered = (
         io.BufferedRandom if plus else io.BufferedReader if kind == "r" else io.BufferedWriter
     )
@@ -171,6 +174,7 @@ def open_simulated(  # noqa: C901, PLR0917
     if "b" in mode:
         return binary
     encoding = "utf-8" if encoding in (None, "locale") else encoding
+    newline = text_newline(newline, can_write=raw.writable())
     text: Any = io.TextIOWrapper(binary, encoding, errors, newline, line_buffering=buffering == 1)
     text.mode = mode
     return text
@@ -199,12 +203,12 @@ class MappedFile(mmap.mmap):
             message = (
                 "mmap length is greater than file size" if length else "cannot mmap an empty file"
             )
-            raise ValueError(message)
+            refuse(ValueError(message))
         if not opened.can_read or (can_write and not opened.can_write):
             raise os_error(errno.EACCES)
         for other in files.maps:
             other.require_recorded(0, size if other._inode is opened.inode else 0)
-        mapped = super().__new__(cls, -1, length or size, mmap.MAP_PRIVATE)
+        mapped = super().__new__(cls, -1, length or size, *_PRIVATE)
         mapped._files, mapped._inode, mapped._can_write = files, opened.inode, can_write
         mapped.opened = opened
         mapped.refresh(opened.inode, 0, size)
@@ -244,7 +248,7 @@ class MappedFile(mmap.mmap):
     def _require_writable(self) -> None:
         if not self._can_write:
             message = "mmap can't modify a readonly memory map."
-            raise TypeError(message)
+            refuse(TypeError(message))
 
     def __setitem__(self, index: Any, data: Any) -> None:
         self._require_writable()

@@ -8,11 +8,13 @@ import posixpath
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.files.file_tree import FileTree
 from paxos_des.hosting.files.inodes import Inode, from_home
 from paxos_des.hosting.files.package_files import SYSTEM_FOLDERS, PackageFiles
 from paxos_des.hosting.gaps import gap, gap_unless_caught, os_error
+from paxos_des.hosting.linux_names import simulated_path
 from paxos_des.names import is_of_package
 
 READ, WRITE, SEARCH = 0o400, 0o200, 0o100
@@ -46,10 +48,10 @@ def require_permission(inode: Inode, bits: int) -> None:
 @lru_cache(maxsize=1024, typed=True)
 def _parts_of(given: str | bytes) -> tuple[str, tuple[str, ...], str]:
     """Return a path as text, the names of its folders, and its last name."""
-    text = os.fsdecode(given)
+    text = simulated_path(os.fsdecode(given))
     if "\0" in text:
         message = "embedded null byte"
-        raise ValueError(message)
+        refuse(ValueError(message))
     if not text or len(os.fsencode(text)) > _PATH_BYTES_MAX:
         raise os_error(errno.ENAMETOOLONG if text else errno.ENOENT, given)
     *above, last = [name for name in text.split("/") if name] or ["."]

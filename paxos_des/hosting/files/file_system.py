@@ -18,6 +18,7 @@ from math import floor
 from operator import index
 from typing import TYPE_CHECKING, Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.files.failed_fsync import fsync_error
 from paxos_des.hosting.files.file_paths import (
     DOTS,
@@ -41,16 +42,19 @@ from paxos_des.hosting.files.inodes import (
 )
 from paxos_des.hosting.files.package_files import SYSTEM_FOLDERS, PackageFiles
 from paxos_des.hosting.gaps import gap, gap_unless_caught, os_error, outside_node
+from paxos_des.hosting.linux_names import OPEN_FLAGS, real_path, simulated_path
 
 if TYPE_CHECKING:
     from paxos_des.hosting.system import System
 
-_SYNCHRONOUS = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
-_DIRECTORY = getattr(os, "O_DIRECTORY", 0)
+_SYNCHRONOUS = OPEN_FLAGS["O_SYNC"] | OPEN_FLAGS["O_DSYNC"]
+_DIRECTORY = OPEN_FLAGS["O_DIRECTORY"]
 _UNNAMED = getattr(os, "O_TMPFILE", 0) & ~_DIRECTORY
 _UNKNOWN_FLAGS = getattr(os, "O_PATH", 0) | getattr(os, "O_DIRECT", 0)
+_TEMPORARY = getattr(os, "O_TEMPORARY", 0)
 _OWNER = (os.getuid(), os.getgid()) if hasattr(os, "getuid") else (0, 0)
 _SHARED, _EXCLUSIVE, _NOT_BLOCKING, _UNLOCKED = 1, 2, 4, 8
+_CLONE = 0x40049409  # `FICLONE` of Linux
 _FILE_BYTES_MAX = 2**31
 _ORDERS = 2**20
 _SECOND_NS = 10**9
@@ -122,7 +126,8 @@ class FileSystem:
         return self._tree.has_code and any(map(self.is_own, paths))
 
     def _absolute(self, path: Any) -> str:
-        return posixpath.normpath(posixpath.join(self._folder.path, os.fsdecode(path)))
+        text = simulated_path(os.fsdecode(path))
+        return posixpath.normpath(posixpath.join(self._folder.path, text))
 
     def in_words(self) -> dict[str, str]:
         """Return what each file contains, by its path."""
@@ -182,6 +187,8 @@ class FileSystem:
         times = {"a": inode.accessed_ns, "m": inode.modified_ns, "c": inode.changed_ns}
         further: dict[str, float] = {"st_blksize": PAGE_BYTES, "st_rdev": 0}
         further["st_blocks"] = -(-size // PAGE_BYTES) * PAGE_BYTES // SECTOR_BYTES
+        if hasattr(os.stat_result, "st_file_attributes"):  # on Windows, where `shutil` reads these
+            further = {"st_file_attributes": 0, "st_reparse_tag": 0}
         for kind, time_ns in times.items():
             further[f"st_{kind}time_ns"] = time_ns
             further[f"st_{kind}time"] = time_ns // _SECOND_NS + time_ns % _SECOND_NS * 1e-9
@@ -227,12 +234,12 @@ class FileSystem:
     ) -> None:
         if times is not None and ns is not None:
             message = "utime: you may specify either 'times' or 'ns' but not both"
-            raise ValueError(message)
+            refuse(ValueError(message))
         if (pair := ns if times is None else times) is None:
             ns = pair = (self._note_time(),) * 2
         if not isinstance(pair, tuple) or len(pair) != len(("accessed", "modified")):
             message = "utime: 'times' and 'ns' must be tuples of two numbers"
-            raise TypeError(message)
+            refuse(TypeError(message))
         times_ns = [*map(_nanoseconds if ns is None else index, pair)]
         self._require_own(inode := self._find(path, dir_fd))
         self._note_time()
@@ -349,6 +356,8 @@ class FileSystem:
             raise gap_unless_caught(os_error(errno.EOPNOTSUPP, os.fspath(path)), "O_TMPFILE")
         if flags & _UNKNOWN_FLAGS or (flags & os.O_CREAT and flags & _DIRECTORY):
             gap("os.open with O_PATH, with O_DIRECT, or with O_CREAT and O_DIRECTORY")
+        if flags & _TEMPORARY:
+            gap("a temporary file that Windows removes when it is closed")
         try:
             place = self._place(path, dir_fd)
             if flags & os.O_CREAT and place.has_slash and place.name not in DOTS:
@@ -358,7 +367,7 @@ class FileSystem:
             else:
                 opened = self._open_existing(place, flags)
         except FileNotFoundError:
-            _refuse_real_file(os.fsdecode(path))
+            _refuse_real_file(simulated_path(os.fsdecode(path)))
             if self._absolute(path) in self.logs:
                 gap(OF_LOG)
             raise
@@ -472,6 +481,18 @@ class FileSystem:
         """Fail as some file systems do. `shutil` then reads and writes."""
         raise gap_unless_caught(os_error(errno.EINVAL), "os.sendfile")
 
+    def copy_file_range(self, *_: Any, **__: Any) -> int:
+        """Likewise."""
+        raise gap_unless_caught(os_error(errno.EXDEV), "os.copy_file_range")
+
+    def ioctl(self, fd: Any, request: int, source: Any = 0, *_: Any) -> int:
+        """Copy a whole file, as `Path.copy` asks a file system to."""
+        if request != _CLONE:
+            gap("fcntl.ioctl")
+        data = self.pread(source, _FILE_BYTES_MAX, 0)
+        self._write(self.descriptor(fd), data, 0)
+        return 0
+
     def posix_fadvise(self, fd: int, *_: int) -> None:
         self.descriptor(fd)
 
@@ -518,7 +539,7 @@ class FileSystem:
 
         while not is_free():
             if operation & _NOT_BLOCKING:
-                raise os_error(errno.EWOULDBLOCK)
+                raise os_error(errno.EAGAIN)
             self._system.threads.wait("a blocking flock", None, is_free, needs_news=False)
         opened.lock = wanted
 
@@ -526,7 +547,7 @@ class FileSystem:
         """Lock for the process, which never conflicts with itself."""
         if cmd != _UNLOCKED and not cmd & (_SHARED | _EXCLUSIVE):
             message = "unrecognized lockf argument"
-            raise ValueError(message)
+            refuse(ValueError(message))
         opened = self.descriptor(fd)
         origins = dict(enumerate((0, opened.position, len(opened.inode.content))))
         if whence not in origins or origins[whence] + start + min(0, length) < 0:
@@ -560,5 +581,5 @@ def _require_small(size: int) -> None:
 def _refuse_real_file(path: str) -> None:
     """Refuse a file that the library would find outside the simulator, such as its settings."""
     is_probed = path.startswith(SYSTEM_FOLDERS)
-    if posixpath.isabs(path) and not is_probed and outside_node(os.path.isfile, path):
+    if posixpath.isabs(path) and not is_probed and outside_node(os.path.isfile, real_path(path)):
         gap(f"the real file {path}")

@@ -19,8 +19,11 @@ from traceback import walk_stack
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from paxos_des.hosting.gaps import gap, outside_node
+from paxos_des.errors import refuse
+from paxos_des.hosting.gaps import gap, gap_unless_caught, outside_node
 from paxos_des.hosting.imports.rewriting import HELPERS, is_rewritten, rewritten
+from paxos_des.hosting.linux_names import CLOCKS
+from paxos_des.hosting.stand_ins.linux_views import VIEWS, import_view
 from paxos_des.hosting.threads.stalls import EveryLine, StableIds, add_stalls
 
 if TYPE_CHECKING:
@@ -106,6 +109,7 @@ class ModuleCopies:
         self._originals: dict[str, ModuleType] = {}
         self._known = -1  # the size of `sys.modules` when the originals were looked for
         self.time = system.clock.module()
+        vars(self.time).update(CLOCKS if VIEWS else {})
         self._builtins: dict[str, Any] = {}
         self._stalling: set[str] = set()
         self._loading: dict[str, Strand | None] = {}  # modules, each with the thread that runs it
@@ -213,7 +217,7 @@ class ModuleCopies:
             gap(f"a copy of the compiled module {name} ({advice})")
         self.left_out.append(name)
         message = f"No module named {name!r}"
-        raise ModuleNotFoundError(message, name=name)
+        refuse(ModuleNotFoundError(message, name=name))
 
     def require_found(self, name: str) -> None:
         """Refuse a shared module that does not exist. Libraries try such imports in each life."""
@@ -225,8 +229,10 @@ class ModuleCopies:
     def _find(self, name: str, folders: tuple[str, ...]) -> ModuleSpec:
         spec = outside_node(_spec_of, name, folders)
         if spec is None:
-            message = f"No module named {name!r}"
-            raise ModuleNotFoundError(message, name=name)
+            error = ModuleNotFoundError(f"No module named {name!r}", name=name)
+            if VIEWS and name in sys.stdlib_module_names:  # Linux may have it
+                gap_unless_caught(error, f"the module {name} on Windows")
+            refuse(error)
         return spec
 
     def clear(self) -> None:
@@ -257,6 +263,8 @@ class ModuleCopies:
         level: int = 0,
     ) -> ModuleType:
         """Stand for `__import__`, which is slow even if it has nothing to load."""
+        if VIEWS and not level and (view := import_view(name, fromlist)) is not None:
+            return view
         if self._loading and self._system.threads.alive:
             self._wait_for_import(name)
         is_relative = level == 1 and globals

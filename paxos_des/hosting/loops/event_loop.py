@@ -13,7 +13,7 @@ from heapq import heappush
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.errors import raise_if_from_outside
+from paxos_des.errors import raise_if_from_outside, refuse
 from paxos_des.hosting.gaps import do_nothing, gap, gap_function, running_system, stand_in
 from paxos_des.hosting.isolation.finalizers import finalize
 from paxos_des.hosting.isolation.node_logging import note_logged
@@ -130,10 +130,10 @@ class NodeLoop(BaseSelectorEventLoop):
     def _check_running(self) -> None:
         if self.runner is not None:
             message = "This event loop is already running"
-            raise RuntimeError(message)
+            refuse(RuntimeError(message))
         if asyncio._get_running_loop() is not None:
             message = "Cannot run the event loop while another loop is running"
-            raise RuntimeError(message)
+            refuse(RuntimeError(message))
 
     def stop(self) -> None:
         self._stopping = True

@@ -10,13 +10,15 @@ from contextvars import Context
 from functools import partial
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import RUNNING, gap, running_system
 from paxos_des.hosting.loops.event_loop import NodeLoop
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.hosting.threads.thread_functions import get_ident
 
 _EVENTS = vars(asyncio.events)
-_POLICY = _EVENTS.get("_BaseDefaultEventLoopPolicy") or _EVENTS["BaseDefaultEventLoopPolicy"]
+_POLICY = _EVENTS.get("_BaseDefaultEventLoopPolicy") or _EVENTS.get("BaseDefaultEventLoopPolicy")
+"""Python 3.16 is to have no policies."""
 
 
 def _running_loop() -> Any:
@@ -27,7 +29,7 @@ def _running_loop() -> Any:
 
 
 def _all_tasks(loop: Any = None) -> Any:
-    loop = loop or asyncio.get_running_loop()
+    loop = loop or _get_running_loop() or refuse(RuntimeError("no running event loop"))
     return StableSet(task for task in loop.tasks if not task.done())
 
 
@@ -108,7 +110,7 @@ def _work_item(*arguments: Any) -> Any:
 
 LOOP_METHODS: dict[type, dict[str, Any]] = {
     asyncio.SelectorEventLoop: {"__init__": _new_loop},
-    _POLICY: {"_local": _LOCAL},
+    **({_POLICY: {"_local": _LOCAL}} if _POLICY else {}),
 }
 """What replaces the members of classes while a run lasts."""
 LOOP_FUNCTIONS: dict[str, dict[str, Any]] = {

@@ -7,6 +7,7 @@ from functools import lru_cache
 from ipaddress import IPv4Address
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import gap, gap_unless_caught
 
 Address = tuple[str, int]
@@ -44,7 +45,7 @@ class HostNames:
         host = host.decode() if isinstance(host, bytes | bytearray) else host
         if not isinstance(host, str):
             message = f"str, bytes or bytearray expected, not {type(host).__name__}"
-            raise TypeError(message)
+            refuse(TypeError(message))
         return self._hosts.get(host.lower()) or gap(f"the host {host!r}")
 
     def gethostbyname_ex(self, host: Any) -> tuple[str, list[str], list[str]]:

@@ -11,12 +11,13 @@ from typing import Any, NoReturn
 
 from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.gaps import RUNNING, gap, os_error, running_system, stand_in
+from paxos_des.hosting.linux_names import OPEN_FLAGS, SOCKET_CONSTANTS
 from paxos_des.hosting.network.host_names import LOOPBACK
 from paxos_des.hosting.network.socket_objects import Socket
 from paxos_des.hosting.network.sockets import TCP, UDP, Endpoint
 
 _GET_INHERITING, _SET_INHERITING, _GET_FLAGS, _SET_FLAGS = 1, 2, 3, 4
-_NOT_BLOCKING = getattr(os, "O_NONBLOCK", 0)
+_NOT_BLOCKING = OPEN_FLAGS["O_NONBLOCK"]
 _OF_SYS = vars(sys)
 
 
@@ -49,7 +50,7 @@ def _pair(kind: socket.SocketKind) -> tuple[_End, _End]:
 
 
 def socketpair(family: int | None = None, type: int = TCP, proto: int = 0) -> tuple[Any, ...]:
-    if family not in (None, getattr(socket, "AF_UNIX", None)) or type not in (TCP, UDP) or proto:
+    if family not in (None, SOCKET_CONSTANTS["AF_UNIX"]) or type not in (TCP, UDP) or proto:
         gap("socket.socketpair with these arguments")
     return tuple(Socket(fileno=one.table.open(one)) for one in _pair(socket.SocketKind(type)))
 
@@ -78,6 +79,13 @@ def _read(number: int, size: int) -> bytes:
         what = "a blocking read of a pipe"
         system.threads.wait_until(what, None, lambda: end.stream or end.waiting or end.has_read_end)
     return end.receive(size, is_peek=False)[0] if size else b""
+
+
+def _read_into(number: int, buffer: Any) -> int:
+    view = memoryview(buffer).cast("B")
+    data = _read(number, len(view))
+    view[: len(data)] = data
+    return len(data)
 
 
 def _write(number: int, data: Any) -> int:
@@ -118,6 +126,7 @@ _OF_OS = {
     "pipe": _pipe,
     "pipe2": _pipe,
     "read": _read,
+    "readinto": _read_into,
     "write": _write,
     "close": _close,
     "set_blocking": _set_blocking,

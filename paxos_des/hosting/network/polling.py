@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from functools import cache
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import gap, os_error, running_system, stand_in
 from paxos_des.hosting.network.sockets import Endpoint
 
@@ -37,7 +38,7 @@ def _number(file: Any) -> int:
     number: int = file if isinstance(file, int) else file.fileno()
     if number < 0:
         message = f"file descriptor cannot be a negative integer ({number})"
-        raise ValueError(message)
+        refuse(ValueError(message))
     return number if number >= FIRST_DESCRIPTOR else gap(f"the file descriptor {number}")
 
 
@@ -64,7 +65,7 @@ def select_simulated(
 
     if timeout is not None and timeout < 0:
         message = "timeout must be non-negative"
-        raise ValueError(message)
+        refuse(ValueError(message))
     readers, writers = list(readers), list(writers)
     readable, writable = ready(readers, _READABLE), ready(writers, _WRITABLE)
     if readable or writable:

@@ -14,6 +14,7 @@ from functools import partial
 from operator import index
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import (
     RUNNING,
     gap,
@@ -23,6 +24,7 @@ from paxos_des.hosting.gaps import (
     running_system,
     stand_in,
 )
+from paxos_des.hosting.linux_names import SOCKET_CONSTANTS, text_newline
 from paxos_des.hosting.network.host_names import ANY_HOST, LOOPBACK, PORT_MAX, Address
 from paxos_des.hosting.network.sockets import (
     LINGER,
@@ -37,7 +39,7 @@ from paxos_des.hosting.network.sockets import (
 _RealSocket = socket.socket
 _real_create_server = socket.create_server
 _PEEK, _DONTWAIT, _WAITALL, _NOSIGNAL, _MORE, _NONBLOCK, _CLOEXEC = (
-    int(getattr(socket, name, 0))
+    SOCKET_CONSTANTS[name]
     for name in (
         "MSG_PEEK", "MSG_DONTWAIT", "MSG_WAITALL", "MSG_NOSIGNAL", "MSG_MORE",
         "SOCK_NONBLOCK", "SOCK_CLOEXEC",
@@ -102,6 +104,9 @@ _Reader, _Pair = _taking_turns(io.BufferedReader), _taking_turns(io.BufferedRWPa
 
 def _make_file(one: Any, mode: str = "r", buffering: int | None = None, **options: Any) -> Any:
     """Stand for `socket.makefile`. One thread may close the file while another waits in it."""
+    if "b" not in mode:
+        options["encoding"] = options.get("encoding") or "utf-8"
+        options["newline"] = text_newline(options.get("newline"), can_write="w" in mode)
     if buffering == 0 or ("w" in mode and "r" not in mode):  # no send waits
         return _MAKEFILE(one, mode, buffering, **options)
     raw = _MAKEFILE(one, f"{mode}b", 0)
@@ -133,10 +138,10 @@ class _Descriptor:
     def address(self, given: Any) -> Address:
         if not isinstance(given, tuple) or len(given) != 2:  # noqa: PLR2004 - host and port
             message = f"AF_INET address must be a pair (host, port), not {given!r}"
-            raise TypeError(message)
+            refuse(TypeError(message))
         if not 0 <= (port := index(given[1])) <= PORT_MAX:
             message = f"port must be 0-{PORT_MAX}."
-            raise OverflowError(message)
+            refuse(OverflowError(message))
         return self.table.hosts.gethostbyname(given[0]), port
 
     def target(self, given: Any) -> Address:
@@ -195,7 +200,7 @@ class _Descriptor:
     def receive(self, size: int, flags: int) -> tuple[bytes, Address | None]:
         if index(size) < 0:
             message = "negative buffersize in recv"
-            raise ValueError(message)
+            refuse(ValueError(message))
         if flags and int(flags) & ~(_PEEK | _DONTWAIT | _WAITALL):
             gap(f"recv with the flags {flags}")
         endpoint, is_peek, least = self.use(), bool(flags and flags & _PEEK), 1
@@ -221,10 +226,10 @@ class _Descriptor:
         with memoryview(buffer) as whole, whole.cast("B") as view:
             if view.readonly:
                 message = "the buffer must be a read-write bytes-like object"
-                raise TypeError(message)
+                refuse(TypeError(message))
             if size > len(view):
                 message = "buffer too small for requested bytes"
-                raise ValueError(message)
+                refuse(ValueError(message))
             data, peer = self.receive(size or len(view), flags) if view else (b"", None)
             view[: len(data)] = data
         return len(data), peer
@@ -314,7 +319,7 @@ class Socket(_RealSocket, ABC):
     def settimeout(self, value: float | None) -> None:
         if value is not None and not value >= 0:
             message = "Timeout value out of range"
-            raise ValueError(message)
+            refuse(ValueError(message))
         self.__it.timeout = None if value is None else float(value)
         self.__it.use().is_blocking = value is None
 

@@ -10,6 +10,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.network.packets import Description, Packet, message_for, packet_of
 from paxos_des.sim.describe import describe_between
 from paxos_des.sim.ordered_network import Leftovers
@@ -63,7 +64,7 @@ class Streams:
             packet: Packet = message._packet
         except AttributeError:
             text = f"a Program receives only from sockets, but {sender} has called self.send"
-            raise TypeError(text) from None
+            refuse(TypeError(text))
         if self.held and (before := self.held.pop((sender, packet.lane), None)):
             if packet.kind == "Data":
                 packet = packet._replace(data=before.data + packet.data)

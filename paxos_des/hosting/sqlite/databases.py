@@ -12,6 +12,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, unquote
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import RUNNING, gap, outside_node, running_system, stand_in
 from paxos_des.hosting.sqlite.sqlite_files import DatabaseFiles
 from paxos_des.hosting.sqlite.sqlite_interface import (
@@ -138,7 +139,7 @@ class _Session:
                     f"The object was created in thread id {self.creator} and this is thread id "
                     f"{thread}."
                 )
-                raise sqlite3.ProgrammingError(message)
+                refuse(sqlite3.ProgrammingError(message))
             if self.files is not outer_files:
                 gap("a connection to SQLite that another node, or an earlier life, has made")
             while self.user not in (None, thread):
@@ -177,7 +178,7 @@ class _Connection(sqlite3.Connection):
         name = os.fsdecode(database)
         if "\0" in name:
             message = "embedded null byte"
-            raise ValueError(message)
+            refuse(ValueError(message))
         if name.startswith("file:"):  # most builds of SQLite take it for a URI even without `uri`
             _require_in_node(name := name.partition("#")[0])
         else:

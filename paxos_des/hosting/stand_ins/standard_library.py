@@ -43,6 +43,7 @@ from paxos_des.hosting.isolation.known_calls import (
 )
 from paxos_des.hosting.isolation.node_logging import add_log_handler, parse_traceback
 from paxos_des.hosting.isolation.process_settings import SETTINGS
+from paxos_des.hosting.linux_names import simulated_path
 from paxos_des.hosting.loops.loop_functions import LOOP_FUNCTIONS
 from paxos_des.hosting.network.host_names import LOOKUPS
 from paxos_des.hosting.network.pipes import PIPE_FUNCTIONS, wait_for_good
@@ -50,14 +51,20 @@ from paxos_des.hosting.network.polling import Poll, Selector, select_simulated
 from paxos_des.hosting.network.socket_objects import Socket, create_server
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.hosting.stand_ins.identifiers import uuid_functions
+from paxos_des.hosting.stand_ins.linux_views import VIEWS, make_views, path_functions
 from paxos_des.hosting.stand_ins.switches import Functions, Table, names_of
 from paxos_des.hosting.threads.thread_functions import THREAD_FUNCTIONS
 from paxos_des.hosting.threads.thread_locals import Local
 from paxos_des.hosting.time_functions import time_functions
+from paxos_des.support.shell_words import is_windows
 
 _FIND_AND_LOAD = vars(import_module("importlib._bootstrap"))["_find_and_load"]
 _SPEC_FROM_FILE = (spec_from_file_location,)
 _REGISTER, _PROXY = (atexit.register,), weakref.proxy  # no function in a tuple is replaced
+_NOT_ON_WINDOWS = (
+    "chown", "fchdir", "fchmod", "fdatasync", "posix_fadvise", "posix_fallocate", "pread", "pwrite",
+    "sendfile", "sync", "writev",
+)  # fmt: skip
 
 
 def _import(name: str, *further: Any) -> Any:
@@ -105,7 +112,7 @@ def _expand_home(path: Any, real: Any = posixpath.expanduser) -> Any:
 
 def _spec_from_file(name: str, location: Any = None, **options: Any) -> Any:
     """Stand for `spec_from_file_location`, whose loader reads only real files."""
-    path = "/" if location is None else os.fsdecode(location)
+    path = "/" if location is None else simulated_path(os.fsdecode(location))
     if location is not None and (running_system().files.is_own(path) or not posixpath.isabs(path)):
         gap(f"the module {path} among its own files")
     return _SPEC_FROM_FILE[0](name, location, **options)
@@ -135,7 +142,7 @@ def _os_functions() -> dict[str, Any]:
         name: _of_system(f"files.{name}")
         if name in vars(FileSystem)
         else gap_function(f"os.{name}")
-        for name in unknown_functions(os.name)
+        for name in (*unknown_functions(os.name), *_NOT_ON_WINDOWS)
     } | {"scandir": FolderScan, "listxattr": _constant(())}
 
 
@@ -185,7 +192,7 @@ def _in_imports() -> Table:
     refused = {
         name: gap_function(f"os.{name}")
         for name in unknown_functions(os.name)
-        if not is_for_imports(name)
+        if not is_for_imports(name.removeprefix("_"))  # as `_getfullpathname` of Windows
     }
     own: Table = {
         "importlib._bootstrap": {"_find_and_load": _import_shared},
@@ -218,7 +225,7 @@ def _functions() -> Table:
         "importlib.util": {"spec_from_file_location": _spec_from_file},
         "os": of_os,
         os.name: of_os | {name: _real_for_python(name) for name in ("stat", "listdir", "getcwd")},
-        "fcntl": {name: _of_system(f"files.{name}") for name in ("flock", "lockf")},
+        "fcntl": {name: _of_system(f"files.{name}") for name in ("flock", "lockf", "ioctl")},
         "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
         # These reads take no time, as the level of `logging` must not change a run.
         "time": time_functions(
@@ -264,8 +271,19 @@ CLASSES = [
     )
 ]
 """They are replaced only during events."""
-FUNCTIONS = Functions(
-    _merged(_ignored(), _functions(), _sqlite(), PIPE_FUNCTIONS, THREAD_FUNCTIONS, LOOP_FUNCTIONS),
-    _in_imports(),
-    CLASSES,
+SIMULATED = _merged(
+    _ignored(), _functions(), _sqlite(), PIPE_FUNCTIONS, THREAD_FUNCTIONS, LOOP_FUNCTIONS
 )
+if is_windows():
+    SIMULATED |= path_functions()
+    VIEWS.update(make_views(SIMULATED))
+    CLASSES += [
+        (names_of(module, [name]), name, VIEWS[name])
+        for module, name in (
+            ("socket", "os"),  # servers reuse their address only on POSIX
+            ("asyncio.base_events", "os"),
+            ("fnmatch", "os"),  # it would ignore case
+            ("shutil", "_winapi"),
+        )
+    ]
+FUNCTIONS = Functions(SIMULATED, _in_imports(), CLASSES)

@@ -18,6 +18,7 @@ from types import BuiltinMethodType, CodeType, TracebackType
 from typing import Any
 from weakref import WeakSet
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.callers import callers, first_foreign, module_of
 from paxos_des.hosting.gaps import RUNNING, gap, running_system
 from paxos_des.hosting.threads.threads import Strand, Threads
@@ -308,7 +309,7 @@ class _StoredMethod:
 
     def __get__(self, condition: Any, _: type) -> Any:
         if condition is None or (found := vars(condition).get(self._name)) is None:
-            raise AttributeError(self._name)
+            refuse(AttributeError(self._name))
         is_real = type(found) is BuiltinMethodType
         return getattr(found.__self__, found.__name__) if is_real else found
 

@@ -10,6 +10,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from queue import Queue
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.callers import module_of
 from paxos_des.hosting.gaps import (
     RUNNING,
@@ -35,10 +36,10 @@ def _start(thread: Any) -> None:
         gap("a thread", ADVICE)
     if not thread._initialized:
         message = "thread.__init__() not called"
-        raise RuntimeError(message)
+        refuse(RuntimeError(message))
     if thread._started.is_set():
         message = "threads can only be started once"
-        raise RuntimeError(message)
+        refuse(RuntimeError(message))
     threads.start(thread)
 
 
@@ -49,7 +50,7 @@ def _join(thread: Any, timeout: float | None = None) -> None:
     if strand is None or strand is system.threads.current:
         which = "thread before it is started" if strand is None else "current thread"
         message = f"cannot join {which}"
-        raise RuntimeError(message)
+        refuse(RuntimeError(message))
     if timeout is not None and timeout <= 0:
         system.threads.spin()
         return

@@ -15,6 +15,7 @@ import weakref
 from types import ModuleType
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.hosting.aliases import attributes_of, foreign_modules, objects_of
 from paxos_des.hosting.callers import is_foreign
 from paxos_des.hosting.gaps import RUNNING, stand_in
@@ -47,7 +48,7 @@ def _names(local: Any) -> dict[str, Any] | None:
 
 def _arguments_of(local: Any) -> tuple[tuple[Any, ...], dict[str, Any]]:
     """Return what it was created with. Python keeps that for other threads."""
-    parts = [*gc.get_referents(local), (), None]
+    parts: list[Any] = [*gc.get_referents(local), (), None]
     at = next(index for index, one in enumerate(parts) if type(one) is tuple)
     options = parts[at + 1]
     has_options = type(options) is dict and all(type(key) is str for key in options)
@@ -75,7 +76,7 @@ def _get(local: Any, name: str) -> Any:
         return names[name]
     if member is _ABSENT:
         message = f"{type(local).__name__!r} object has no attribute {name!r}"
-        raise AttributeError(message)
+        refuse(AttributeError(message))
     return member.__get__(local, type(local)) if hasattr(type(member), "__get__") else member
 
 
@@ -90,7 +91,7 @@ def _delete(local: Any, name: str) -> None:
     if (names := _names(local)) is None or hasattr(type(_member(local, name)), "__delete__"):
         _Real.__delattr__(local, name)
     elif names.pop(name, _ABSENT) is _ABSENT:
-        raise AttributeError(name)
+        refuse(AttributeError(name))
 
 
 _METHODS = {

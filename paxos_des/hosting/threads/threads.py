@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from greenlet import getcurrent, greenlet
 
-from paxos_des.errors import RunawayError, raise_if_from_outside
+from paxos_des.errors import RunawayError, raise_if_from_outside, refuse
 from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.gaps import Abandoned, gap
 from paxos_des.hosting.isolation.node_logging import note_logged
@@ -430,7 +430,7 @@ class Threads:
     def sleep(self, seconds: float) -> None:
         if not seconds >= 0:
             message = "sleep length must be non-negative"
-            raise ValueError(message)
+            refuse(ValueError(message))
         if not seconds:
             self.give_way()
             self.spin(POLL_COST)

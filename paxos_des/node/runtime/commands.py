@@ -5,6 +5,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from paxos_des.errors import refuse
 from paxos_des.names import NodeId
 
 Slot = int
@@ -70,7 +71,7 @@ def freeze(operation: object) -> Operation:
     if isinstance(operation, int):
         if abs(operation) > INTEGER_MAX:
             message = f"operation: expected integers within ±2**53, got {operation}"
-            raise ValueError(message)
+            refuse(ValueError(message))
         return operation
     if isinstance(operation, list | tuple):
         parts = tuple(freeze(part) for part in operation)
@@ -79,4 +80,4 @@ def freeze(operation: object) -> Operation:
         "operation: expected strings, integers, booleans, null and lists of these, "
         f"got {type(operation).__name__}"
     )
-    raise ValueError(message)
+    return refuse(ValueError(message))

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from types import CoroutineType, GeneratorType
 from typing import NoReturn
 
-from paxos_des.errors import mismatch, short_repr
+from paxos_des.errors import mismatch, refuse, short_repr
 from paxos_des.node import Node, Request
 from paxos_des.node.runtime.own_methods import must_reach_of, uses_name
 
@@ -15,7 +15,7 @@ _CONTAINERS = (list, dict, set, bytearray, deque)
 
 
 def refuse_argument(where: str, expected: str, found: object) -> NoReturn:
-    raise TypeError(mismatch(where, expected, short_repr(found)))
+    refuse(TypeError(mismatch(where, expected, short_repr(found))))
 
 
 def refuse_no_request(where: str, found: object) -> None:
@@ -33,7 +33,7 @@ def refuse_result(handler: Callable[..., object], found: object) -> None:
     name = getattr(handler, "__qualname__", str(handler))
     if isinstance(found, GeneratorType | CoroutineType):
         found.close()
-        raise TypeError(mismatch(name, "a handler that does not wait", "one with yield or await"))
+        refuse(TypeError(mismatch(name, "a handler that does not wait", "one with yield or await")))
     refuse_argument(name, "a handler that returns nothing", found)
 
 
@@ -46,7 +46,7 @@ def refuse_shared_state(kind: type[Node]) -> None:
                     f"{kind.__name__}.{name}: expected attributes that belong to one node, got a "
                     f"{type(value).__name__} that all nodes share: create it in on_start"
                 )
-                raise TypeError(message)
+                refuse(TypeError(message))
 
 
 def _is_setting(kind: type[Node], name: str, value: object) -> bool:
@@ -62,10 +62,10 @@ def _is_setting(kind: type[Node], name: str, value: object) -> bool:
 def refuse_wrong_time(timer: object, low_us: int, high_us: int, horizon_us: int) -> None:
     if not 0 <= low_us <= high_us:
         message = f"set_timer: expected a time from 0 s, and up_to not before it, got {timer!r}"
-        raise ValueError(message)
+        refuse(ValueError(message))
     if low_us > SHORT_US and low_us > horizon_us:
         message = (
             f"set_timer: {timer!r} would fire after {low_us / 1_000_000:g} s, and the run ends "
             f"after {horizon_us / 1_000_000:g} s: times are in seconds"
         )
-        raise ValueError(message)
+        refuse(ValueError(message))

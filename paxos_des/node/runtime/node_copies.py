@@ -14,7 +14,7 @@ from pickle import PickleError
 from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from paxos_des.errors import mismatch
+from paxos_des.errors import mismatch, refuse
 from paxos_des.node import StoredLog, StoredMap
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.values import state_key
@@ -30,7 +30,7 @@ def node_key(runtime: Runtime, shared: Container[int] = ()) -> Hashable:
     """
     where = type(runtime.node).__name__
     if runtime.inbox is not None:
-        raise TypeError(mismatch(f"{where}.run", "handlers", "a process, which cannot be copied"))
+        refuse(TypeError(mismatch(f"{where}.run", "handlers", "a process, which cannot be copied")))
     node = Walk(shared, runtime).key(runtime.node, where)
     names = frozenset(Walk(shared).key(one, where) for one in runtime.timer_names.items())
     return node, runtime.has_started, runtime.leader, names
@@ -157,7 +157,7 @@ def _reduced(value: Any, where: str) -> tuple[list[Any], Any]:  # noqa: ANN401 -
     if isinstance(found, str) and not hasattr(value, "cache_info"):  # a name, such as `Ellipsis`
         return [found], None
     if not isinstance(found, tuple):
-        raise TypeError(mismatch(where, "state that can be copied", f"a {kind.__name__}"))
+        refuse(TypeError(mismatch(where, "state that can be copied", f"a {kind.__name__}")))
     _, arguments, *rest = found
     items = (list(one) for one in rest[1:] if isinstance(one, Iterator))
     return [*arguments, *items], rest[0] if rest else None
@@ -172,4 +172,4 @@ def _require_no_state(function: object, where: str) -> None:
             one
         ):
             got = f"a function that holds a {type(one).__name__}"
-            raise TypeError(mismatch(where, "state that can be copied: use a method", got))
+            refuse(TypeError(mismatch(where, "state that can be copied: use a method", got)))

@@ -3,15 +3,21 @@
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import lru_cache
-from inspect import signature
 from typing import TYPE_CHECKING, Any
 
-from paxos_des.errors import RunawayError, describe_exception, mismatch, raise_if_from_outside
+from paxos_des.errors import (
+    RunawayError,
+    describe_exception,
+    mismatch,
+    refuse,
+)
 from paxos_des.names import NodeId, did_you_mean, invariant_name
 from paxos_des.node.runtime.events import ErrorEvent
 from paxos_des.node.runtime.mistakes import refuse_result
 from paxos_des.node.runtime.platform import Platform
 from paxos_des.node.runtime.programs import HostedState
+from paxos_des.support.own_errors import raise_unless_users
+from paxos_des.support.signatures import signature_of
 
 if TYPE_CHECKING:
     from paxos_des.node.runtime.runtime import Runtime
@@ -73,13 +79,13 @@ class Roster:
     def require_known(self, where: str, name: object) -> None:
         if name not in self.names:
             hint = did_you_mean(str(name), self.names)
-            raise ValueError(mismatch(where, f"one of {', '.join(self.names)}", repr(name), hint))
+            refuse(ValueError(mismatch(where, f"one of {', '.join(self.names)}", repr(name), hint)))
 
     def require_links(self, source: NodeId, targets: Iterable[NodeId]) -> None:
         for target in targets:
             if self.links is not None and target not in self.links[source]:
                 expected = f"a node to which {source} has a link"
-                raise ValueError(mismatch("send", expected, repr(target)))
+                refuse(ValueError(mismatch("send", expected, repr(target))))
 
     def add_invariants(self, functions: Iterable[Callable[..., object]]) -> None:
         for function in functions:
@@ -117,7 +123,7 @@ class Roster:
             except RunawayError:
                 raise
             except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
-                raise_if_from_outside(error)
+                raise_unless_users(error)
                 _, text, calls = describe_exception(error)
                 platform.record(
                     ErrorEvent, (invariant_name(function), function.__name__, text + when, calls)
@@ -136,4 +142,4 @@ def further_arguments(function: Callable[..., object]) -> tuple[Any, ...]:
 
 @lru_cache(maxsize=256)
 def _wants_dict(function: Callable[..., object]) -> bool:
-    return len(signature(function).parameters) > 1
+    return len(signature_of(function).parameters) > 1

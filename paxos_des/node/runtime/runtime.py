@@ -13,6 +13,7 @@ from contextvars import copy_context
 from numbers import Real
 from typing import Any
 
+from paxos_des.errors import refuse
 from paxos_des.names import NodeId, is_of_package
 from paxos_des.node import Node, Request, Write
 from paxos_des.node.params import GIVEN_PARAMS
@@ -286,7 +287,7 @@ class Runtime:
         self._at_once = (now_us, self._at_once[1] + 1 if self._at_once[0] == now_us else 1)
         if self._at_once[1] > AT_ONCE_MAX:
             message = f"set_timer: expected a time above 0 s after {AT_ONCE_MAX:,} timers of 0 s"
-            raise ValueError(message)
+            refuse(ValueError(message))
 
     def set_random_timer(self, timer: Any, delay: Any) -> None:
         if self.roster.on_action is not None:

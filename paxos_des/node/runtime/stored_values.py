@@ -5,7 +5,7 @@
 from operator import is_
 from typing import Any
 
-from paxos_des.errors import mismatch, short_repr
+from paxos_des.errors import mismatch, refuse, short_repr
 from paxos_des.node.storage import Storage, StoredLog, StoredMap, Write
 from paxos_des.node.values import copy_of, fields_of, same_value
 
@@ -24,7 +24,7 @@ class WatchedValues(dict[tuple[str, Any], Any]):
         for change in write:
             item, key, value, is_deleted = change
             if type(item) is not str:
-                raise TypeError(mismatch("storage", "a name that is a str", short_repr(item)))
+                refuse(TypeError(mismatch("storage", "a name that is a str", short_repr(item))))
             where = f"storage[{item!r}]" if key is None else f"storage, {item!r}, {key!r}"
             copied = copy_of(value, where)
             kind: Any = type(change)  # it may be a `LogChange`
@@ -63,7 +63,7 @@ class WatchedValues(dict[tuple[str, Any], Any]):
                     f"{what} was changed in place, which is not written: assign it again, or use "
                     "storage.log or storage.map"
                 )
-                raise ValueError(message)
+                refuse(ValueError(message))
 
 
 def _has_same_parts(value: Any, copied: Any) -> bool:

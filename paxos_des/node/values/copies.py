@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from paxos_des.errors import short_repr
+from paxos_des.errors import refuse, short_repr
 from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of
 
@@ -140,7 +140,7 @@ def _copy_of_container(value: Any, where: str) -> Any:
     )
     if base is None or any(vars(one).get("__slots__") for one in kind.__mro__ if one is not base):
         message = f"{where}: expected {_ALLOWED}, got {short_repr(value)}"
-        raise TypeError(message)
+        refuse(TypeError(message))
     copied = base.__new__(kind)
     if isinstance(value, dict):
         for key, part in base.items(value):

@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 from paxos_des.cluster.forbidden_calls import DIFFERS
 from paxos_des.cluster.guard.frames import HANDLER_CALLERS
 from paxos_des.cluster.guard.guard import raise_if_signalled
-from paxos_des.errors import InputError, describe_exception, raise_if_from_outside
+from paxos_des.errors import InputError, describe_exception
 from paxos_des.names import NodeId
 from paxos_des.node import Write, run_loop_once
 from paxos_des.node.runtime.events import CompleteEvent, ErrorEvent, LearnEvent
@@ -21,6 +21,7 @@ from paxos_des.node.runtime.outbox import Outbox
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import NodeFactory, Runtime
 from paxos_des.node.runtime.timers import Timer
+from paxos_des.support.own_errors import raise_unless_users
 
 
 class _UnsupportedError(BaseException):
@@ -57,7 +58,7 @@ class Probe:
         except InputError:
             raise
         except BaseException as error:  # noqa: BLE001 - a bug of the protocol
-            raise_if_from_outside(error)
+            raise_unless_users(error)
             _, text, calls = describe_exception(error)
             if DIFFERS in text:
                 _refuse(self.name, str(error).partition(":")[0], calls)
