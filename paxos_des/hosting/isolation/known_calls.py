@@ -35,6 +35,7 @@ _KNOWN_FUNCTIONS = {
     r"|sched_get\w+|waitstatus_to_exitcode|_path_\w+|urandom|getrandom",
     "_signal": r"getsignal|strsignal|valid_signals|default_int_handler",
     "_socket": r"get\w+|[hn]to\w+|inet_\w+|if_\w+|CMSG_\w+|setdefaulttimeout",
+    "_winapi": r"LCMapStringEx",
     "faulthandler": r"is_enabled",
     "resource": r"get\w+",
     "time": r"(clock_get|get|monotonic|perf|process|pthread_get|str|thread|time)\w*"
@@ -42,7 +43,7 @@ _KNOWN_FUNCTIONS = {
 }
 _FOR_IMPORTS = re.compile(
     r"[fl]?stat(vfs)?|f?pathconf|access|listdir|scandir|read(link)?|pread|lseek|close|dup|pipe2?"
-    r"|get\w+|set_(inheritable|blocking)|listxattr|times|ttyname|register_at_fork"
+    r"|_?get\w+|set_(inheritable|blocking)|listxattr|times|ttyname|register_at_fork"
     r"|open|mkdir|rmdir|remove|unlink|rename|replace|link|symlink|ch(dir|mod|own)|utime|truncate"
 )
 """Further functions of `os` that stay real in an import. They read, or raise audit events."""

@@ -32,7 +32,7 @@ _OF_LINUX: Table = {
     "platform": {"system": lambda: "Linux"},
     "os": {"name": "posix", "linesep": "\n", **_SEPARATORS, **OPEN_FLAGS}
     | dict.fromkeys(("getuid", "geteuid", "getgid", "getegid"), lambda: 0),
-    os.path.__name__: _SEPARATORS,
+    os.path.__name__: _SEPARATORS | {"normcase": posixpath.normcase},
     "locale": dict.fromkeys(("getencoding", "getpreferredencoding"), lambda *_, **__: "UTF-8"),
     "errno": {"EWOULDBLOCK": errno.EAGAIN, "ENOTSUP": errno.EOPNOTSUPP},
     "socket": SOCKET_CONSTANTS,

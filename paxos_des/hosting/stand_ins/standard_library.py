@@ -192,7 +192,7 @@ def _in_imports() -> Table:
     refused = {
         name: gap_function(f"os.{name}")
         for name in unknown_functions(os.name)
-        if not is_for_imports(name.removeprefix("_"))  # as `_getfullpathname` of Windows
+        if not is_for_imports(name)
     }
     own: Table = {
         "importlib._bootstrap": {"_find_and_load": _import_shared},
