@@ -35,8 +35,8 @@ def _for_windows(word: str) -> str:
     """
     if _PLAIN_ON_WINDOWS.fullmatch(word):
         return word
-    if word.count("%") > 1:  # cmd.exe replaces %NAME% even between quotes
-        return "^%".join(part and _in_quotes(part) for part in word.split("%"))
+    if word.count("%") > 1:  # cmd.exe replaces %NAME% even between quotes, but not %"NAME"%
+        return "%".join(part and _in_quotes(part) for part in word.split("%"))
     return _in_quotes(word)
 
 
