@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from paxos_des.errors import refuse
-from paxos_des.hosting.gaps import RUNNING, gap, running_system
+from paxos_des.hosting.gaps import RUNNING, gap, in_node, running_system
 from paxos_des.hosting.loops.event_loop import NodeLoop
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.hosting.threads.thread_functions import get_ident
@@ -19,6 +19,10 @@ from paxos_des.hosting.threads.thread_functions import get_ident
 _EVENTS = vars(asyncio.events)
 _POLICY = _EVENTS.get("_BaseDefaultEventLoopPolicy") or _EVENTS.get("BaseDefaultEventLoopPolicy")
 """Python 3.16 is to have no policies."""
+_LOOPS: list[Any] = [
+    kind for name in ("Selector", "Proactor") if (kind := vars(asyncio).get(f"{name}EventLoop"))
+]
+"""The second is the default on Windows."""
 
 
 def _running_loop() -> Any:
@@ -33,15 +37,10 @@ def _all_tasks(loop: Any = None) -> Any:
     return StableSet(task for task in loop.tasks if not task.done())
 
 
-def _new_loop(
-    loop: Any, selector: Any = None, real: Any = asyncio.SelectorEventLoop.__init__
-) -> None:
-    """Turn a `SelectorEventLoop` into our loop. Policies make theirs with this class, too."""
-    if RUNNING.system is None:
-        real(loop, selector)
-        return
+def _new_loop(loop: Any, *_: Any, **__: Any) -> None:
+    """Turn a loop of asyncio into ours. Policies make theirs with these classes, too."""
     kind, loop.__class__ = type(loop), NodeLoop
-    if kind is not asyncio.SelectorEventLoop:
+    if kind not in _LOOPS:
         gap("its own class of event loop")
     NodeLoop.__init__(loop)
 
@@ -109,7 +108,7 @@ def _work_item(*arguments: Any) -> Any:
 
 
 LOOP_METHODS: dict[type, dict[str, Any]] = {
-    asyncio.SelectorEventLoop: {"__init__": _new_loop},
+    **{kind: {"__init__": in_node(kind.__init__, _new_loop)} for kind in _LOOPS},
     **({_POLICY: {"_local": _LOCAL}} if _POLICY else {}),
 }
 """What replaces the members of classes while a run lasts."""

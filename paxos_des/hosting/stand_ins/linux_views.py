@@ -59,9 +59,9 @@ _NOT_ON_LINUX = re.compile(
 )
 _MODULES_OF_WINDOWS = ("msvcrt", "nt", "winreg", "winsound", "_winapi")
 _PATH_FUNCTIONS = (
-    "abspath", "basename", "dirname", "exists", "expanduser", "isabs", "isdir", "isfile",
-    "isjunction", "islink", "ismount", "join", "lexists", "normpath", "realpath", "relpath",
-    "split", "splitext",
+    "abspath", "basename", "commonpath", "dirname", "exists", "expanduser", "isabs", "isdir",
+    "isfile", "isjunction", "islink", "ismount", "join", "lexists", "normpath", "realpath",
+    "relpath", "split", "splitext",
 )  # fmt: skip
 
 VIEWS: dict[str, ModuleType] = {}
@@ -121,6 +121,8 @@ def import_view(name: str, fromlist: object) -> ModuleType | None:
 
 
 def _converted(value: object) -> object:
+    if isinstance(value, list | tuple):  # for `commonpath`
+        return [*map(_converted, value)]
     if not isinstance(value, str | bytes | os.PathLike):
         return value
     text = simulated_path(os.fsdecode(value))

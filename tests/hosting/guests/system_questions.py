@@ -2,6 +2,7 @@
 
 # ruff: noqa: PLC0415, PTH100, PTH103, PTH105, PTH110, PTH112, PTH113, PTH118, PTH119, PTH120, PTH207
 
+import asyncio
 import ctypes
 import errno
 import fcntl
@@ -91,6 +92,11 @@ def database():
     with closing(sqlite3.connect(Path("base").absolute())) as base:
         base.executescript("create table t (x); insert into t values (7)")
         return [*base.execute("select x from t").fetchone(), os.path.exists("base")]
+
+
+async def serve():
+    async with await asyncio.start_server(print, port=81, host="localhost") as server:
+        return server.sockets[0].getsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR)
 
 
 def answers():
