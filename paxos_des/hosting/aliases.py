@@ -13,6 +13,8 @@ from typing import Any, NamedTuple
 
 from paxos_des.hosting.callers import is_foreign
 
+_AT_ONCE = 64
+
 
 class Alias(NamedTuple):
     """A variable, an attribute, a default argument or the like."""
@@ -64,12 +66,21 @@ def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> lis
 
 
 def _referrers(objects: list[Any]) -> list[Any]:
-    """Return what refers to some objects, and empty their list."""
-    given = tuple(objects)
+    """Return what refers to some objects, and empty their list. `gc.get_referrers` would compare
+    each reference of the process with each of them, which takes seconds for some hundreds.
+    """
+    wanted = set(map(id, objects))
     objects.clear()
-    found = gc.get_referrers(*given) if given else []
-    found = [one for one in found if one is not given]  # Python 3.13 lists its own arguments
-    given = ()
+
+    def refers(*holders: object) -> bool:
+        return not wanted.isdisjoint(map(id, gc.get_referents(*holders)))
+
+    found: list[Any] = []
+    rest = gc.get_objects() if wanted else []
+    while rest:
+        if refers(*rest[-_AT_ONCE:]):
+            found += filter(refers, rest[-_AT_ONCE:])
+        del rest[-_AT_ONCE:]
     return found
 
 
