@@ -34,6 +34,7 @@ from paxos_des.errors import (
     InputError,
     NotReproducibleError,
     NotSimulatedError,
+    SimulatorError,
     is_runaway,
     mismatch,
 )
@@ -218,6 +219,8 @@ class Run:
         Whether the run ended by its stop condition, and not by the horizon, a violation or a `gap`.
     """
 
+    _own_error: str | None = None  # of the simulator, in this run or in a repetition
+
     def __init__(  # noqa: PLR0917 - those of `simulate`
         self,
         scenario: Scenario,
@@ -345,6 +348,8 @@ class Run:
         from paxos_des.report.page.page import write_page  # noqa: PLC0415 - few runs need it
 
         self._repeat("nothing")
+        if self._own_error is not None:  # its last event may be incomplete
+            raise SimulatorError(self._own_error)
         write_page(self, path, command=command)
 
     def picture(self, path: str | Path | None = None) -> "Picture":
@@ -396,6 +401,8 @@ class Run:
             again = self._simulate(record, remember, observe)
             found = again.collector.stats(again.cluster), again.suite.verdicts, again.faults
             is_same = found == (self.stats, self.verdicts, self._faults)
+        if not is_same and self._own_error is not None:
+            raise SimulatorError(self._own_error)
         if not is_same:
             cause = "the protocol" if self.extend is None else "extend or the protocol"
             message = (
@@ -437,8 +444,10 @@ class Run:
                     # Without a gap, it is that of another run, which `extend` has started.
                     if suite.gap is None or not isinstance(error, NotSimulatedError):
                         raise
-                elif suite.gap is None:
-                    trace.add(ErrorEvent, cluster.env.now, "", GAP, "", str(own))
+                else:
+                    self._own_error = str(own)
+                    if suite.gap is None:
+                        trace.add(ErrorEvent, cluster.env.now, "", GAP, "", str(own))
                 simulation.finish()
             histories = cluster.histories()
         return _Finished(

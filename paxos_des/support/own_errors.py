@@ -103,7 +103,7 @@ def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) ->
     statement, part = path[0], path[-1]
     if isinstance(statement, ast.Raise | ast.Assert | ast.Import | ast.ImportFrom):
         return False
-    if isinstance(part, ast.Call) and _is_of_user(value_of(part.func, frame)):
+    if isinstance(part, ast.Call) and _is_of_protocol(part.func, frame):
         return True  # a handler has other parameters, for example
     if folder == "hosting" and (isinstance(error, _OF_SYSTEM) or not _is_built_in(type(error))):
         return True
@@ -112,6 +112,14 @@ def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) ->
     is_given = not set(map(id, given)).isdisjoint(map(id, values))
     is_users = is_given or any(map(_is_of_user, values))
     return is_users if is_door else is_given and isinstance(error, TypeError)
+
+
+def _is_of_protocol(function: ast.expr, frame: FrameType) -> bool:
+    """Whether some code names a function of the user, or a method of a role that is None."""
+    value = value_of(function, frame)
+    if isinstance(function, ast.Attribute) and value is None:
+        return _folder_of(type(value_of(function.value, frame)).__module__) is None
+    return _is_of_user(value)
 
 
 def _read(error: Exception, path: list[ast.AST], frame: FrameType) -> list[object]:
@@ -160,7 +168,10 @@ def _calls(error: BaseException) -> list[TracebackType]:
 
 def _folder(frame: FrameType) -> str | None:
     """Return the folder of the simulator that has a function; None if it is of a protocol."""
-    module = str(frame.f_globals.get("__name__"))
+    return _folder_of(str(frame.f_globals.get("__name__")))
+
+
+def _folder_of(module: str) -> str | None:
     folder = f"{module}.".split(".")[1]
     return folder if is_of_package(module) and folder not in _PROTOCOLS else None
 
