@@ -7,7 +7,7 @@ from itertools import pairwise
 from types import CodeType
 from typing import Any, TypeVar, cast
 
-from paxos_des.support.signatures import annotated_names
+from paxos_des.support.deferred_code import annotated_names
 
 T = TypeVar("T")
 

@@ -49,7 +49,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules_of
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.trace import Conversion, Trace
-from paxos_des.support.signatures import signature_of
+from paxos_des.support.deferred_code import signature_of
 
 
 @dataclass(frozen=True)

@@ -29,9 +29,9 @@ from paxos_des.node.runtime.own_methods import (
 )
 from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.parse import read_text, reject, text, written_as
+from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.lazy_imports import without_bytecode
 from paxos_des.support.shell_words import with_slashes
-from paxos_des.support.signatures import signature_of
 
 Kinds = dict[str, type[Node]]
 """The class of each group of nodes."""

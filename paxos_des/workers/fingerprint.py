@@ -20,6 +20,7 @@ from typing import Any
 
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, versions_of
+from paxos_des.support.deferred_code import finish_lazy_imports
 
 _IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
 OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
@@ -130,6 +131,7 @@ class Fingerprint:
         is_source = bool(place) and not place.endswith(tuple(EXTENSION_SUFFIXES))
         if name in ("__main__", *self._homes) or (is_source and not is_installed(place)):
             self.modules[name] = module
+            finish_lazy_imports(module)
             return True
         self.packages.add(package)
         return False

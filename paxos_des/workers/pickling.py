@@ -6,19 +6,20 @@ Some kinds of class that protocols use for their messages need a rule of their o
 
 import dataclasses
 import marshal
+import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from enum import Enum
 from functools import lru_cache
-from types import CodeType, ModuleType
-from typing import IO, Any
+from types import CodeType, FunctionType, ModuleType
+from typing import IO, Any, ForwardRef
 from weakref import WeakKeyDictionary
 
 import cloudpickle
 import msgspec
 
-from paxos_des.support.signatures import annotated_names
+from paxos_des.support.deferred_code import annotated_names, settle_annotations
 
 _STRUCT_OPTIONS = (
     "frozen", "eq", "order", "array_like", "gc", "repr_omit_defaults", "omit_defaults",
@@ -72,6 +73,12 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return getattr, (dataclasses, "MISSING")
         if hasattr(type(one), "cache_info") and one.__module__ in self._modules:
             return _cached, (one.__wrapped__, one.cache_parameters())
+        if type(one) is ForwardRef:  # it may refer to all names of its module
+            return ForwardRef, (one.__forward_arg__,)
+        if isinstance(one, type | FunctionType) and (
+            one.__module__ in self._modules or one.__module__ not in sys.modules
+        ):
+            settle_annotations(one)
         reduced = super().reducer_override(one)
         if not isinstance(one, type) or reduced is NotImplemented or not reduced[2:]:
             return reduced

@@ -17,8 +17,8 @@ from typing import Any
 from paxos_des.errors import ScenarioError, refuse, short_repr
 from paxos_des.node.values import copy_of, recorded, value_key
 from paxos_des.node.values.restoring import restored
+from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.own_errors import raise_unless_users
-from paxos_des.support.signatures import signature_of
 
 NEXT_STATES_MAX = 100_000
 

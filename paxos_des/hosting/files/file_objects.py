@@ -35,6 +35,7 @@ _FLAGS = {
     "x": os.O_CREAT | os.O_EXCL,
     "a": os.O_CREAT | os.O_APPEND,
 }
+_NOT_WAITING = 1  # `MS_ASYNC`, which does nothing on Linux
 _BUFFER_BYTES = 4096
 _COMPARED_BYTES = 2**16
 """Of a mapped file, on average for each event and each flush."""
@@ -279,9 +280,11 @@ class MappedFile(mmap.mmap):
         self._files.change("truncate", self._inode.number, newsize)
         self.refresh(self._inode, 0, newsize)
 
-    def flush(self, offset: int = 0, size: int | None = None, /) -> None:
+    def flush(self, offset: int = 0, size: int | None = None, /, **options: int) -> None:
         size = len(self) if size is None else size
-        super().flush(offset, size)  # for its errors
+        super().flush(offset, size, **options)  # for its errors
+        if options.get("flags", 0) & _NOT_WAITING:
+            return
         self.check_sometimes()
         self._files.sync_file(self.opened, offset, offset - (-size // PAGE_BYTES) * PAGE_BYTES)
 

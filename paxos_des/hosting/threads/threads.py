@@ -14,6 +14,7 @@ from concurrent.futures import _base
 from concurrent.futures import thread as pools
 from contextlib import suppress
 from contextvars import Context
+from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from math import ceil
@@ -148,6 +149,8 @@ class Threads:
         # A name of the library's may hold an address. So choices name a thread by its code.
         code = getattr(thread, "function", None) or getattr(thread, "_target", None)
         kind = str(getattr(code, "__name__", type(thread).__name__))
+        if sys.version_info >= (3, 14) and thread._context is not None:
+            return self._add(kind, partial(thread._context.run, thread.run), thread)
         return self._add(kind, thread.run, thread)
 
     def _add(self, kind: str, function: Callable[[], object], thread: Any) -> Strand:

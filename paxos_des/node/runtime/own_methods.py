@@ -13,7 +13,7 @@ from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
-from paxos_des.support.signatures import signature_of
+from paxos_des.support.deferred_code import signature_of
 
 
 class OwnMethods(NamedTuple):

@@ -16,8 +16,8 @@ from paxos_des.node.runtime.events import ErrorEvent
 from paxos_des.node.runtime.mistakes import refuse_result
 from paxos_des.node.runtime.platform import Platform
 from paxos_des.node.runtime.programs import HostedState
+from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.own_errors import raise_unless_users
-from paxos_des.support.signatures import signature_of
 
 if TYPE_CHECKING:
     from paxos_des.node.runtime.runtime import Runtime

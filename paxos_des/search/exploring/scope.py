@@ -19,7 +19,7 @@ from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.values import state_key
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.support.signatures import signature_of
+from paxos_des.support.deferred_code import signature_of
 
 REQUESTS_MAX, REQUESTS = 4, 2
 """A scenario with more requests than the first number gets the second."""

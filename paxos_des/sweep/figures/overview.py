@@ -285,8 +285,9 @@ def _add_legend(figure: Figure, keys: Sequence[str], lines: Sequence[tuple[Any, 
     room = int(figure.get_figwidth() / LETTER_IN)
     labels = [_wrapped(", ".join(map(str, lines[one])), room - 10) for one in numbers]
     rows = ceil(len(labels) / max(room // (max(map(len, labels)) + 7), 1))
+    looks: list[dict[str, Any]] = [{**line_look(one, len(lines)), "ls": "none"} for one in numbers]
     figure.legend(
-        [Line2D([], [], **dict[str, Any](line_look(one, len(lines)), ls="none")) for one in numbers],
+        [Line2D([], [], **look) for look in looks],
         [f" {as_typed(one)}" for one in labels],  # Matplotlib hides what starts with "_"
         title=as_typed(_wrapped(", ".join(map(column_title, keys)), room)),
         loc="outside upper center", ncols=ceil(len(labels) / rows), handletextpad=0,

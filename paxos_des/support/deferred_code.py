@@ -1,0 +1,56 @@
+"""What new versions of Python leave for later in a user's code: annotations and imports.
+
+From 3.14 on, annotations are evaluated when they are read, and may name what does not exist then.
+"""
+
+import inspect
+import sys
+import types
+from collections.abc import Callable, Collection
+from typing import Any
+
+from paxos_des.errors import raise_if_from_outside
+
+if sys.version_info >= (3, 14):
+    from annotationlib import Format, get_annotations
+
+    _OPTIONS: dict[str, Any] = {"annotation_format": Format.STRING}
+
+    def annotated_names(kind: type) -> Collection[str]:
+        """Return the attributes that a class annotates itself."""
+        return get_annotations(kind, format=Format.FORWARDREF).keys()
+
+    def settle_annotations(owner: Any) -> None:  # noqa: ANN401 - a function or a class
+        """Replace annotations that cannot be evaluated by their text, so that all can read them."""
+        try:
+            get_annotations(owner)
+        except Exception as error:  # noqa: BLE001 - of the user's expressions
+            raise_if_from_outside(error)
+            owner.__annotations__ = get_annotations(owner, format=Format.STRING)
+
+else:
+    _OPTIONS: dict[str, Any] = {}
+
+    def annotated_names(kind: type) -> Collection[str]:
+        """Return the attributes that a class annotates itself."""
+        return inspect.get_annotations(kind).keys()
+
+    def settle_annotations(owner: Any) -> None:  # noqa: ANN401 - likewise
+        """Do nothing: annotations are evaluated at once."""
+
+
+def signature_of(
+    function: Callable[..., object], *, follow_wrapped: bool = True
+) -> inspect.Signature:
+    return inspect.signature(function, follow_wrapped=follow_wrapped, **_OPTIONS)
+
+
+def finish_lazy_imports(module: object) -> None:
+    """Import what a module has left for later with `lazy import`, of Python 3.15."""
+    lazy = getattr(types, "LazyImportType", None)
+    for name, value in list(getattr(module, "__dict__", {}).items()) if lazy else ():
+        if type(value) is lazy:
+            try:
+                getattr(module, name)
+            except Exception as error:  # noqa: BLE001 - the run reports it, if it gets there
+                raise_if_from_outside(error)
