@@ -15,6 +15,7 @@ from programs import results_of
 from paxos_des.errors import NotSimulatedError
 from paxos_des.hosting import time_functions
 from paxos_des.hosting.files.file_paths import _parts_of
+from paxos_des.hosting.isolation.real_objects import _open_files
 from paxos_des.hosting.linux_names import real_path, simulated_path
 from paxos_des.hosting.stand_ins.linux_views import VIEWS, make_views, path_functions
 from paxos_des.hosting.stand_ins.standard_library import SIMULATED
@@ -85,6 +86,15 @@ def test_backslashes_separate_folders_only_on_windows(pretend):
     assert results_of(write) == [sys.platform == "win32"]
     pretend()
     assert results_of(write) == [True]
+
+
+def test_open_files_are_found_without_a_list_and_captured_output_is_left_out(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "platform", "win32")
+    with (tmp_path / "data").open("w") as data, (tmp_path / "output").open("w") as output:
+        real = os.fstat
+        monkeypatch.setattr(os, "fstat", lambda one: real(output.fileno() if one == 1 else one))
+        found = _open_files()
+        assert (data.fileno() in found, output.fileno() in found) == (True, False)
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,7 @@ from paxos_des.hosting.callers import module_of
 from paxos_des.hosting.gaps import RUNNING, gap, is_restricted, running_system
 from paxos_des.hosting.patches import C_FUNCTION, patch, patch_alias
 from paxos_des.names import is_of_package
+from paxos_des.support.shell_words import is_windows
 
 FILE_CLASSES = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom, io.FileIO)
 _HANDLES = {
@@ -35,6 +36,8 @@ _HANDLES = {
     "mmap": ("mmap",),
 }
 """Classes whose objects have no attributes of their own, so that they are replaced as a whole."""
+_CLOSED_MAX = 64
+"""No open descriptor is expected after so many closed ones: a new file gets the lowest."""
 _C_LIBRARY = re.compile(r"(.*/)?(None|lib(c|System|python[\d.]*)[.-].*)?")
 
 
@@ -102,6 +105,8 @@ for _name, _function in {
 
 def _open_files(numbers: Iterable[int] | None = None) -> dict[int, int]:
     """Return the inodes of the open files that have a name, by their descriptors."""
+    if numbers is None and is_windows():
+        return _open_on_windows()
     if numbers is None:
         numbers = map(int, os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else ())  # noqa: PTH112, PTH208
     found = {}
@@ -111,6 +116,19 @@ def _open_files(numbers: Iterable[int] | None = None) -> dict[int, int]:
             if number > 2 and stat.S_ISREG(status.st_mode) and status.st_nlink:  # noqa: PLR2004 - stderr
                 found[number] = status.st_ino
     return found
+
+
+def _open_on_windows() -> dict[int, int]:
+    """Try each descriptor, as Windows has no list of them. Leave out standard output and error:
+    pytest captures them in temporary files, which have names there.
+    """
+    inodes, number, last = {}, 0, 0
+    while number <= last + _CLOSED_MAX:
+        with suppress(OSError):
+            inodes[number], last = os.fstat(number).st_ino, number
+        number += 1
+    outputs = inodes.get(1), inodes.get(2)
+    return _open_files(one for one, inode in inodes.items() if inode not in outputs)
 
 
 def _is_handle(kind: type) -> bool:
