@@ -100,4 +100,4 @@ async def serve():
 
 
 def answers():
-    return [names(), paths(), descriptors(), sockets(), database()]
+    return [names(), paths(), descriptors(), sockets()]
