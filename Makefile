@@ -23,9 +23,7 @@ QUICK_AND_LENGTHY := -m 'not slow and not deep and not browser'
 
 # A .venv of another Python is made anew, if PYTHON is given.
 ifneq ($(origin PYTHON),file)
-ifneq ($(shell $(PYTHON) --version 2>&1),$(shell $(BIN)/python --version 2>&1))
-OTHER_PYTHON := other-python
-endif
+OTHER_PYTHON := $(shell [ "$$($(PYTHON) -V 2>&1)" = "$$($(BIN)/python -V 2>&1)" ] || echo other-python)
 endif
 
 .DEFAULT_GOAL := help

@@ -148,7 +148,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             check_size(scenario, "scenario")  # else a failure would be found that cannot be saved
             journal = stack.enter_context(closing(Journal(folder, config, seeds.start)))
             if journal.has_other_code:
-                changed = "the code has changed since the last run with this folder"
+                changed = "Python or the code has changed since the last run with this folder"
                 tell(f"{changed}, or a data file beside it: starting again")
             before = sum(chunk.stop - chunk.start for chunk in journal.chunks)
         worker.start_process()
