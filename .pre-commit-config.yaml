@@ -26,7 +26,7 @@ repos:
         pass_filenames: false
       - id: lint-runtime-imports
         name: no import cycles
-        entry: .venv/bin/lint-imports --config runtime-imports.toml
+        entry: .venv/bin/lint-imports runtime-imports.toml
         language: system
         types: [python]
         pass_filenames: false

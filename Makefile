@@ -57,7 +57,7 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 	@$(BIN)/mypy
 	@echo "lint: the layers"
 	@$(BIN)/lint-imports
-	@$(BIN)/lint-imports --config runtime-imports.toml
+	@$(BIN)/lint-imports runtime-imports.toml
 
 slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
 	@echo "slow: pytest, on two cores"

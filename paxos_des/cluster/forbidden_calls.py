@@ -44,6 +44,8 @@ _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (
 
 Replacement = tuple[dict[str, Any], dict[str, Any]]
 """The names of a module, and what replaces some of them."""
+_CALLERS: list[set[int]] = []
+"""For each protocol that runs, the ids of the names of its modules."""
 
 
 @contextmanager
@@ -57,9 +59,11 @@ def forbidden_calls(replacements: Sequence[Replacement]) -> Iterator[None]:
     ]
     for names, guards in replacements:
         names.update(guards)
+    _CALLERS.append(callers := {id(names) for names, _ in replacements[len(_FORBIDDEN) :]})
     try:
         yield
     finally:
+        _CALLERS.remove(callers)
         for names, name, function in replaced:
             names[name] = function
 
@@ -69,7 +73,6 @@ def replacements_for(protocol: str) -> tuple[Replacement, ...]:
     modules = list(map(vars, user_modules(protocol).values()))
     if not modules:
         return ()
-    callers = frozenset(map(id, modules))
     found: list[Replacement] = []
     guards: dict[int, Any] = {}
     for module, functions, instead in _FORBIDDEN:
@@ -78,7 +81,7 @@ def replacements_for(protocol: str) -> tuple[Replacement, ...]:
             function = _original(getattr(module, name, None))
             if callable(function) and not isinstance(function, type):
                 make = _guarded if isinstance(function, Hashable) else _guarded.__wrapped__
-                guard = make(function, module, name, instead, callers)
+                guard = make(function, module, name, instead)
                 replaced[name] = guards[id(function)] = guard
         found.append((vars(module), replaced))
     for names in modules:
@@ -94,14 +97,8 @@ def _original(function: Any) -> Any:  # noqa: ANN401
 
 
 @lru_cache(maxsize=256)  # for the same count
-def _guarded(
-    function: Any,  # noqa: ANN401
-    module: ModuleType,
-    name: str,
-    instead: str,
-    callers: frozenset[int],
-) -> Callable[..., Any]:
-    """Return a function that does the same, but raises an error if one of the callers calls it."""
+def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Callable[..., Any]:  # noqa: ANN401
+    """Return a function that does the same, but raises an error if one of `_CALLERS` calls it."""
     real = (function,)  # `hosting.stand_ins.switches` replaces no function in a tuple
 
     @wraps(function)
@@ -110,7 +107,8 @@ def _guarded(
             return getattr(vars(module)[name], "simulated", real[0])(*arguments, **options)
         is_allowed = RUNNING.importer is not None or IN_SIGNAL_HANDLER.get()
         is_allowed = is_allowed or (name == "uuid8" and _has_all_blocks(*arguments, **options))
-        if id(sys._getframe(1).f_globals) in callers and not is_allowed:
+        caller = id(sys._getframe(1).f_globals)
+        if not is_allowed and any(caller in callers for callers in _CALLERS):
             message = f"{module.__name__}.{name} {DIFFERS}: use {instead}"
             refuse(RuntimeError(message))
         return real[0](*arguments, **options)

@@ -8,12 +8,11 @@ from collections.abc import Callable, Container, Iterator
 from contextlib import suppress
 from functools import partial
 from itertools import compress
+from operator import attrgetter
 from types import CellType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from paxos_des.hosting.callers import is_foreign
-
-_AT_ONCE = 64
 
 
 class Alias(NamedTuple):
@@ -36,51 +35,46 @@ def aliases_of(functions: list[Any], skipped: Container[tuple[int, str]]) -> lis
     """
     wanted = set(map(id, functions))
     holders = _referrers(functions)
-    # Those that may be the defaults of a function, or the names of a class. Each one takes time.
-    parts: list[Any] = [one for one in holders if type(one) is tuple]
-    parts += [one for one in holders if type(one) is dict and "__module__" in one]
-    owners = _referrers(parts)
+    found = [alias for holder in holders for alias in _inside(holder)]
+    if tuples := {id(one) for one in holders if type(one) is tuple}:
+        every = objects_of(gc.get_objects(), {FunctionType}.__contains__)
+        found += [
+            _default(function, index)
+            for function in filter(attrgetter("__defaults__"), every)
+            if id(function.__defaults__) in tuples
+            for index, value in enumerate(function.__defaults__)
+            if id(value) in wanted
+        ]
+        every.clear()
+    tables = [one if issubclass(type(one), dict) else attributes_of(one) for one in holders]
+    entries = [
+        (names, name)
+        for names in tables
+        for name, one in list(dict.items(names))
+        if id(one) in wanted and name != "__wrapped__" and (id(names), name) not in skipped
+    ]
+    parts = {id(names): names for names, _ in entries if dict.__contains__(names, "__module__")}
     classes = {
         id(part): owner
-        for owner in owners
+        for owner in _referrers([*parts.values()])
         if issubclass(type(owner), type)
         for part in gc.get_referents(owner)
     }
-    found = [
-        _default(owner, index)
-        for owner in owners
-        if type(owner) is FunctionType
-        for index, value in enumerate(owner.__defaults__ or ())
-        if id(value) in wanted
-    ]
-    for holder in holders:
-        found += _inside(holder)
-        names = holder if issubclass(type(holder), dict) else attributes_of(holder)
-        for name in [name for name, one in list(dict.items(names)) if id(one) in wanted]:
-            if name != "__wrapped__" and (id(names), name) not in skipped:
-                write = partial(dict.__setitem__, names, name)
-                if id(names) in classes:  # Python caches the attributes of classes
-                    write = partial(type.__setattr__, classes[id(names)], name)
-                found.append(Alias(partial(dict.get, names, name), write))
+    for names, name in entries:
+        write = partial(dict.__setitem__, names, name)
+        if id(names) in classes:  # Python caches the attributes of classes
+            write = partial(type.__setattr__, classes[id(names)], name)
+        found.append(Alias(partial(dict.get, names, name), write))
     return found
 
 
 def _referrers(objects: list[Any]) -> list[Any]:
-    """Return what refers to some objects, and empty their list. `gc.get_referrers` would compare
-    each reference of the process with each of them, which takes seconds for some hundreds.
-    """
-    wanted = set(map(id, objects))
+    """Return what refers to some objects, and empty their list. Each one takes time."""
+    given = tuple(objects)
     objects.clear()
-
-    def refers(*holders: object) -> bool:
-        return not wanted.isdisjoint(map(id, gc.get_referents(*holders)))
-
-    found: list[Any] = []
-    rest = gc.get_objects() if wanted else []
-    while rest:
-        if refers(*rest[-_AT_ONCE:]):
-            found += filter(refers, rest[-_AT_ONCE:])
-        del rest[-_AT_ONCE:]
+    found = gc.get_referrers(*given) if given else []
+    found = [one for one in found if one is not given]  # Python 3.13 lists its own arguments
+    given = ()
     return found
 
 

@@ -29,7 +29,7 @@ _LOOKUPS = frozenset(("globals", "eval", "exec", "modules", "get_type_hints"))
 """A function with one of these names may use any name of its module."""
 _CACHES = frozenset(
     ("__slotnames__", "__builtins__", "__spec__", "__loader__", "__warningregistry__",
-     "__annotate_func__", "__annotations_cache__", "__firstlineno__")
+     "__annotate_func__", "__annotations_cache__", "__classdictcell__", "__firstlineno__")
 )  # fmt: skip
 _PLAIN = frozenset((type(None), bool, int, float, complex, str, bytes))
 

@@ -17,7 +17,7 @@ from paxos_des.hosting import time_functions
 from paxos_des.hosting.files.file_paths import _parts_of
 from paxos_des.hosting.isolation.real_objects import _open_files
 from paxos_des.hosting.linux_names import real_path, simulated_path
-from paxos_des.hosting.stand_ins.linux_views import VIEWS, make_views, path_functions
+from paxos_des.hosting.linux_views import VIEWS, make_views, path_functions
 from paxos_des.hosting.stand_ins.standard_library import SIMULATED
 from paxos_des.search import Failure
 
@@ -39,7 +39,7 @@ def pretend(monkeypatch):
         monkeypatch.setattr(ctypes, "windll", None, raising=False)
         monkeypatch.setitem(sys.modules, "msvcrt", ModuleType("msvcrt"))
         monkeypatch.delattr(select, "POLLIN", raising=False)
-        monkeypatch.delattr(os, "O_NONBLOCK", raising=False)
+        monkeypatch.delattr(os, "O_DIRECTORY", raising=False)
         monkeypatch.delitem(time_functions._OTHERS, "CLOCK_MONOTONIC_RAW", raising=False)
 
     yield change

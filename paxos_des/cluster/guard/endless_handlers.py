@@ -20,6 +20,8 @@ TRACED_WEIGHT = 0.2
 """How much time counts under a tool that follows each line, such as coverage.py."""
 COUNTED_WEIGHT = 0.4
 """How much time counts while a handler sends or writes: `event_limit` stops it exactly."""
+_HOSTED_IMPORTS = ("_code_of", "_begin_anew")
+"""They rewrite a module, and search the process for what an import has stored."""
 
 
 class Occasion(NamedTuple):
@@ -128,7 +130,7 @@ def _is_excused(stack: Sequence[FrameType]) -> bool:
         return True
     return any(
         package_of(frame) in ("bdb", "importlib")
-        or (package_of(frame), frame.f_code.co_name) == ("paxos_des", "_code_of")  # a hosted import
+        or (package_of(frame) == "paxos_des" and frame.f_code.co_name in _HOSTED_IMPORTS)
         or getattr(frame.f_trace, "__module__", "") == "bdb"
         for frame in stack
     )

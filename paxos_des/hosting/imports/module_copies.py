@@ -23,7 +23,7 @@ from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import gap, gap_unless_caught, outside_node
 from paxos_des.hosting.imports.rewriting import HELPERS, is_rewritten, rewritten
 from paxos_des.hosting.linux_names import CLOCKS
-from paxos_des.hosting.stand_ins.linux_views import VIEWS, import_view
+from paxos_des.hosting.linux_views import VIEWS, import_view
 from paxos_des.hosting.threads.stalls import EveryLine, StableIds, add_stalls
 
 if TYPE_CHECKING:

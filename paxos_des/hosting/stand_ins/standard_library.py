@@ -44,6 +44,7 @@ from paxos_des.hosting.isolation.known_calls import (
 from paxos_des.hosting.isolation.node_logging import add_log_handler, parse_traceback
 from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.hosting.linux_names import simulated_path
+from paxos_des.hosting.linux_views import VIEWS, make_views, path_functions
 from paxos_des.hosting.loops.loop_functions import LOOP_FUNCTIONS
 from paxos_des.hosting.network.host_names import LOOKUPS
 from paxos_des.hosting.network.pipes import PIPE_FUNCTIONS, wait_for_good
@@ -51,7 +52,6 @@ from paxos_des.hosting.network.polling import Poll, Selector, select_simulated
 from paxos_des.hosting.network.socket_objects import Socket, create_server
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.hosting.stand_ins.identifiers import uuid_functions
-from paxos_des.hosting.stand_ins.linux_views import VIEWS, make_views, path_functions
 from paxos_des.hosting.stand_ins.switches import Functions, Table, names_of
 from paxos_des.hosting.threads.thread_functions import THREAD_FUNCTIONS
 from paxos_des.hosting.threads.thread_locals import Local

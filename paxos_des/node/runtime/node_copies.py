@@ -10,6 +10,7 @@ from collections.abc import Container, Hashable, Iterator
 from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
+from itertools import count
 from pickle import PickleError
 from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import Any
@@ -144,6 +145,8 @@ def _is_standard(kind: type) -> bool:
 def _reduced(value: Any, where: str) -> tuple[list[Any], Any]:  # noqa: ANN401 - any attribute
     """Return the content and the state of an object, by the protocol of `copy` and `pickle`."""
     kind = type(value)
+    if kind is count:  # from Python 3.14 on, it cannot be pickled
+        return [repr(value)], None
     methods = (
         vars(one).get(name)
         for one in kind.__mro__

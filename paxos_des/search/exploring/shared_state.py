@@ -40,7 +40,7 @@ _OF_PYTHON = frozenset(
     ("__slotnames__", "__builtins__", "__spec__", "__loader__", "__warningregistry__", "_abc_impl",
      "__annotations__", "__annotations_cache__", "__dataclass_fields__", "__dataclass_params__",
      "_value2member_map_", "_inverted_", "__annotate__", "__annotate_func__",
-     "__conditional_annotations__")
+     "__conditional_annotations__", "__classdictcell__")
 )  # fmt: skip
 """Attributes that Python keeps for itself."""
 _WRAPPERS = {

@@ -24,10 +24,10 @@ from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import RUNNING, gap_unless_caught
 from paxos_des.hosting.linux_names import NULL_DEVICE, OPEN_FLAGS, SOCKET_CONSTANTS, simulated_path
 from paxos_des.hosting.network import polling
-from paxos_des.hosting.stand_ins.switches import Table
 
+_Table = dict[str, dict[str, Any]]  # by module and name
 _SEPARATORS = {"sep": "/", "altsep": None, "pathsep": ":", "devnull": NULL_DEVICE}
-_OF_LINUX: Table = {
+_OF_LINUX: _Table = {
     "sys": {"platform": "linux"},
     "platform": {"system": lambda: "Linux"},
     "os": {"name": "posix", "linesep": "\n", **_SEPARATORS, **OPEN_FLAGS}
@@ -100,7 +100,7 @@ def _view(real: ModuleType, added: dict[str, Any]) -> ModuleType:
     return View(module)
 
 
-def make_views(simulated: Table) -> dict[str, ModuleType]:
+def make_views(simulated: _Table) -> dict[str, ModuleType]:
     """Return the views. They also have the simulated functions that the host lacks."""
     views = {}
     for module, names in _OF_LINUX.items():
@@ -135,7 +135,7 @@ def _as_on_linux(name: str) -> Callable[..., Any]:
     )
 
 
-def path_functions() -> Table:
+def path_functions() -> _Table:
     """Return what replaces `os.path` of Windows, which would ask the real disk. They also serve the
     adapter, and the standard library: `os.walk` and `glob` then return paths with slashes.
     """
