@@ -10,6 +10,7 @@ import socket
 import sqlite3
 import threading
 from dataclasses import dataclass
+from functools import reduce
 from pathlib import Path
 
 import pytest
@@ -95,6 +96,22 @@ def test_a_planted_fault_ends_as_unknown_and_blames_no_node(place, monkeypatch):
             assert_ours(run, function)
             assert text in run.gap
             assert "node-" not in run.gap
+
+
+@pytest.mark.parametrize(
+    ("function", "fault", "scenario"),
+    [
+        (Program.on_start, "self.no_such_method()", WRITES),
+        (FileSystem.write, "self.pread(fd)", WRITES),
+        (FileSystem.change, "__import__('struct').pack('B', 999)", WRITES),
+        (FileSystem.change, "bytes([255]).decode()", WRITES),
+        (Trace.add_write, "self.add_write(time_us, node, write)", GREETS),
+    ],
+)
+def test_a_slip_beside_the_users_values_is_ours(function, fault, scenario, monkeypatch):
+    plant(monkeypatch, function, fault)
+
+    assert_ours(simulate(scenario), function)
 
 
 def write():
@@ -193,7 +210,19 @@ def sleeps(node, seconds):
     yield node.sleep(seconds)
 
 
+def closed_file():
+    with Path("state").open("w", encoding="utf-8") as file:
+        return file
+
+
+def recurs(node):
+    node.cancel_timer("retry")
+    recurs(node)
+
+
 WRONG_CALLS = [
+    recurs,
+    lambda node: node.send(node.peers, Hello(reduce(lambda it, _: [it], range(5_000), []))),
     lambda node: node.send("nobody", Hello()),
     lambda node: node.send(5, Hello()),
     lambda node: node.send([["node-1"]], Hello()),
@@ -215,6 +244,8 @@ WRONG_CALLS_OF_LIBRARIES = [
     lambda: Path("missing").read_bytes(),
     lambda: io.open("state", "rw"),  # noqa: SIM115, UP020
     lambda: os.write(os.open("state", os.O_CREAT | os.O_WRONLY), "text"),
+    lambda: os.fsync(closed_file()),
+    lambda: sqlite3.connect("base").executescript("begin; begin"),
     lambda: os.stat(None),  # noqa: PTH116
     lambda: socket.socket().bind(("", "80")),
     lambda: socket.socket().connect("node-0"),
@@ -251,3 +282,12 @@ def test_a_wrong_call_stays_the_bug_of_its_caller(base, members):
 
     assert (run.verdicts["no-exceptions"], run.gap) == ("violated", None)
     assert "handler that returns nothing" not in run.first_violation.message
+
+
+def test_a_module_of_the_user_may_have_the_name_of_one_of_python():
+    names = {"__name__": "sched", "__file__": "sched.py"}
+    exec("def on_start(self): len(5)", names)  # noqa: S102
+
+    run = simulate(GREETS.replace(protocol=type("Named", (Node,), {"on_start": names["on_start"]})))
+
+    assert (run.verdict, run.gap) == ("violated", None)

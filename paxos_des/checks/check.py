@@ -5,7 +5,7 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 import msgspec
 
-from paxos_des.errors import GAP
+from paxos_des.errors import GAP, refuse
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.sim.events import ErrorEvent
@@ -59,7 +59,7 @@ class Check:
         """Return the functions to call with trace entries, by the type of the event. Under the type
         of a message, a function gets each entry in which such a message is sent.
         """
-        raise NotImplementedError  # a check that reads no events would always pass
+        refuse(NotImplementedError())  # a check that reads no events would always pass
 
     @property
     def verdict(self) -> Verdict:

@@ -115,6 +115,6 @@ def _changes(replayed: Replayed) -> list[Row]:
     if changed := replayed.changed:
         return [("changed", "; ".join(changed))]
     if changed is not None:
-        return [("changed", "neither Python, paxos_des, a library nor your code")]
+        return [("changed", "nothing that the failure has recorded")]
     is_puzzling = replayed.verdict == "violated" and replayed.similar is None
     return [("changed", "not known: the failure does not say what made it")] * is_puzzling

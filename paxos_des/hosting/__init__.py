@@ -11,7 +11,7 @@ What a library gets:
 - `files` and `sqlite`
 - `network`: sockets and pipes
 - `threads`, and the `loops` of asyncio
-- `linux_names`: the constants and paths of Linux, also on Windows
+- `linux_names`, `linux_views`: the constants, paths and modules of Linux, also on Windows
 
 How it gets them, and nothing else:
 

@@ -13,7 +13,8 @@ import sys
 from collections.abc import Iterator
 from functools import partial
 from inspect import getargvalues
-from types import FrameType, FunctionType, MethodType, TracebackType
+from pathlib import Path
+from types import FrameType, FunctionType, MethodDescriptorType, MethodType, TracebackType
 
 from paxos_des.errors import (
     SimulatorError,
@@ -26,14 +27,17 @@ from paxos_des.errors import (
 from paxos_des.names import is_of_package
 from paxos_des.support.failed_code import failed_code, names_read, value_of
 
+_PYTHON = str(Path(ast.__file__).parent)
 _DEPENDENCIES = ("simpy", "numpy", "msgspec", "greenlet")
 _PROTOCOLS = ("paxos", "compat")
 """These folders have roles, whose exceptions are findings as those of a user's roles are."""
 _DOORS = ("node", "hosting")
 """These folders take the user's values. Beyond them, only the type of an argument can be wrong."""
-_NEVER_OURS = RecursionError, UnicodeEncodeError
-"""They come from the user's calls or texts, wherever they are raised."""
-_OF_SYSTEM = ImportError, SyntaxError, UnicodeError, Warning
+_OF_SYSTEM = ImportError, SyntaxError, Warning
+_SIMULATED = ("sqlite3", "asyncio", "concurrent", "queue", "_queue")
+"""A hosted library gets these classes, and those of these modules, as it would from Python."""
+_ENDLESS = 100
+"""So many calls of ours in a row are an endless recursion, unless they follow a user's value."""
 _CONTAINERS = tuple, list, dict, set, frozenset
 _DEPTH = 3
 """A part of an argument is so deep in it at most: `*arguments`, an address, its port."""
@@ -77,9 +81,9 @@ def _causes(error: BaseException) -> Iterator[BaseException]:
 
 def _own_call(error: BaseException) -> TracebackType | None:
     """Return the call in which the simulator has failed; None if it has not."""
-    if not isinstance(error, Exception) or isinstance(error, _NEVER_OURS):
-        return None
-    if is_of_package(type(error)):  # it is meant for one of our callers
+    # One of our own classes is meant for our callers. A text that cannot be encoded is the user's.
+    is_meant = is_of_package(type(error)) or isinstance(error, UnicodeEncodeError)
+    if is_meant or not isinstance(error, Exception):
         return None
     ours: list[TracebackType] = []  # since the user's last call
     is_called = False
@@ -90,23 +94,28 @@ def _own_call(error: BaseException) -> TracebackType | None:
             ours.append(call)
     if not ours or ours[-1].tb_frame.f_code is refuse.__code__:
         return None
+    if isinstance(error, RecursionError):
+        is_ours = len(ours) > _ENDLESS and _folder(ours[-_ENDLESS].tb_frame) != "node"
+        return ours[-1] if is_ours else None
     return None if _is_users(error, ours[-1], ours[0].tb_frame if is_called else None) else ours[-1]
 
 
-def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) -> bool:
+def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) -> bool:  # noqa: PLR0911 - one for each rule
     """Whether our code has failed because of the user's, which has called `entry`."""
     frame, folder = call.tb_frame, _folder(call.tb_frame)
     if folder == "hosting" and isinstance(error, OSError):
         return True
     if not (path := failed_code(call)):
         return entry is not None
-    statement, part = path[0], path[-1]
-    if isinstance(statement, ast.Raise | ast.Assert | ast.Import | ast.ImportFrom):
+    if isinstance(path[0], ast.Raise | ast.Assert | ast.Import | ast.ImportFrom):
         return False
-    if isinstance(part, ast.Call) and _is_of_protocol(part.func, frame):
-        return True  # a handler has other parameters, for example
-    if folder == "hosting" and (isinstance(error, _OF_SYSTEM) or not _is_built_in(type(error))):
+    if isinstance(path[-1], ast.Call) and (found := _is_users_call(path[-1], frame)) is not None:
+        return found
+    home = type(error).__module__.partition(".")[0]
+    if folder == "hosting" and (isinstance(error, _OF_SYSTEM) or home in _SIMULATED):
         return True
+    if isinstance(error, AttributeError) and entry is None and _is_self(error.obj, frame):
+        return False  # our method of a user's node
     is_door = folder in _DOORS or (entry is not None and folder == _folder(entry))
     values, given = _with_parts(_read(error, path, frame)), _with_parts(_arguments(entry))
     is_given = not set(map(id, given)).isdisjoint(map(id, values))
@@ -114,12 +123,26 @@ def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) ->
     return is_users if is_door else is_given and isinstance(error, TypeError)
 
 
-def _is_of_protocol(function: ast.expr, frame: FrameType) -> bool:
-    """Whether some code names a function of the user, or a method of a role that is None."""
-    value = value_of(function, frame)
-    if isinstance(function, ast.Attribute) and value is None:
-        return _folder_of(type(value_of(function.value, frame)).__module__) is None
-    return _is_of_user(value)
+def _is_users_call(call: ast.Call, frame: FrameType) -> bool | None:
+    """Tell by the function alone whether the user has made a call fail; None if that is open."""
+    function = value_of(call.func, frame)
+    if _is_of_user(function):
+        return True  # a handler has other parameters, for example
+    if isinstance(call.func, ast.Attribute):
+        owner = value_of(call.func.value, frame)
+        if function is None:
+            return _folder_of(type(owner).__module__) is None  # a method of a role is replaced
+        if type(function) is MethodDescriptorType and _is_self(owner, frame):
+            return True  # the real base of a simulated class refuses, as for a closed file
+    is_passed_on = any(isinstance(one, ast.Starred) for one in call.args)
+    is_passed_on |= any(one.arg is None for one in call.keywords)
+    if type(function) is FunctionType and is_of_package(function) and not is_passed_on:
+        return False  # the call does not fit our own function
+    return None
+
+
+def _is_self(value: object, frame: FrameType) -> bool:
+    return frame.f_locals.get("self", frame) is value
 
 
 def _read(error: Exception, path: list[ast.AST], frame: FrameType) -> list[object]:
@@ -160,7 +183,7 @@ def _calls(error: BaseException) -> list[TracebackType]:
     """Return the calls of a traceback, without those in Python and in our dependencies."""
     calls, call = [], error.__traceback__
     while call is not None:
-        if not _is_library(str(call.tb_frame.f_globals.get("__name__"))):
+        if not _is_library(*map(call.tb_frame.f_globals.get, ("__name__", "__file__"))):
             calls.append(call)
         call = call.tb_next
     return calls
@@ -176,13 +199,11 @@ def _folder_of(module: str) -> str | None:
     return folder if is_of_package(module) and folder not in _PROTOCOLS else None
 
 
-def _is_library(module: str) -> bool:
-    package = module.partition(".")[0]
-    return package in _DEPENDENCIES or package in sys.stdlib_module_names
-
-
-def _is_built_in(kind: type) -> bool:
-    return kind.__module__ == "builtins"
+def _is_library(module: object, file: object = None) -> bool:
+    """Whether a module is of Python or a dependency. A user's `token.py` has only such a name."""
+    package = str(module).partition(".")[0]
+    is_of_python = package in sys.stdlib_module_names and str(file or _PYTHON).startswith(_PYTHON)
+    return is_of_python or package in _DEPENDENCIES
 
 
 def _is_of_user(value: object) -> bool:

@@ -23,7 +23,7 @@ from paxos_des.scenario.user_code import Hashes, hash_of_files, is_installed, ve
 from paxos_des.support.deferred_code import finish_lazy_imports
 
 _IMPORT = re.compile(rb"^(?:from (\w+)[\w.]* import|import ([\w., ]+))", re.MULTILINE)
-OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
+_OURS = frozenset(("paxos_des", "numpy", "simpy", "msgspec"))
 """A run of this package is the same with any version of its dependencies."""
 _LOOKUPS = frozenset(("globals", "eval", "exec", "modules", "get_type_hints"))
 """A function with one of these names may use any name of its module."""
@@ -199,7 +199,7 @@ def hashes_of_packages(names: Iterable[str]) -> Hashes:
     """
     found: Hashes = {}
     todo = set(names)
-    while todo := todo - found.keys() - sys.stdlib_module_names - OURS:
+    while todo := todo - found.keys() - sys.stdlib_module_names - _OURS:
         name = todo.pop()
         files = files_of(name)
         is_compiled = any(file.suffix != ".py" for file in files)

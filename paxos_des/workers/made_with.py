@@ -6,7 +6,6 @@
 A value has a version, a hash of the source, or both. Line ends do not count.
 """
 
-import sys
 from collections.abc import Iterable, Mapping
 from functools import cache, lru_cache
 from hashlib import sha256
@@ -14,9 +13,9 @@ from pathlib import Path
 
 from paxos_des.errors import raise_if_from_outside, short_repr
 from paxos_des.scenario.protocols import protocol_named
-from paxos_des.scenario.user_code import versions_of
+from paxos_des.scenario.user_code import is_installed, versions_of
 from paxos_des.support.version import __version__, python_version
-from paxos_des.workers.fingerprint import OURS, files_of
+from paxos_des.workers.fingerprint import files_of, hashes_of_packages
 from paxos_des.workers.shipment import fingerprint_of
 
 
@@ -54,10 +53,12 @@ def _of_protocol(protocol: str, _classes: object) -> dict[str, str]:
     """Look once for each set of classes: their files may change later, and they do not."""
     used = fingerprint_of([protocol])
     hosted = protocol_named(protocol).declared.hosted_packages
-    found = {
-        name: f"{versions_of(name)} {_hash(files_of(name) if name in hosted else ())}".strip()
-        for name in sorted(used.packages - sys.stdlib_module_names - OURS)
-    }
+    found = {}
+    for name in hashes_of_packages(used.packages):  # they, and those that they import
+        if sources := files_of(name):
+            version = versions_of(name) if is_installed(str(sources[0])) else ""
+            is_hashed = name in hosted or not version
+            found[name] = f"{version} {_hash(sources if is_hashed else ())}".strip()
     files = [Path(getattr(one, "__file__", None) or "") for one in used.modules.values()]
     for name in sorted({file.name for file in files}):
         found[name] = _hash(file for file in files if file.name == name)

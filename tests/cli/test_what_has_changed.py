@@ -28,7 +28,8 @@ class Counts(Program):
 FILES = {
     "adapter.py": ADAPTER,
     "words.py": "PREFIX = 'a'\n",
-    "counter.py": "def count(name):\n    return name\n",
+    "counter.py": "import shared\ndef count(name):\n    return name\n",
+    "shared.py": "SIZE = 1\n",
 }
 
 
@@ -56,7 +57,7 @@ def replay_edited(file, edit, *, has_other_digest=True):
         ({"python": "CPython 3.9.1"}, f"Python (from CPython 3.9.1 to {python_version()})"),
         ({"paxos_des": "0.3.0 #1"}, f"paxos_des (from 0.3.0 to {__version__})"),
         ({"paxos_des": f"{__version__} #1"}, "the source of paxos_des"),
-        ({}, "neither Python, paxos_des, a library nor your code"),
+        ({}, "nothing that the failure has recorded"),
     ],
 )
 def test_a_replay_with_another_digest_names_what_has_changed(file, made_with, says):
@@ -118,5 +119,6 @@ def test_a_replay_tells_the_library_from_the_users_code(tmp_path):
 
     assert paxos_des(replay, adapter=("\n", "\r\n"), counter=("\n", "\r\n"))["changed"] == []
     assert paxos_des(replay, words=("'a'", "'b'"))["changed"] == ["your code (words.py)"]
+    assert paxos_des(replay, shared=("1", "2"))["changed"] == ["the source of the library shared"]
     fixed = paxos_des(replay, counter=("return name", "return 1"))
     assert (fixed["verdict"], fixed["changed"]) == ("ok", ["the source of the library counter"])

@@ -4,6 +4,7 @@ new version, runs would go wrong in silence.
 
 import asyncio
 import gc
+import inspect
 import sys
 import tempfile
 import tomllib
@@ -15,6 +16,7 @@ import pytest
 from shell import ROOT
 
 from paxos_des.hosting import blame
+from paxos_des.hosting.files.file_system import FileSystem
 from paxos_des.hosting.isolation.known_calls import unknown_functions
 from paxos_des.hosting.loops import late_awaits, loop_functions, task_order
 from paxos_des.hosting.stable_set import StableSet
@@ -69,6 +71,30 @@ def test_each_function_that_is_simulated_exists():
     }
 
     assert missing <= SOME_PYTHONS_LACK
+
+
+def keywords_of(function):
+    """Return the names that a function takes; None if it takes any, or does not tell."""
+    try:
+        parameters = inspect.signature(function).parameters.values()
+    except (TypeError, ValueError):
+        return None
+    if any(one.kind is one.VAR_KEYWORD for one in parameters):
+        return None
+    return {one.name for one in parameters if one.kind is one.KEYWORD_ONLY}
+
+
+@on_linux
+def test_a_simulated_function_takes_the_keywords_of_the_real_one():
+    """Otherwise the TypeError would be raised in the caller, and count as its bug."""
+    lacking = {}
+    for module, functions in SIMULATED.items():
+        for name, simulated in functions.items():
+            real = keywords_of(names_of(module, functions).get(name))
+            if real and (taken := keywords_of(vars(FileSystem).get(name, simulated))) is not None:
+                lacking |= dict.fromkeys(real - taken, f"{module}.{name}")
+
+    assert lacking == {}
 
 
 def test_the_private_functions_that_are_recognised_by_name_exist():

@@ -14,6 +14,7 @@ import time
 import uuid
 import warnings
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -238,6 +239,22 @@ def test_an_adapter_cannot_share_its_library_by_a_lazy_import(tmp_path):
     code, output = paxos_des(tmp_path, LAZY, "run --protocol mine.py:Shares")
 
     assert (code, "all nodes would share helper" in output) == (2, True), output
+
+
+@since(3, 15)
+def test_a_library_can_import_submodules_and_names_lazily(tmp_path, monkeypatch):
+    (tmp_path / "later").mkdir()
+    (tmp_path / "later/__init__.py").write_text("NAME = 1")
+    (tmp_path / "later/part.py").write_text("SIZE = 2")
+    (tmp_path / "later/user.py").write_text(
+        "lazy from . import NAME, part\nlazy from wsgiref import util\n"
+        "def read(): return NAME, part.SIZE, util.__name__, hasattr(__import__('later'), 'none')"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+
+    found = results_of(lambda _: import_module("later.user").read(), ["later"])
+
+    assert found == [(1, 2, "wsgiref.util", False)]
 
 
 @pytest.mark.parametrize(("is_newer", "is_worker"), [(True, False), (True, True), (False, False)])

@@ -167,6 +167,10 @@ class ModuleCopies:
             setattr(package, last, module)
         return module
 
+    def has_submodule(self, name: str) -> bool:
+        folders = getattr(import_module(name.rpartition(".")[0]), "__path__", ())
+        return outside_node(_spec_of, name, tuple(folders)) is not None
+
     def find_script(self, name: str) -> ModuleSpec | None:
         """Return the source that `python -m` would run, and import the packages above it."""
         spec, folders = None, tuple(sys.path)

@@ -67,10 +67,12 @@ _NOT_ON_WINDOWS = (
 )  # fmt: skip
 
 
-def _import(name: str, *further: Any) -> Any:
+def _import(name: str, *further: Any, **options: Any) -> Any:
     """Import a module that is not loaded yet. One that all nodes share can read the real system."""
     system = running_system()
     if system.modules.hosts(name):
+        if options.get("lazy_submodule") and not system.modules.has_submodule(name):
+            return None  # Python 3.15 asks whether `lazy from` names a module
         return system.loops.call_import(partial(system.modules.load, name))
     system.modules.require_found(name)
     system.leave()
@@ -78,14 +80,14 @@ def _import(name: str, *further: Any) -> Any:
     try:
         with SETTINGS.importing():
             RUNNING.importer = system
-            return _import_shared(name, *further)
+            return _import_shared(name, *further, **options)
     finally:
         RUNNING.importer = None
         system.enter()
 
 
-def _import_shared(name: str, *further: Any) -> Any:
-    module = _FIND_AND_LOAD(name, *further)
+def _import_shared(name: str, *further: Any, **options: Any) -> Any:
+    module = _FIND_AND_LOAD(name, *further, **options)
     FUNCTIONS.add_module(name)
     return module
 
