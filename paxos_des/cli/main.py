@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from io import TextIOWrapper
 from pathlib import Path
+from traceback import walk_tb
 from typing import Any
 
 import click
@@ -99,6 +100,10 @@ def _as_interrupt() -> Iterator[None]:
     """Treat quitting a debugger, and the error of a signal handler, like Ctrl-C."""
     try:
         yield
+    except SystemExit as error:
+        if any(at.f_globals.get("__name__") == "pdb" for at, _ in walk_tb(error.__traceback__)):
+            raise KeyboardInterrupt from None  # from Python 3.14 on, it exits with 1: "violated"
+        raise
     except Exception as error:
         found = from_outside(error)
         if found is None or isinstance(found, InputError):  # that of our own time limit
