@@ -240,7 +240,9 @@ def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
     pytester.makepyfile("\n\n".join(blocks("python", DOCS["hypothesis.md"])))
 
     for seed in range(seeds):
-        done = pytester.runpytest_subprocess(f"--hypothesis-seed={seed}", "-W", "error")
+        # The profile that Hypothesis selects in CI ignores the seed.
+        options = ("--hypothesis-profile=default", f"--hypothesis-seed={seed}", "-W", "error")
+        done = pytester.runpytest_subprocess(*options)
         done.assert_outcomes(passed=4)
 
 

@@ -123,7 +123,7 @@ def errors():
         try:
             call()
         except TypeError as error:
-            found.append(str(error))
+            found.append(str(error).split(" (")[-1])  # 3.14 begins with the class's real module
     return found
 
 

@@ -6,6 +6,7 @@ from itertools import count
 from pathlib import Path
 from re import escape
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 from fuzzing import BROKEN, NAME, FakeStrategy, fuzz_with, shrink_nothing, summary, use
@@ -44,7 +45,7 @@ def test_a_bug_is_reported_once_and_counted(monkeypatch: pytest.MonkeyPatch) -> 
     (bug,) = report.bugs
     assert (bug.failure.check, bug.report.seed, bug.count) == ("agreement", 20, 2)
     assert bug.report.before > len(bug.failure.schedule)
-    assert bug.failure.found == {"seed": 20, "strategy": NAME}
+    assert bug.failure.found == {"seed": 20, "strategy": NAME, "made with": ANY}
     assert bug.failure.replay().first_violation is not None
 
 

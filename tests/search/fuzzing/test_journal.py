@@ -169,8 +169,9 @@ if __name__ == "__main__":
 def test_continues_after_sigkill(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Its worker processes end too: otherwise, `subprocess.run` would wait for their output."""
     monkeypatch.undo()
+    python = [sys.executable, "-W", "ignore:resource_tracker"]  # it says that it cleans up
     killed = subprocess.run(
-        [sys.executable, "-c", SCRIPT, str(tmp_path / "found")], capture_output=True, check=False
+        [*python, "-c", SCRIPT, str(tmp_path / "found")], capture_output=True, check=False
     )
     assert (killed.returncode, killed.stdout, killed.stderr) == (-9, b"", b"")
     keys: dict[str, Any] = {"strategy": "random-delays", "checks": ("promises",)}
