@@ -1,6 +1,7 @@
 """The code of a user's protocol: the files on which its runs depend."""
 
 import os
+import re
 import sys
 import sysconfig
 import time
@@ -94,7 +95,13 @@ def versions_of(package: str) -> str:
 
     with suppress(metadata.PackageNotFoundError):
         return metadata.version(package)
-    return " ".join(map(metadata.version, metadata.packages_distributions().get(package, ())))
+    # `packages_distributions` would look at each installed file, which takes seconds.
+    listed = re.compile(rf"^{re.escape(package)}([/.]|$)", re.MULTILINE)
+    return " ".join(
+        one.version
+        for one in metadata.distributions()
+        if listed.search(one.read_text("top_level.txt") or one.read_text("RECORD") or "")
+    )
 
 
 @cache
