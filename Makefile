@@ -27,7 +27,7 @@ OTHER_PYTHON := $(shell [ "$$($(PYTHON) -V 2>&1)" = "$$($(BIN)/python -V 2>&1)" 
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: other-python newest pythons windows
+.PHONY: other-python lengthy newest pythons windows
 .PHONY: help demo test suite lint slow platforms deep fixes browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
@@ -59,9 +59,13 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 	@$(BIN)/lint-imports
 	@$(BIN)/lint-imports runtime-imports.toml
 
+lengthy: .venv/dev.stamp  ## run the tests that take a second or more, and the commands of the README
+	@echo "lengthy: pytest, on two cores"
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m 'lengthy and not slow and not deep' --durations 10
+
 slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
 	@echo "slow: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m '(slow or lengthy) and not deep' --durations 10
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m 'slow and not deep' --durations 10
 
 platforms: .cache/lowest/made.stamp  ## run the quick tests on the oldest Python, with the lowest versions
 	@echo "platforms: pytest, on the oldest Python with the lowest versions"

@@ -122,6 +122,7 @@ def test_the_reference_has_the_help_of_every_command() -> None:
     assert all(f"Usage: paxos-des {name} " in page for name in PROGRAM.commands)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "built-in-paxos.md"])
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
     for text in blocks("toml", DOCS[page]):

@@ -42,6 +42,7 @@ def examples(number: int) -> settings:
     return settings() if is_chosen else settings(max_examples=number)
 
 
+@pytest.mark.lengthy
 @examples(60)
 @given(runs(Scenario.named("duel")))
 def test_histories_agree_in_a_duel(run: Run) -> None:

@@ -195,6 +195,7 @@ def test_quitting_a_debugger_reaches_the_caller(arm, kind, error_type):
         simulate(scenario_of(kind))
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", [Plain, Runs, Sleeps, Watched, Role, Hosted])
 @pytest.mark.parametrize("action", [sys.exit, pytest.fail, partial(raises, TimeoutError())])
 def test_the_same_exception_of_a_node_is_a_finding(arm, kind, action):

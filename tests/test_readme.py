@@ -39,7 +39,7 @@ def test_it_counts_the_built_in_bugs() -> None:
     assert f"the {len(list(SCHEDULES.glob('*.json')))} built-in bugs" in README
 
 
-@pytest.mark.slow
+@pytest.mark.lengthy
 def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.Pytester) -> None:
     (snippet,) = blocks("python", README)
     (bug,) = re.findall(r'With `protocol="(.*?)"`', README)
@@ -51,7 +51,7 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
     assert "paxos-des replay" in done.stdout.str()
 
 
-@pytest.mark.slow
+@pytest.mark.lengthy
 def test_its_commands_run_and_print_what_it_shows(tmp_path: Path) -> None:
     (tmp_path / "test_agreement.py").write_text(blocks("python", README)[0], encoding="utf-8")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")

@@ -2,6 +2,7 @@
 
 import tracemalloc
 
+import pytest
 from failures import duel_failure
 from story import ACCEPTORS, LEADERS, Story
 
@@ -32,6 +33,7 @@ def growth(first: int, last: int, *, truncates: bool) -> int:
     return used[last] - used[first]
 
 
+@pytest.mark.lengthy
 def test_memory_is_flat_where_slots_are_truncated_and_grows_where_they_are_not() -> None:
     """Only two latencies per command are kept, with 8 bytes each."""
     assert growth(600, 1_600, truncates=True) < 1_000 * 100

@@ -285,6 +285,7 @@ def test_a_function_that_returns_its_result_is_refused(result):
         run_of(having(lambda _: result))
 
 
+@pytest.mark.lengthy
 def test_roles_of_paxos_and_programs_have_it_too():
     def has_learned(nodes):
         assert all(node.learner.learned for node in nodes if isinstance(node, Leader))

@@ -82,6 +82,7 @@ def with_outcomes_of(history, known):
     ]
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "seeds", [range(200), pytest.param(range(200, 3_000), marks=pytest.mark.slow)]
 )

@@ -122,6 +122,7 @@ def test_a_subclass_may_override_learned_as_before():
     assert (run.leader_histories["node-0"][0], run.logs["x"]["node-0"]) == ("A", {0: "B"})
 
 
+@pytest.mark.lengthy
 def test_a_hosted_program_names_its_logs():
     class Hosted(Program):
         packages = ()

@@ -77,6 +77,7 @@ def test_the_version_is_printed() -> None:
     assert in_process("--version") == (0, f"paxos-des {__version__}\n", "")
 
 
+@pytest.mark.lengthy
 def test_a_shell_completes_commands_options_and_names() -> None:
     assert completed("paxos-des re") == ["replay"]
     assert completed("paxos-des fuzz --max-f") == ["--max-failures"]

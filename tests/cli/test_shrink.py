@@ -61,6 +61,7 @@ def test_a_failure_is_found_again_though_its_schedule_no_longer_fits(path: Path)
     assert ", the same as when the failure was saved" in in_process("replay", str(path))[1]
 
 
+@pytest.mark.lengthy
 def test_a_bug_that_is_fixed_is_not_found_again(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

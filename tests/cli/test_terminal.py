@@ -27,6 +27,7 @@ def test_output_fits_the_terminal(columns: int, arguments: tuple[str, ...]) -> N
     assert max(map(len, lines)) <= columns
 
 
+@pytest.mark.lengthy
 def test_verdicts_have_colours_at_a_terminal_alone() -> None:
     assert "\x1b[1;31mviolated\x1b[0m" in at_a_terminal(80, *BROKEN)
     assert "\x1b" not in at_a_terminal(80, *BROKEN, NO_COLOR="1")
@@ -50,6 +51,7 @@ def test_letters_that_the_output_cannot_hold_are_escaped() -> None:
     assert done.stdout.startswith(rb"duel \xb7 seed 0")
 
 
+@pytest.mark.lengthy
 def test_fuzz_shows_its_progress_in_one_line_and_removes_it() -> None:
     printed = at_a_terminal(80, "fuzz", "duel", "--strategy", "random-delays", "--seeds", "0:400")
 

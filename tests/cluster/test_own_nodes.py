@@ -589,6 +589,7 @@ def test_a_single_node_replays_from_its_own_schedule() -> None:
         assert simulate(alone, schedule=run.schedule).digest == run.digest
 
 
+@pytest.mark.lengthy
 def test_a_run_is_the_same_again_and_from_its_own_schedule() -> None:
     own = Scenario.named("own").replace(protocol=Counter)
     for seed in range(5):

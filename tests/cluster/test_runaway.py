@@ -29,6 +29,7 @@ def scenario(protocol, **keys):
     return Scenario(protocol=protocol, **small | keys)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("name", "handler"),
     [
@@ -120,6 +121,7 @@ def test_a_run_that_begins_during_another_one_leaves_the_real_clock():
     assert time.monotonic is real
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("name", ["Storm", "ToItself", "SendsForever", "Ticks"])
 def test_a_storm_is_a_violation_that_replays(name):
     run = simulate(scenario(getattr(nodes, name), grace_period="1s", handler_cpu_limit="3s"))
@@ -135,6 +137,7 @@ def test_a_higher_limit_lets_the_run_end():
     assert simulate(busy.replace(event_limit=10_000)).verdict == "ok"
 
 
+@pytest.mark.lengthy
 def test_many_requests_and_many_short_handlers_are_no_runaway():
     busy = scenario(nodes.Works, requests=3_000, nodes=1, delay="1us", params={"rounds": 3_000})
     assert simulate(busy).verdict == "ok"
@@ -144,6 +147,7 @@ def test_time_without_the_processor_does_not_count():
     assert simulate(scenario(nodes.Waits)).verdict == "ok"
 
 
+@pytest.mark.lengthy
 def test_time_under_a_debugger_does_not_count():
     slow = scenario(nodes.Works, handler_cpu_limit="1ms", params={"rounds": 300_000})
     before = sys.gettrace()
@@ -161,6 +165,7 @@ def test_output_has_node_and_time_and_appears_once(capsys, caplog):
     assert caplog.messages == ["[5 ms node-0] logs 0"]
 
 
+@pytest.mark.lengthy
 def test_a_search_drops_the_output(capsys, caplog):
     assert fuzz(scenario(nodes.Talks, nodes=1), range(2)).schedules == 2
 

@@ -43,6 +43,7 @@ def assert_is_timed_too(run: ScheduledRun) -> None:
     assert not again.unused_overrides
 
 
+@pytest.mark.lengthy
 def test_the_timed_network_replays_scheduled_runs() -> None:
     for name, scenario in SCENARIOS.items():
         for seed in range(SEEDS[name]):

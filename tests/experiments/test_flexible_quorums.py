@@ -77,6 +77,7 @@ def longer(n: int, k: int) -> Moments:
     return Moments(1.01 * mean, variance)
 
 
+@pytest.mark.lengthy
 def test_phase_2_takes_the_kth_fastest_of_n_round_trips() -> None:
     """A chi-square test at 99.9 %."""
     pairs = [(3, 2), (5, 1), (5, 3), (7, 7), (9, 5)]
@@ -101,6 +102,7 @@ def test_phase_2_takes_the_kth_fastest_of_n_jointly_at_all_24_pairs() -> None:
     assert chi_square(times, longer) > bound
 
 
+@pytest.mark.lengthy
 def test_a_leader_needs_phase_2_quorums_and_a_new_one_both() -> None:
     scenario = Scenario(
         acceptors=ACCEPTORS, leaders=1, arrivals="open", interarrival_min="100ms",

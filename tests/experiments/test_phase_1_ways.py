@@ -20,6 +20,7 @@ def assert_expected_messages(table: pd.DataFrame) -> None:
         assert row["messages"] / row["chosen"] == messages_per_command(**keys), keys
 
 
+@pytest.mark.lengthy
 def test_each_run_sends_the_expected_number_of_messages() -> None:
     plan = read_plan(FOLDER / "one-leader.toml")
 

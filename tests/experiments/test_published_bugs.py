@@ -46,6 +46,7 @@ def test_the_correct_protocol_passes_the_search_for_its_bug(bug, schedules):
     assert fuzz(correct, range(schedules)).verdict == "ok"
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("keys", "says"),
     [(EPAXOS | {"params": {"bug": "one-balot"}}, "params.bug"), (MEMBERSHIP, "nodes: expected 5")],

@@ -50,6 +50,7 @@ def test_a_violation_before_the_gap_of_its_run_is_shrunk(tmp_path):
     assert is_possible(found)
 
 
+@pytest.mark.lengthy
 def test_without_the_violation_the_gap_ends_the_search(tmp_path):
     (tmp_path / "register.py").write_text(REGISTER.format(kept="state"))
     code, _, complaint = in_process(*SEARCH, "0:1")

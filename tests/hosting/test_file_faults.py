@@ -119,6 +119,7 @@ def write_through(_):
     os.write(os.open("log", os.O_WRONLY | os.O_SYNC), b"new")
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("end", [LOSS, {"at": "3s", "crash": "node-0", "duration": "1ms"}])
 @pytest.mark.parametrize("sync", [os.fsync, flush_map, write_through])
 def test_a_failed_fsync_tells_each_open_file_once_and_never_writes_the_data(sync, end):

@@ -124,6 +124,7 @@ def test_an_override_of_the_disk_names_the_change(failure):
     assert "files[" not in said
 
 
+@pytest.mark.lengthy
 def test_the_page_has_the_words_but_not_their_markup(failure):
     run = failure.replay()
     steps = "\n".join("".join(step.text) for step in tell(run).steps)
@@ -133,6 +134,7 @@ def test_the_page_has_the_words_but_not_their_markup(failure):
     assert "</script><b>" not in page_of(run)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("is_trace", [False, True])
 def test_show_decodes_a_failure_and_a_trace(failure, tmp_path, is_trace):
     file = tmp_path / "trace.jsonl" if is_trace else SAVED

@@ -52,6 +52,7 @@ def test_ordinary_code_has_the_same_results_as_in_plain_python(monkeypatch, libr
     assert results_of(_results_of_ordinary_code, ["ordinary_code", *libraries]) == [plain]
 
 
+@pytest.mark.lengthy
 def test_each_way_to_make_a_set_keeps_the_order(host):
     source = """
         import copy, dataclasses, functools, pickle
@@ -78,6 +79,7 @@ def test_each_way_to_make_a_set_keeps_the_order(host):
     assert host(source) == {"qwertzuiopasdf"}
 
 
+@pytest.mark.lengthy
 def test_the_pickle_of_a_set_is_that_of_saved_failures(host):
     data = host("import pickle\ndef main(): return pickle.dumps({7}, 2)")
     name = b"cpaxos_des.hosting.stable_set\nStableSet\n"
@@ -85,6 +87,7 @@ def test_the_pickle_of_a_set_is_that_of_saved_failures(host):
     assert pickle.loads(data) == {7}  # noqa: S301
 
 
+@pytest.mark.lengthy
 def test_now_has_the_offset_that_its_zone_chooses(host):
     source = """
         from datetime import UTC, datetime, timedelta, timezone, tzinfo
@@ -97,6 +100,7 @@ def test_now_has_the_offset_that_its_zone_chooses(host):
     assert host(source) == 0
 
 
+@pytest.mark.lengthy
 def test_the_name_of_a_stand_in_does_not_depend_on_its_folder(host):
     source = """
         import pickle, socket
@@ -108,11 +112,13 @@ def test_the_name_of_a_stand_in_does_not_depend_on_its_folder(host):
     assert is_same
 
 
+@pytest.mark.lengthy
 def test_a_reply_keeps_the_order_of_a_set_and_of_its_subclass(host):
     source = "class Sub(set): pass\ndef main(): return set('qwertz'), Sub('qwertz')"
     assert list(map("".join, copy_of(host(source)))) == ["qwertz"] * 2
 
 
+@pytest.mark.lengthy
 def test_a_shared_unpickler_refuses_all_but_sets(host):
     shared = """
         import io, pickle
@@ -134,11 +140,13 @@ EXACT = """
 """
 
 
+@pytest.mark.lengthy
 def test_shared_code_that_needs_the_exact_class_gives_no_verdict(host):
     with pytest.raises(NotSimulatedError, match=r"exact class `set`.*shared.py, line 5, in size"):
         host("from shared import size\ndef main(): size({'items': {1}})", EXACT)
 
 
+@pytest.mark.lengthy
 def test_an_unpickler_that_shared_code_defines_in_a_node_gives_no_verdict(host):
     shared = """
         import io, pickle
@@ -151,6 +159,7 @@ def test_an_unpickler_that_shared_code_defines_in_a_node_gives_no_verdict(host):
         host("from shared import clone\ndef main(): clone({1})", shared)
 
 
+@pytest.mark.lengthy
 def test_the_same_error_for_a_list_is_a_violation(host):
     with pytest.raises(AssertionError, match="not a set"):
         host("from shared import size\ndef main(): size({'items': [1]})", EXACT)
@@ -169,6 +178,7 @@ def test_a_compiled_module_that_is_needed_gives_no_verdict(package, call, said):
         results_of(lambda _: call(import_module(package)), [package])
 
 
+@pytest.mark.lengthy
 def test_a_second_copy_of_a_hosted_package_gives_no_verdict(host):
     source = """
         class Key: pass

@@ -230,12 +230,14 @@ def test_a_collection_in_a_node_runs_only_its_own_finalizers(folder, is_sampled,
     assert users.read_text() == "finalized"
 
 
+@pytest.mark.lengthy
 def test_a_node_cannot_send_a_real_signal():
     send = partial(signal.raise_signal, signal.SIGINT)
     with pytest.raises(NotSimulatedError, match="raise_signal"):
         results_of(lambda _: send())
 
 
+@pytest.mark.lengthy
 def test_a_function_that_was_imported_by_name_is_simulated(folder):
     write_shared(folder, "from os import truncate")
     shared = import_module("shared")
@@ -249,6 +251,7 @@ def test_a_function_that_was_imported_by_name_is_simulated(folder):
     assert shared.truncate is os.truncate
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("source", ["open('state', 'w')", "import os; os.mkfifo('pipe')"])
 def test_the_import_of_a_shared_module_changes_no_file(folder, source):
     write_shared(folder, source)

@@ -86,6 +86,7 @@ def test_a_package_is_refused_while_a_node_first_imports_it(host, tmp_path, monk
         sys.modules.pop("uvloop", None)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "start", ["threading.Thread(target=int).start()", "_thread.start_new_thread(int, ())"]
 )

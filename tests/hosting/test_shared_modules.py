@@ -94,6 +94,7 @@ def test_compiled_code_gets_simulated_clocks_if_a_node_imports_their_module(writ
     assert (entry.seconds, entry.at.year) == (1_700_000_000, 2023)
 
 
+@pytest.mark.lengthy
 def test_a_run_leaves_classes_and_stored_functions_as_they_were(write):
     def state():
         classes = map(vars, (dt.datetime, dt.date, random.Random, module.Entry, module.OWN))
@@ -106,6 +107,7 @@ def test_a_run_leaves_classes_and_stored_functions_as_they_were(write):
     assert state() == before
 
 
+@pytest.mark.lengthy
 def test_only_a_program_may_call_uuid4():
     class Plain(Node):
         def on_start(self):
@@ -170,6 +172,7 @@ def test_runs_of_aiohttp_with_a_crash_repeat_in_a_new_process(kind):
     assert digests("2") == found
 
 
+@pytest.mark.lengthy
 def test_a_fixed_seed_does_not_count_for_another_generator_of_the_module(write):
     def draw(_):
         module = import_module("dependency")

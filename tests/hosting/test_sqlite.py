@@ -89,6 +89,7 @@ def test_connections_get_the_results_and_errors_of_real_files(tmp_path, pragmas)
     assert "database is locked" in str(real)
 
 
+@pytest.mark.lengthy
 def test_a_look_for_endless_handlers_keeps_no_lock(monkeypatch):
     monkeypatch.setattr(guard, "STALLED_S", 0)
     thread = threading.get_ident()
@@ -248,6 +249,7 @@ def test_other_files_of_sqlite_are_the_nodes_too():
     assert results_of(main) == [([7, 7], ["a?b #%41", "backup", "copy", "other"])]
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("use", "what"),
     [
@@ -296,6 +298,7 @@ def in_threads(main, **keys):
     assert (run.first_violation, run.gap) == (None, None)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("timeout", "outcome"), [(2, "written"), (0.5, "database is locked")])
 def test_a_thread_waits_for_a_transaction_until_its_timeout(timeout, outcome):
     found = []

@@ -91,6 +91,7 @@ class Working(Program):
     eventually = (is_idle,)
 
 
+@pytest.mark.lengthy
 def test_a_stall_that_outlasts_the_deadline_violates_no_liveness():
     keys = {"requests": 2, "liveness_deadline": "10ms", "request_timeout": "9s", "horizon": "30s"}
     runs = [simulate(scenario_of(Working, **keys), seed=seed) for seed in range(12)]

@@ -420,6 +420,7 @@ def test_a_kill_can_come_between_two_sends_that_a_write_separates():
     assert failing(pair(Writes, faults=[KILL], fsync="1s")).verdict == "violated"
 
 
+@pytest.mark.lengthy
 def test_a_stream_ends_normally_only_after_all_that_was_sent_before_a_kept_write():
     found = []
 
@@ -504,6 +505,7 @@ def test_the_bytes_of_each_connection_arrive_once_and_in_order():
     assert used == {"overtake", "join", "split", "split-start", "split-end", *ends}
 
 
+@pytest.mark.lengthy
 def test_without_faults_all_bytes_arrive_within_the_longest_delay():
     for seed in range(4):
         scenario, sent, received = talkers(horizon="1s")

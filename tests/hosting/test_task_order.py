@@ -46,6 +46,7 @@ def failing(kind):
     return next((run for run in runs if run.verdict != "ok"), None)
 
 
+@pytest.mark.lengthy
 def test_a_bug_shrinks_to_one_task_that_overtakes_and_its_twin_passes():
     run = failing(Committer)
     small = shrink(Failure.of(scenario_of(Committer), run.schedule, "no-exceptions")).failure

@@ -97,6 +97,7 @@ VARIATIONS: tuple[dict[str, Any], ...] = (
 )
 
 
+@pytest.mark.lengthy
 def test_variations_are_safe_and_have_every_value_chosen_and_answered() -> None:
     for variation in VARIATIONS:
         scenario = Scenario(**{"requests": 30, "horizon": "300s", **variation})

@@ -121,7 +121,7 @@ def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
         generated_test(project / folder)()
 
 
-@pytest.mark.slow
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("release", "folder", "file", "fix"),
     [

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import pytest
 from failures import DUEL, duel_failure, supposed_failures
 
 from paxos_des import Scenario, simulate
@@ -67,6 +68,7 @@ slot 0     acceptor-0    acceptor-1    acceptor-2
     )
 
 
+@pytest.mark.lengthy
 def test_a_page_fits_on_a_screen_for_any_file() -> None:
     drop = ChoiceKey(
         "drop", ("leader-0", "acceptor-0"), '{"type":"\\u001b[2J' + "x" * 9_000 + '"}', 1

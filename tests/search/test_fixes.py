@@ -29,6 +29,7 @@ def marked(names, quick, others):
     return [pytest.param(name, marks=() if name in quick else others) for name in names]
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("name", marked(MUTANTS, QUICK_STORED, pytest.mark.slow))
 def test_a_stored_failure_passes_with_its_twin(name):
     assert_needs_its_bug(Failure.load(saved_schedule(name)), mutant(name).twin)

@@ -123,6 +123,7 @@ def test_a_protocol_that_relies_on_order_needs_ordered_links(seeds):
         assert [number for _, number in received(ordered, seed=seed)] == list(range(30))
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seeds", [4, pytest.param(300, marks=pytest.mark.deep)])
 @pytest.mark.parametrize("cost", ["0us", "exponential 500us"])
 def test_no_fault_leaves_a_gap_without_a_reset_and_runs_replay(seeds, cost):

@@ -88,6 +88,7 @@ def test_the_parts_of_a_latency_add_up_to_it(name: str) -> None:
         assert min(map(min, parts)) >= 0
 
 
+@pytest.mark.lengthy
 def test_the_cause_of_a_long_latency_is_its_longest_part() -> None:
     for fault, keys, part, least_us in (
         # Clients are sent to the leader that has crashed, until the other one knows.

@@ -185,6 +185,7 @@ def test_many_lines_are_spread_over_facets():
     assert second.texts[0].get_text() == "a = 1"
 
 
+@pytest.mark.lengthy
 def test_labels_are_shown_as_typed(tmp_path):
     names = ["$5 (10%) or $9", r"\$x^$", "_low"]
     table = pd.DataFrame({"$a%$": names, "$b%$": names, "chosen": 1})
@@ -196,6 +197,7 @@ def test_labels_are_shown_as_typed(tmp_path):
         assert all(f" {name}</text>" in file.read_text(encoding="utf-8") for name in names)
 
 
+@pytest.mark.lengthy
 def test_a_legend_that_finds_no_room_stands_beside_the_data(tmp_path):
     table = pd.DataFrame([{"x": x, "line": y, "y": y} for x in (0, 1) for y in range(6)])
     figure, axes = new_figure()

@@ -116,6 +116,7 @@ def test_keys_that_no_scenario_can_have_are_refused(fixed, message):
         examples(scenarios(**fixed), 1)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("protocol", "key", "values"),
     [

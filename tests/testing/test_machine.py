@@ -60,6 +60,7 @@ class NothingIsEverLearned(ClusterMachine):
         assert not any(self.cluster.leader_histories.values()), "something is learned"
 
 
+@pytest.mark.lengthy
 def test_natural_properties_hold_on_the_right_protocol() -> None:
     run_state_machine_as_test(Natural, settings=QUICK)
 

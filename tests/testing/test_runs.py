@@ -26,6 +26,7 @@ TWO = (Phase.generate, Phase.shrink)
 PASTED = {"Scenario": Scenario, "simulate": simulate}
 
 
+@pytest.mark.lengthy
 @FEW
 @given(runs(DUEL))
 def test_every_run_is_repeated_by_its_code(run: Run) -> None:
@@ -122,6 +123,7 @@ def test_a_property_of_a_violation_is_not_judged_by_that_of_another_run() -> Non
         is_late(pasted(error))
 
 
+@pytest.mark.lengthy
 def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -> None:
     """pytest writes the run into the message of each failing assertion."""
     shrunk: list[Run] = []
@@ -139,12 +141,14 @@ def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -
     assert len(shrunk) == 1
 
 
+@pytest.mark.lengthy
 def test_nothing_of_the_simulator_is_in_the_explanation() -> None:
     notes = "\n".join(failure_of(runs(BROKEN), assert_safe, phases=tuple(Phase)).__notes__)
 
     assert "always and only run by failing" not in notes
 
 
+@pytest.mark.lengthy
 def test_a_mutant_that_the_default_run_does_not_show_is_found() -> None:
     mutant = MUTANTS["volatile-vote"]
 

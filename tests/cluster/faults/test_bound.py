@@ -62,6 +62,7 @@ def most_down(run):
     return max(counts.values())
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seeds", [range(5), pytest.param(range(5, 200), marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
     ("protocol", "nodes", "kinds"),

@@ -180,6 +180,7 @@ def test_a_bug_that_needs_a_certain_failed_node_is_found_shrunk_and_fixed(at):
     assert_needs_its_bug(failure, Leaderless)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("order", ["index", "nearest", "random"])
 def test_a_bounded_nemesis_counts_failed_nodes_from_their_time_on(order):
     nemesis = {"kinds": ["crash"], "every": "20ms", "lasts": ["20ms", "50ms"], "until": "900ms"}

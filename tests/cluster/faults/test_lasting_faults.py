@@ -207,6 +207,7 @@ def test_a_node_that_has_lost_its_disk_is_never_in_the_core():
     }
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("needed", "most"), [(None, 2), (1, 4), (4, 1), ("all", 2)])
 def test_a_bounded_nemesis_stops_as_many_nodes_as_the_protocol_can_spare(needed, most):
     keys = {"nemesis.kinds": ["crash"], "nemesis.every": "5ms", "nemesis.lasts": ["90ms", "99ms"]}

@@ -48,6 +48,7 @@ def faults_of(run: Run) -> list[Choice]:
     ]
 
 
+@pytest.mark.lengthy
 def test_a_schedule_replays_a_nemesis() -> None:
     seen = set()
     for seed, (kinds, bounded) in enumerate(

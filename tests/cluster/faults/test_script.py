@@ -398,6 +398,7 @@ def test_the_default_search_keeps_the_script_in_all_runs(capsys):
     assert "4 ok" in capsys.readouterr().out
 
 
+@pytest.mark.lengthy
 def test_a_hosted_library_takes_steps_but_has_no_timers():
     class Echo(Program):
         packages = ()

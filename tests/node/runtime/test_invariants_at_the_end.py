@@ -138,6 +138,7 @@ class CleansLate(Dirty):
         self.is_dirty = False
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("keys", ENDS)
 @pytest.mark.parametrize(
     ("bug", "twin", "nodes"), [(Silent, Tells, 3), (Dirty, CleansLate, 1)], ids=["tells", "cleans"]

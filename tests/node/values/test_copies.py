@@ -48,6 +48,7 @@ def test_each_delivery_brings_the_message_as_it_was_sent(kind, leaf, functions):
     assert received == [picture(kind(wrapped(leaf, functions)))] * 4
 
 
+@pytest.mark.lengthy
 @settings(max_examples=40, derandomize=True, deadline=None)
 @given(leaves, wrappers)
 def test_a_restart_brings_values_as_they_were_written(leaf, functions):

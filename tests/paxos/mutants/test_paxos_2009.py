@@ -56,6 +56,7 @@ def test_one_leader_disagrees_with_itself_if_an_accept_takes_more_than_15_second
         assert (run.verdict == "violated") == (seconds > 15), seconds
 
 
+@pytest.mark.lengthy
 def test_without_its_bugs_it_passes_in_the_scenarios_of_its_mutants() -> None:
     with registered(with_bugs()) as correct:
         for mutant in PROGRAMS:

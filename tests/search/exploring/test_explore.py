@@ -120,6 +120,7 @@ class SendsBeforeWriting(Receiver):
             self.storage["vote"] = ping.number
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("protocol", "needs"),
     [
@@ -166,6 +167,7 @@ class Announces(Node):
         self.learned(0, "heard")
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("full", [False, True])
 @pytest.mark.parametrize(
     ("protocol", "crashes"), [(FormatsAtStart, 1), (FormatsAtRestart, 2), (Announces, 1)]
@@ -219,6 +221,7 @@ def test_the_answer_says_if_no_client_retries():
     assert "retries" not in str(enough.scope.not_covered)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 300), marks=slow)])
 def test_reductions_lose_no_outcome_of_a_random_protocol(seeds):
     for seed in seeds:

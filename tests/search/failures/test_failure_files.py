@@ -36,6 +36,7 @@ def document() -> Document:
     return found
 
 
+@pytest.mark.lengthy
 def test_what_is_loaded_is_what_was_saved(tmp_path: Path) -> None:
     """Of every shipped scenario, and with every kind of decision."""
     path = tmp_path / "it.json"
@@ -208,6 +209,7 @@ REFUSED: tuple[tuple[str, Edit], ...] = (
 )  # fmt: skip
 
 
+@pytest.mark.lengthy
 def test_refuses_what_cannot_be(file: Path) -> None:
     for says, edit in REFUSED:
         found = document()

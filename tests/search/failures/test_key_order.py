@@ -75,6 +75,7 @@ def test_the_failures_of_mutants_replay_in_any_order(step):
         )
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(4))
 def test_a_failure_with_all_kinds_of_table_and_its_token_replay_in_any_order(seed, monkeypatch):
     monkeypatch.setattr(tokens, "TOKEN_MAX", 10**6)

@@ -166,6 +166,7 @@ def test_two_processes_report_the_same_as_one() -> None:
     assert one.schedules < 50
 
 
+@pytest.mark.lengthy
 def test_the_death_of_a_worker_process_is_reported() -> None:
     parent = os.getpid()
 

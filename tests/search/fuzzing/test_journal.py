@@ -182,6 +182,7 @@ def test_continues_after_sigkill(monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     assert summary(continued) == summary(fuzz(BROKEN, range(60), folder=tmp_path / "whole", **keys))
 
 
+@pytest.mark.lengthy
 def test_a_damaged_journal_is_rejected_with_the_line_and_the_reason(
     run: Callable[..., FuzzReport], tmp_path: Path
 ) -> None:

@@ -162,6 +162,7 @@ def test_marks_and_chances_change_nothing_else():
     assert simulate(small(Marked), schedule=[]).reached == {"tails": 6}
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("kind", [Cache, Hosted])
 def test_chances_replay_from_a_schedule(kind):
     run = simulate(small(kind, requests=20), seed=2)

@@ -45,6 +45,7 @@ def is_minimal(failure: Failure, core: Core) -> bool:
     return violates(failure, core) and not any(violates(failure, events) for events in fewer)
 
 
+@pytest.mark.lengthy
 def test_a_core_has_the_smallest_known_size_and_no_event_can_be_removed() -> None:
     for check, size in SIZES.items():
         for place, failure in enumerate(failures(check, 4)):

@@ -123,6 +123,7 @@ def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(t
     assert_needs_its_bug(small, Counter)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("cutter", [Aligner, ScriptCutter])
 def test_a_fault_of_the_scenario_moves_when_a_period_before_it_is_cut(cutter):
     scenario = COUNTING.replace(protocol=VolatileCounter, requests=20, faults=[crash("300ms")])

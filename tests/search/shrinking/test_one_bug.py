@@ -72,6 +72,7 @@ def test_a_replay_passes_only_if_the_schedule_that_was_found_does(swapped):
     assert_fixed(swapped)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("end", [0, 40, -4])
 def test_a_damaged_original_is_refused(swapped, end):
     document = json.loads(swapped.read_text())

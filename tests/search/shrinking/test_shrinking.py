@@ -220,6 +220,7 @@ def test_a_schedule_without_a_violation_is_rejected() -> None:
         shrink(right)
 
 
+@pytest.mark.lengthy
 def test_shrinking_again_changes_nothing() -> None:
     once = shrunk("a promise ignored").failure
 

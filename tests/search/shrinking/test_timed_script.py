@@ -65,6 +65,7 @@ def test_a_script_repeats_the_run_from_which_it_was_recorded(protocol, seed, dro
     assert events_of(again) == events_of(recorded)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 @pytest.mark.parametrize(("seed", "drop"), [(0, 0.1), (1, 0), (2, 0.1)])
 def test_any_part_of_a_script_is_the_run_of_a_possible_schedule(protocol, seed, drop):

@@ -5,6 +5,8 @@ Where a change of the protocol is meant to change what it does, `shrink` writes 
 
 from pathlib import Path
 
+import pytest
+
 from paxos_des.cluster.run import simulate
 from paxos_des.report.failure_text import failure_page
 from paxos_des.search.failures import Failure
@@ -12,6 +14,7 @@ from paxos_des.search.failures import Failure
 RIGHT = "multi-paxos"
 
 
+@pytest.mark.lengthy
 def test_schedules_that_failed_once_break_no_check() -> None:
     paths = sorted(Path(__file__).parent.glob("*.json"))
     failures = {path.name: Failure.load(path) for path in paths}
