@@ -87,6 +87,10 @@ PARSERS = {
         ["from a: icmp_seq=1 ttl=5 time=1.5 ms\nZeit<1ms TTL=5\ntime=9 ms (DUP!)\n",
          "[1.5] a : [0], 64 bytes, 1.2 ms (1.2 avg, 0% loss)\n", "a : 1.20 - 3.40\n",
          "delay (us)\n12,5\n3\n", "seq,rtt\n1,2.5\n2,\n",
+         "rtt,count\n1,90\n2,7\n", "p50,p99,max\n1,2,3\n",
+         "le_ms,cumulative %\n1,60\n2,100\n", "percentile,delay\nmin,1\n50,2\np99,3\n",
+         'a_s_bucket{b="c",le="1"} 2\na_s_bucket{b="c",le="+Inf"} 2\na_s_sum{b="c"} 1\n',
+         'a_ms{quantile="0.5"} 2\na_ms{quantile="0.9"} 3\n',
          "4 KiB >>> .: request=1 time=3 ms (warmup)\n4 KiB >>> .: request=2 time=1.5 us\n",
          '[{"io":{"operation":"write","time":250,"ignored":false}}]', "fsync(3) = 0 <0.0002>\n",
          ("a: (groupid=0, jobs=1)\nsync (usec): min=1, max=9k, avg=2\n"

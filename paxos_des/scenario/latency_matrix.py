@@ -6,7 +6,7 @@ directions may differ. Round trips are a shipped matrix, a CSV or JSON file, or 
 
 from bisect import bisect_left
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from fractions import Fraction
 from itertools import permutations, product
@@ -36,6 +36,8 @@ class RoundTrips:
     delays: tuple[tuple[str, str, int], ...]  # from, to, and the time in microseconds
     whole: "RoundTrips | None" = field(default=None, repr=False, compare=False)
     """The matrix with all cities, for other scenarios that are made from this one."""
+    conflicts: tuple[tuple[Way, str], ...] = field(default=(), repr=False, compare=False)
+    """The ways for which a file has several times, each with the error for using it."""
 
     def between(self, cities: frozenset[str]) -> "RoundTrips":
         """Return the part that these cities use, in their spelling. All of them must be known."""
@@ -62,7 +64,7 @@ class RoundTrips:
 
     def without_diagonal(self) -> "RoundTrips":
         delays = tuple(row for row in self.all.delays if row[0] != row[1])
-        return RoundTrips(self.all.cities, delays)
+        return RoundTrips(self.all.cities, delays, conflicts=self.all.conflicts)
 
     @property
     def all(self) -> "RoundTrips":
@@ -87,7 +89,8 @@ def latency_matrix(found: object, where: str) -> RoundTrips:
         path = SHIPPED / f"{found}.csv" if found in names() else Path(found)
         file = f"file {short_path(path)}"
         try:
-            return _matrix(*read_round_trips(path, file), file)
+            cities, measured_us, conflicts = read_round_trips(path, file)
+            return replace(_matrix(cities, measured_us, file), conflicts=tuple(conflicts.items()))
         except ScenarioError as error:
             hint = did_you_mean(found, names()) if "cannot read" in str(error) else ""
             raise ScenarioError(located(where, f"{error}{hint}")) from None
@@ -176,8 +179,11 @@ def region_of_nodes(
 
 
 def _require_times(matrix: RoundTrips, cities: set[str], where: str) -> None:
-    """Refuse a gap between two cities that have nodes."""
+    """Refuse a gap, or several times, between two cities that have nodes."""
     known = {city: matrix.find(city) or city for city in sorted(cities)}
+    for way, message in matrix.conflicts:
+        if all(city in known.values() for city in way):
+            raise ScenarioError(located("latency_matrix", message))
     for source, target in permutations(known, 2):
         if known[source] == known[target]:
             parse.reject(where, [source, target], "one spelling for each city")

@@ -52,6 +52,18 @@ FIO_LOG = "0, 250000, 1, 4096, 0\n1, 9000, 0, 4096, 0\n4, 4000000, 1, 4096, 0\n"
 TIMES = Empirical((250, 4_000))
 
 
+def with_writes(mean_us):
+    """Return the reports of fio, as text and as JSON, with writes that take this long."""
+    lines = f"  write: IOPS=9\n     lat (usec): min=1, max=90000, avg={mean_us}.00, stdev=1.00\n"
+    job = {
+        "write": {"lat_ns": {"mean": 1_000 * mean_us}},
+        "sync": {"lat_ns": SYNC["lat_ns"] | {"mean": 1_532_680.1}},
+    }
+    return FIO.replace("  fsync", f"{lines}  fsync"), json.dumps(
+        {"fio version": "3", "jobs": [job]}
+    )
+
+
 @pytest.fixture
 def samples(tmp_path):
     def write(text, name="times.txt", **others):
@@ -105,7 +117,17 @@ def test_a_disk_tool_gives_its_writes_whole_and_without_the_warm_up(samples, tex
     assert (scenario.fsync, scenario.delay) == (TIMES, TIMES)
 
 
-@pytest.mark.parametrize("text", [FIO, FIO_JSON, f"note: a remark\n{FIO_JSON}"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        FIO,
+        FIO.replace(".00th", "th"),
+        FIO.replace("     | 99", "99"),
+        FIO_JSON,
+        FIO_JSON.replace(".000000", ""),
+        f"note: a remark\n{FIO_JSON}",
+    ],
+)
 def test_a_report_of_fio_gives_the_percentiles_of_its_syncs(samples, text):
     scenario = Scenario(fsync=samples(text))
 
@@ -140,3 +162,31 @@ def test_times_that_may_lack_the_fsync_get_a_warning(samples, text, says):
 def test_output_without_the_times_of_single_writes_is_refused(samples, text, name, says):
     with pytest.raises(ScenarioError, match=says):
         Scenario(fsync=samples(text, name))
+
+
+@pytest.mark.parametrize(
+    ("text", "says"),
+    [
+        (FIO.replace("(usec)", "(nsec)").replace("=134000", "=90").replace("1614", "161"), "1 us"),
+        *((text, "after writes of 20 ms: run fio") for text in with_writes(20_000)),
+        (FIO.replace("[ 1614]", "[ 16x4]"), "expected a percentile of fio"),
+        (FIO_JSON.replace("50.000000", "half"), "expected a percentile of fio"),
+        (FIO.replace(" 50.00th=[ 1614],", ""), "with the 50th"),
+        (FIO_LOG.replace("4096", "0"), "without --log_avg_msec"),
+        (IOPING_JSON.replace('"time": 250000', '"t": 250000'), "with the keys 'time'"),
+    ],
+)
+def test_output_that_would_give_another_disk_is_refused(samples, text, says):
+    with pytest.raises(ScenarioError, match=says):
+        Scenario(fsync=samples(text))
+
+
+@pytest.mark.parametrize("text", with_writes(3_000))
+def test_writes_that_take_longer_than_their_syncs_get_a_warning(samples, text):
+    with pytest.warns(UserWarning, match="without the writes of 3 ms"):
+        Scenario(fsync=samples(text))
+
+
+@pytest.mark.parametrize("text", with_writes(30))
+def test_short_writes_do_not_change_the_syncs(samples, text):
+    assert Scenario(fsync=samples(text)).fsync == Scenario(fsync=samples(FIO)).fsync

@@ -112,7 +112,6 @@ def test_one_way_times_are_not_halved(read, document):
         ({"unit": "minutes", **NESTED}, "unit: expected one of"),
         ({"A": {"B": -1}, "B": {"A": 2}}, "from 'A' to 'B': expected a time in ms"),
         ({"A": {"B": True}, "B": {"A": 2}}, "from 'A' to 'B': expected a time in ms"),
-        ([*PAIRS, ["Rome", "ams", 7]], "one time for these cities"),
     ],
 )
 def test_a_file_that_is_broken_or_ambiguous_is_refused(read, document, says):

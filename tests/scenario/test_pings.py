@@ -127,3 +127,7 @@ def test_refuses_a_file_that_holds_no_times(tmp_path: Path) -> None:
 def test_a_comment_that_contradicts_the_reading_gets_a_warning(comment, tmp_path):
     with pytest.warns(UserWarning, match=f"ignored the remark '{comment[2:]}'"):
         assert of_file(tmp_path, f"{comment}\n12\n") == Empirical((12_000,))
+
+
+def test_the_list_of_fping_may_have_times_without_decimals(tmp_path):
+    assert of_file(tmp_path, "a : 1.20 104\na : - 1.40\n") == Empirical((600, 700, 52_000))

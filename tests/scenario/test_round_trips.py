@@ -180,7 +180,8 @@ BAD_FILES: list[tuple[str, bytes]] = [
     ("names of the cities in the first row", b"0,20\n20,0\n"),
     ("may separate thousands", b"from;A;B\nA;;1,200\nB;900;\n"),
     ("may separate thousands", b"from;A;B\nA;;1.200\nB;900,5;\n"),
-    ("an earlier line has another", b"A,B,1\nA,B,2\n"),
+    ("an earlier line has another", b"A,A,1\nA,A,2\n"),
+    ("one column with times", b"from,to,count\nA,B,3\n"),
     ("line 2, from 'A' to 'B': expected", b"from,A,B\nA,,-1\nB,1,\n"),
     ("expected up to 2,000,000 ms", b"from,A,B\nA,,2000000.1\nB,1,\n"),
     ("unexpected end of data", b'from,A,B\n"A,,1\n'),
@@ -248,3 +249,28 @@ def test_a_heading_with_both_ways_to_read_it_gets_a_warning(tmp_path):
     path = written(tmp_path, "from,to,one-way (rtt/2)\nRome,Oslo,60\n")
     with pytest.warns(UserWarning, match="took the times as round trips"):
         Scenario(latency_matrix=str(path), regions=CITIES)
+
+
+@pytest.mark.parametrize("keys", [{}, {"intra_region_delay": "1ms"}])
+def test_a_pair_that_was_measured_twice_is_refused_only_if_it_has_nodes(keys, tmp_path):
+    file = str(written(tmp_path, "A,B,4\nC,D,9\nC,D,11\n"))
+    scenario = Scenario(latency_matrix=file, regions={"*": "A", "acceptor-0": "B"}, **keys)
+
+    assert delay(scenario, "acceptor-0", "leader-0") == Constant(2_000)
+    with pytest.raises(ScenarioError, match="line 3, from 'C' to 'D': expected one time"):
+        scenario.replace(regions={"*": "D", "acceptor-0": "C"})
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "from,to,rtt,unit\nA,B,4000,us\n",
+        "from,to,rtt,avg_loss\nA,B,4,0.1\n",
+        "from,to,rtt_micros\nA,B,4000\n",
+    ],
+)
+def test_a_list_of_pairs_gives_its_times_in_their_unit(text, tmp_path):
+    file = str(written(tmp_path, text))
+    scenario = Scenario(latency_matrix=file, regions={"*": "A", "acceptor-0": "B"})
+
+    assert delay(scenario, "leader-0", "acceptor-0") == Constant(2_000)

@@ -5,6 +5,7 @@ import json
 import re
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
+from itertools import product
 from typing import Any, NamedTuple
 
 from paxos_des.errors import ScenarioError, short_repr
@@ -14,10 +15,10 @@ from paxos_des.support.files import without_repeated_keys
 from paxos_des.support.text import TOO_DEEP, warn_about_input
 
 UNITS_US: dict[str, Fraction | int] = {
-    **dict.fromkeys(("ns", "nsec", "nanoseconds"), Fraction(1, 1_000)),
-    **dict.fromkeys(("us", "\u00b5s", "\u03bcs", "usec", "microseconds"), 1),
-    **dict.fromkeys(("ms", "msec", "milliseconds"), 1_000),
-    **dict.fromkeys(("s", "sec", "seconds"), 1_000_000),
+    **dict.fromkeys(("ns", "nsec", "nsecs", "nanos", "nanoseconds"), Fraction(1, 1_000)),
+    **dict.fromkeys(("us", "\u00b5s", "\u03bcs", "usec", "usecs", "micros", "microseconds"), 1),
+    **dict.fromkeys(("ms", "msec", "msecs", "millis", "milliseconds"), 1_000),
+    **dict.fromkeys(("s", "sec", "secs", "seconds"), 1_000_000),
 }
 _UNIT = "|".join(UNITS_US)
 _TIME = re.compile(
@@ -34,13 +35,16 @@ _UNIT_IN_HEADING = re.compile(
     r"|\bin (\w*seconds)|\b(\u03bcs|microseconds)\b"
     rf"|\bin ({_UNIT})(?=[,;:]| \(| (?:between|for|from|per)\b)"
     rf"|_({_UNIT})_(?:avg|mean|median|min|max|p[0-9]+)\b|\b(?:rtt|latency|delay)({_UNIT})$"
+    rf"|(?:sync|duration|elapsed|time|value|lat|latency|bound|\ble|p[0-9]+)[ .-]?(?!s$)({_UNIT})$"
+    rf"|(?:sync|duration|elapsed|value|bound) ({_UNIT})$|^({_UNIT})_(?:rtt|lat|delay|time|per_)"
 )
 _TIME_HEADINGS = (
     "avg|average|mean", "median|p50", "rtt|round.?trip|latency|delay", r"ping|ms\b", "sync|duration"
 )  # fmt: skip
 _OTHER_QUANTITY = re.compile(
-    r"(?<![a-z])(km|miles|distance|loss|bandwidth|[kmg](bps|bit))(?![a-z])"
+    r"(?<![a-z])(km|miles|distance|loss|bandwidth|count|[kmg](bps|bit))(?![a-z])"
 )
+_OTHER_UNIT = re.compile(r"(?:[(\[_]|\bin )(minutes|hours|days|ticks|cycles|picoseconds)[)\]]?$")
 _COMMENT = re.compile(r"^[ \t]*#+[ \t]*(.*)", re.MULTILINE)
 _JSON = re.compile(r'\s*(\{\s*["}]|\[\s*[\[{"\]])')
 _SPACE = re.compile(r"\s*")
@@ -140,20 +144,39 @@ def says_round_trip(heading: str) -> bool:
 
 def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:
     """Return which of several columns with numbers has the times."""
-    is_other = any(_OTHER_QUANTITY.search(fold_name(header.at(at))) for at in columns)
-    for pattern in _TIME_HEADINGS if is_other else ("", *_TIME_HEADINGS):
-        found = [at for at in columns if re.search(pattern, fold_name(header.at(at)))]
+    likely = [at for at in columns if not _OTHER_QUANTITY.search(fold_name(header.at(at)))]
+    patterns = _TIME_HEADINGS if len(likely) < len(columns) else ("", *_TIME_HEADINGS)
+    for candidates, pattern in product((likely, columns), patterns):
+        found = [at for at in candidates if re.search(pattern, fold_name(header.at(at)))]
         if len(found) == 1:
+            require_known_unit(header.at(found[0]), in_line(where, header.line))
             return found[0]
     allowed = "one column with times: call it 'rtt' or 'delay', or remove the others"
     return parse.reject(in_line(where, header.line), header.cells, allowed)
+
+
+def time_cells(header: TableRow, body: Sequence[TableRow], column: int) -> list[str]:
+    """Return the cells of a column with times. If a column `unit` has their units, add them."""
+    cells = [row.at(column) for row in body]
+    for at, heading in enumerate(header.cells):
+        if re.fullmatch(r"((time|rtt|latency|delay)[ _])?units?", fold_name(heading)):
+            return [
+                f"{cell} {row.at(at)}".strip() if cell[-1:].isdigit() else cell
+                for cell, row in zip(cells, body, strict=True)
+            ]
+    return cells
+
+
+def require_known_unit(heading: str, where: str) -> None:
+    if _OTHER_UNIT.search(fold_name(heading)) and not unit_in(heading):
+        parse.reject(where, heading, "times in ns, us, ms or s: convert them")
 
 
 def comments_in(text: str) -> list[str]:
     return _COMMENT.findall(text) if "#" in text else []
 
 
-def _unit_in(heading: str) -> str:
+def unit_in(heading: str) -> str:
     country = "" if heading.isupper() else "US"  # "Latency (US)" is about a country
     found = _UNIT_IN_HEADING.search(fold_name(heading.replace(country, "")))
     return next(filter(None, found.groups())) if found else ""
@@ -170,7 +193,7 @@ class TimeFormat:
         self._marks = {time["mark"] for time in times} - {None}
         self._unit = "ms"
         for heading in headings:
-            self._unit = _unit_in(heading) or self._unit
+            self._unit = unit_in(heading) or self._unit
         self._unit_us = UNITS_US.get(self._unit, UNITS_US["ms"])
 
     def warn_of_remarks(
@@ -182,7 +205,7 @@ class TimeFormat:
         kind = {True: "as round trips ", False: "as one-way delays ", None: ""}[is_round_trip]
         says_other = says_one_way if is_round_trip else says_round_trip
         for remark in remarks:
-            has_other_unit = UNITS_US.get(_unit_in(remark)) not in (None, self._unit_us)
+            has_other_unit = UNITS_US.get(unit_in(remark)) not in (None, self._unit_us)
             if has_other_unit or (kind and says_other(remark)):
                 warn_about_input(
                     f"{where}: took the times {kind}in {self._unit}, and ignored the remark "
@@ -194,6 +217,19 @@ class TimeFormat:
         time = _TIME.fullmatch(fold_name(cell))
         if time is None:
             parse.reject(where, cell, f"a time in {self._unit}, such as 31 or 12.5")
+        number = self._value(time, cell, where)
+        return require_measured(number * UNITS_US.get(time["unit"], self._unit_us), cell, where)
+
+    def number(self, cell: str, where: str, *, is_count: bool = False) -> Fraction:
+        """Return a number without a unit. A count of `1.200` is never taken for 1.2."""
+        found = _TIME.fullmatch(fold_name(cell))
+        if found is None or found["unit"]:
+            parse.reject(where, cell, "a number of 0 or more")
+        if is_count and _MAY_BE_THOUSANDS.match(cell) and not self._marks:
+            parse.reject(where, cell, "a count without a mark between thousands")
+        return self._value(found, cell, where)
+
+    def _value(self, time: re.Match[str], cell: str, where: str) -> Fraction:
         if _MAY_BE_THOUSANDS.match(cell) and (self._marks or {"."}) != {time["mark"]}:
             whole, rest = time["whole"], time["decimals"]
             advice = (
@@ -201,8 +237,7 @@ class TimeFormat:
             )
             parse.reject(where, cell, f"a number that can be read in one way only: {advice}")
         whole = re.sub("[^0-9]", "", time["whole"])
-        number = Fraction(f"0{whole}.{time['decimals'] or 0}{time['exponent'] or ''}")
-        return require_measured(number * UNITS_US.get(time["unit"], self._unit_us), cell, where)
+        return Fraction(f"0{whole}.{time['decimals'] or 0}{time['exponent'] or ''}")
 
 
 def require_measured(time_us: Fraction, written: str, where: str) -> Fraction:

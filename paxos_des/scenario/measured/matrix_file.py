@@ -8,7 +8,7 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from paxos_des.errors import short_repr
+from paxos_des.errors import mismatch, short_repr
 from paxos_des.names import fold_name
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import (
@@ -22,6 +22,7 @@ from paxos_des.scenario.measured.cells import (
     mentions_one_way,
     says_one_way,
     split_rows,
+    time_cells,
     time_column,
 )
 from paxos_des.scenario.measured.matrix_json import json_cells
@@ -46,8 +47,12 @@ class _Table(NamedTuple):
     headings: list[str]
 
 
-def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fraction]]:
-    """Return the cities of a file, and the round trips that it has, in microseconds."""
+def read_round_trips(
+    path: Path, where: str
+) -> tuple[set[str], dict[Way, Fraction], dict[Way, str]]:
+    """Return the cities of a file, the round trips that it has, in microseconds, and an error
+    message for each way that has several times.
+    """
     text = parse.read_text(path, where, BYTES_MAX, any_code_page=True)
     in_json = is_json(text) or (path.suffix.lower() == ".json" and _OPENS.search(text))
     rows = [] if in_json else _rows(text, where)
@@ -57,12 +62,14 @@ def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fracti
     form = TimeFormat((cell for _, _, cell in cells), headings)
     factor = 2 if says_one_way(" ".join(headings)) else 1
     times_us: dict[Way, Fraction] = {}
+    conflicts: dict[Way, str] = {}
     for line, way, cell in cells:
         if not is_gap(cell):
             place = f"{in_line(where, line)}, {describe_way(*way)}"
             time_us = factor * form.time_us(cell, place)
             if times_us.setdefault(way, time_us) != time_us:
-                parse.reject(place, cell, "one time for these cities: an earlier line has another")
+                allowed = "one time for these cities: an earlier line has another"
+                conflicts.setdefault(way, mismatch(place, allowed, short_repr(cell)))
     first_line = cells[0][0] if cells else 0
     notes = (row for row in rows if row.line > first_line and not any(row.cells[1:]))
     form.warn_of_remarks([*comments_in(text), *_texts(notes)], where, is_round_trip=factor == 1)
@@ -76,7 +83,8 @@ def read_round_trips(path: Path, where: str) -> tuple[set[str], dict[Way, Fracti
     is_triangle = 1 < len(back) == len(cities) * (len(cities) - 1) // 2
     if back.keys().isdisjoint(times_us) and (pairs or is_triangle):
         times_us |= back
-    return cities, times_us
+        conflicts |= {(target, source): text for (source, target), text in conflicts.items()}
+    return cities, {way: us for way, us in times_us.items() if way not in conflicts}, conflicts
 
 
 def describe_way(source: str, target: str) -> str:
@@ -189,11 +197,11 @@ def _pairs(rows: Sequence[TableRow], where: str) -> _Table | None:
     column = time_column(header if start else rows[0], sorted(numbers - {*ends}), where)
     spelling: dict[str, str] = {}
     cells = []
-    for row in body:
+    for row, cell in zip(body, time_cells(header, body, column), strict=True):
         source, target = (spelling.setdefault(fold_name(row.at(at)), row.at(at)) for at in ends)
         if not source or not target or any(row.cells[max(len(header.cells), column + 1, 3) :]):
             parse.reject(f"{where}, line {row.line}", row.cells, "two cities and one time")
-        cells.append((row.line, (source, target), row.at(column)))
+        cells.append((row.line, (source, target), cell))
     titles = rows[: start - 1] if header.at(column) else rows[:start]
     return _Table({*spelling.values()}, cells, [*_texts(titles), header.at(column)])
 

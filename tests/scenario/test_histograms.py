@@ -1,0 +1,219 @@
+"""Measured times that are not equally likely: histograms, percentiles and Prometheus."""
+
+import pytest
+
+from paxos_des.errors import ScenarioError
+from paxos_des.scenario.delay_syntax import format_delay, parse_delay
+from paxos_des.sim.delays import ALL, Empirical, Quantiles, quantile_function
+
+pytestmark = pytest.mark.filterwarnings("error")
+
+COUNTED = Empirical((1_000,) * 90 + (5_000,) * 6 + (20_000,) * 4)
+PERCENTILES = Quantiles(((0, 500), (0.5, 1_000), (0.999, 20_000), (1, 30_000)))
+BUCKETS = Quantiles(((0, 0), (0.6, 1_000), (0.9, 2_000), (1, 4_000)))
+HISTOGRAM = """# TYPE sync_seconds histogram
+sync_seconds_bucket{le="0.001"} 600
+sync_seconds_bucket{le="0.002"} 900
+sync_seconds_bucket{le="0.004"} 1000
+sync_seconds_bucket{le="0.008"} 1000
+sync_seconds_bucket{le="+Inf"} 1000
+sync_seconds_sum 1.1
+sync_seconds_count 1000
+"""
+SUMMARY = """sync_ms{quantile="0"} 0.5
+sync_ms{quantile="0.5"} 1
+sync_ms{quantile="0.999"} 20
+sync_ms{quantile="1"} 3e+01
+sync_ms_sum 1100
+sync_ms_count 1000
+"""
+
+
+@pytest.fixture
+def read(tmp_path):
+    def delay(text, *, is_link=True, **others):
+        (tmp_path / "times.txt").write_text(text, encoding="utf-8")
+        table = {"kind": "samples", "file": str(tmp_path / "times.txt"), **others}
+        return parse_delay(table, "delay", is_link=is_link)
+
+    return delay
+
+
+def at_shares(delay, *shares):
+    return [quantile_function(delay).sample(int(share * ALL)) for share in shares]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "latency_us,count\n1000,90\n5000,6\n20000,4\n",
+        "Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n",
+        "ms\tn\n1\t90\n5\t6\n20\t4\n",
+        ",value,num_samples\n0,1,90\n1,5,6\n2,20,4\n",
+        "host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n",
+        "delay,cumulative_count\n1,90\n5,96\n20,100\n",
+        "delay,cumulative %\n1,90%\n5,96%\n20,100%\n",
+        "delay,count,percent,cumulative\n1,90,90,90\n5,6,6,96\n20,4,4,100\n",
+        "delay,percent\n1,90\n5,6\n20,4\n",
+        "delay,unit,count\n1000,us,90\n5,ms,6\n0.02,s,4\n",
+        "time_us,syncs\n1000,90\n5000,6\n20000,4\n",
+        "rtt,count\n2,90\n10,6\n40,4\n",
+    ],
+)
+def test_each_time_counts_as_often_as_its_row_says(read, text):
+    assert read(text) == COUNTED
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "delay,count\n1,900000000\n5,60000000\n20,40000000\n",
+        "delay,probability\n1,0.9\n5,0.06\n20,0.04\n",
+        "delay,cdf\n1,0.9\n5,0.96\n20,1\n",
+    ],
+)
+def test_shares_and_large_counts_give_only_the_measured_times(read, text):
+    delay, shares = read(text), [(at + 0.5) / 100 for at in range(100)]
+
+    assert at_shares(delay, *shares) == list(COUNTED.delays_us)
+    assert parse_delay(format_delay(delay), "") == delay
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "percentile,latency_ms\n0,0.5\n50,1\n99.9,20\n100,30\n",
+        "latency (us);Quantile\n30000;1\n20000;0,999\n1000;0,5\n500;0\n",
+        "stat,delay\nmin,0.5\nmean,2\np50,1\np999,20\nmax,30\n",
+        ",delay\ncount,1000\nstd,4\nmin,0.5\n50%,1\n99.9%,20\nmax,30\n",
+        "percent,delay\n0,0.5\n50,1\n99.9,20\n100,30\n",
+        "min_us,avg_us,p50_us,p99_9_us,max_us\n500,2000,1000,20000,30000\n",
+        SUMMARY,
+    ],
+)
+def test_the_delay_is_linear_between_percentiles(read, text):
+    assert read(text) == PERCENTILES
+
+
+def test_percentiles_without_their_ends_say_what_was_taken(read):
+    with pytest.warns(UserWarning, match="1 ms as the shortest time and 20 ms as the longest"):
+        delay = read("percentile,latency_ms\n50,1\n99,20\n")
+
+    assert delay == Quantiles(((0, 1_000), (0.5, 1_000), (0.99, 20_000), (1, 20_000)))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "upper_ms,count\n1,600\n2,300\n4,100\n",
+        "le_s,count\n0.001,600\n0.002,900\n0.004,1000\n",
+        "le_s,count\n0.001,600\n0.002,900\n0.004,1000\n+Inf,1000\n",
+        HISTOGRAM,
+        "\n".join(reversed(HISTOGRAM.splitlines())),
+        HISTOGRAM.replace("{", '{path="/a,le=\\"1\\"} time=5ms",').replace('"} ', '",} '),
+        HISTOGRAM.replace("0\n", "0 1700000000000\n").replace(" 1000", " 1e+03"),
+        HISTOGRAM.replace(" 600", ' 600 # {trace="a"} 0.0007') + "open_files 12\n# EOF\n",
+        HISTOGRAM.replace("sync_seconds", "peer_round_trip_seconds").replace("0.008", "0.016")
+        .replace("0.004", "0.008").replace("0.002", "0.004").replace("0.001", "0.002"),
+    ],
+)  # fmt: skip
+def test_the_delay_is_uniform_within_a_bucket(read, text):
+    assert read(text) == BUCKETS
+
+
+def test_only_the_round_trips_of_a_link_are_halved(read):
+    text = HISTOGRAM.replace("sync", "rtt")
+
+    assert read(text, is_link=False) == read(text, measured="one-way") == BUCKETS
+
+
+def test_no_delay_lies_in_an_empty_bucket(read):
+    delay = read("upper_ms,count\n1,0\n2,50\n4,0\n8,50\n16,0\n")
+
+    assert at_shares(delay, 0, 0.4999, 0.5001, 0.9999) == [1_000, 1_999, 4_000, 7_999]
+
+
+@pytest.mark.parametrize(
+    ("text", "says"),
+    [
+        ("delay,count\n1,600\n2,900\n4,1000\n", "call it 'cumulative' if"),
+        ("count,delay\n1,4\n2,5\n3,6\n", "counts from row numbers"),
+        ("delay,cumulative\n1,600\n2,300\n", "never fall"),
+        ("delay,Anzahl\n1,90\n5,6\n20,4\n", "got 'Anzahl': call it 'count'"),
+        ("size,count\n1,90\n5,6\n", "one column with times"),
+        ("delay,requests\n1,90\n5,6\n", "got 'requests'"),
+        ("seq,delay,count\n1,1,90\n2,5,6\n3,20,4\n", "in a histogram, the other columns"),
+        ("delay,count\n#DIV/0!,90\n5,6\n", "line 2: expected a number"),
+        ("delay,count\n1,\n5,\n", "line 2: expected a number"),
+        ("percentile,delay\n50,\n99,\n", "a column with times"),
+        ("bucket_ms,count\n1,90\n5,6\n", "where in its bucket"),
+        ("le,count\n0.001,90\n0.002,96\n", "bounds with a unit"),
+        ("le_ms,count\n1,90\n2,96\n+Inf,100\n", "line 4: expected no times above"),
+        ("delay,count\n1,90\n5,\n", "line 3: expected a number"),
+        ("delay,count\n1,90\n5,6\n,96\n", "line 4: expected a time beside"),
+        ("delay;count\n1;1.200\n5;6\n", "without a mark between thousands"),
+        ("delay,count\n1,0\n5,0\n", "a count above 0"),
+        ("delay,count,weight\n1,9,2\n5,1,7\n", "one column that says how likely"),
+        ("delay,percent\n1,60\n5,20\n", "add up to 1 or 100"),
+        ("1000,990\n50000,6\n100000,4\n", "may be two columns"),
+        ("delay count\n100 990\n200 500\n", "commas between the columns"),
+        ("<=1ms,990\n<=2ms,10\n", "or a table with the header"),
+        ("p50=1ms\np99=20ms\n", "or a table with the header"),
+        ("timeout=500ms\nseq,delay\n1,2.5\n2,3.5\n", "line 3: expected a reply of ping"),
+        ("percentile,delay\n90,2\n99,20\n", "with the 50th"),
+        ("percentile,delay\n50,2\n99,1\n", "times that never fall"),
+        ("percentile,delay\n50,1\n50,2\n99,3\n", "one time for each percentile"),
+        ("seq,delay\n1,2\n2,3\nAverage,2.5\n", "only percentiles, or only single times"),
+        ("p50,p99\n1,20\n2,30\n", "one row below percentiles"),
+        ("fsync_ns\n40\n120\n9000\n", "mostly round to 0"),
+        ("percentile,fsync_ns\n50,120\n99,9000\n", "mostly round to 0"),
+        ("upper_ns,count\n200,9\n9000,1\n", "mostly round to 0"),
+        ("time (minutes)\n3\n", "times in ns, us, ms or s"),
+        (HISTOGRAM + SUMMARY, "'sync_ms', 'sync_seconds'.*grep"),
+        (HISTOGRAM + HISTOGRAM.replace("{", '{op="read",'), 'op="read".*grep'),
+        (HISTOGRAM + HISTOGRAM, "keep one scrape"),
+        (HISTOGRAM.replace("seconds", "bytes"), "add the unit to its name"),
+        (HISTOGRAM.replace('"} 900', '"} 500'), "never fall"),
+        (HISTOGRAM.replace('"} 900', '"} 9,0'), "line 3: expected a line of Prometheus"),
+        (HISTOGRAM.replace('4"} 1000', '4"} 990').replace('8"} 1000', '8"} 990'), "finite bound"),
+        (HISTOGRAM.partition('sync_seconds_bucket{le="0.004"}')[0], "save the whole histogram"),
+        (HISTOGRAM.replace("1.1", "0.4"), "narrower buckets"),
+        (SUMMARY.replace("} 1\n", "} NaN\n"), "measure under load"),
+    ],
+)
+def test_times_whose_meaning_is_not_certain_are_refused(read, text, says):
+    with pytest.raises(ScenarioError, match=says):
+        read(text)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "count,delay\n1,3\n2,1\n3,2\n",
+        "n,delay\n1,1\n2,2\n3,3\n",
+        "delay,count\n1,7\n2,7\n3,7\n",
+        "timestamp,ttl,delay,threads\n1700000001,56,1,4\n1700000004,57,2,4\n1700000005,56,3,4\n",
+        "node,delay\np1,1\np2,2\np3,3\n",
+        "host,samples\na,1\nb,2\nc,3\n",
+        "duration us\n1000\n2000\n3000\n",
+        "latency_usecs\n1000\n2000\n3000\n",
+    ],
+)
+def test_rows_of_single_times_are_equally_likely(read, text):
+    assert read(text) == Empirical((1_000, 2_000, 3_000))
+
+
+@pytest.mark.parametrize(
+    ("text", "says"),
+    [
+        ("delay,load\n3,0.5\n1,0.7\n2,0.1\n", "ignored the column 'load'"),
+        ("timestamp,delay,count\n10,3,8\n20,1,9\n30,2,7\n", "ignored the column 'count'"),
+        ("seq,delay\n1,1\n2,2\n3;9\n4,3\n", "ignored line 4"),
+        ("1\n#VALUE!\n2\n3\n", "ignored line 2"),
+        ("time=2 ms\ntime=4 ms\n12.5\ntime=6 ms\n", "ignored line 3"),
+        ("01,0\n02,0\n03,0\n", "commas as decimal marks"),
+    ],
+)
+def test_a_column_or_a_line_that_is_ignored_gets_a_warning(read, text, says):
+    with pytest.warns(UserWarning, match=says):
+        assert read(text) == Empirical((1_000, 2_000, 3_000))
