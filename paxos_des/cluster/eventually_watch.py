@@ -54,7 +54,7 @@ class EventuallyWatch:
         }
         self._healed_us = 0 if scenario.nemesis is None else scenario.nemesis.until_us
         ends_us = (rule.until_us or 0 for rule in scenario.random_failures)
-        failed_us = scenario.failed_at_us if scenario.failed_names else 0
+        failed_us = scenario.failed_at_us if scenario.may_fail_nodes else 0
         self._planned_us = max(self._healed_us, failed_us, *ends_us)
         self._due_us = deadline_us
         self._held: set[Property] = set()

@@ -190,6 +190,8 @@ class Narrator:
         """Yield what `failed_at` and `failed_order` do."""
         scenario, cluster = self._scenario, self._cluster
         at_us, names = scenario.failed_at_us, scenario.failed_names
+        if scenario.failure_probability:
+            names = () if cluster is None else cluster.failed.names
         if not names or not (at_us or scenario.failed_order != "index"):
             return
         if cluster is not None or len(scenario.possible_failed) == 1:

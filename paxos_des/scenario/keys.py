@@ -74,8 +74,14 @@ class CommonKeys:
     """Number of nodes that fail, by default from the start and counted from index 0; or a table
     with the number in each group. In Paxos, a number counts acceptors.
     """
+    failure_probability: Probability = 0.0
+    """Probability that an acceptor fails, independently of the others; in your own protocol, any
+    node. The seed of a run decides. With the same seed, a higher probability adds nodes.
+    """
     failed_at_us: DurationOrZero = 0
-    """Time at which `failed_nodes`, `failed_acceptors` and `failed_leaders` fail."""
+    """Time at which `failed_nodes`, `failed_acceptors`, `failed_leaders` and the nodes of
+    `failure_probability` fail.
+    """
     failed_order: Literal["index", "nearest", "farthest", "random"] = "index"
     """Which nodes of a group fail: those with the lowest `index`; the `nearest` or `farthest` from
     the first primary, by the median round trip; or `random` ones, which the seed of a run picks.
@@ -85,7 +91,9 @@ class CommonKeys:
     nemesis: NemesisConfig | None = None
     """Settings of the nemesis, which injects random faults."""
     random_failures: tuple[rules.FailureRepairRule, ...] = ()
-    """Nodes that fail and recover again and again, after random times."""
+    """Nodes that fail and recover again and again, after random times. All start up. With
+    `start = "stationary"`, each starts as it would be at a random time of a very long run.
+    """
     requests: Annotated[int, Meta(ge=0, le=10**7)] = 100
     """Number of requests that all clients send in total."""
     state_machine: Literal["none", "kv", "register", "list"] = "none"
@@ -171,8 +179,8 @@ class CommonKeys:
     disks: Literal["as-needed", "on"] = "as-needed"
     """Whether nodes always have disks (`on`), or only if a fault needs them."""
     fsync: AnyDelay = Constant(0)
-    """Time that a disk takes to make a write durable, written like `delay`. A file can have the
-    output of `ioping`, `fio` or `strace -T`.
+    """Time that a disk takes to make a write durable, written like `delay`. A file can have a
+    histogram, or the output of `ioping`, `fio`, `strace -T` or Prometheus.
     """
     disk_faults: rules.DiskFaults = rules.DiskFaults()
     """`torn`: the probability that a crash keeps some of the bytes that were being written,
@@ -248,6 +256,29 @@ def format_keys(values: Mapping[str, object]) -> dict[str, Any]:
     """Return the keys of some attributes, as a file has them."""
     found = {name.removesuffix("_us"): rules.unparse(name, value) for name, value in values.items()}
     return found | {"regions": dict(found["regions"])} if "regions" in found else found
+
+
+def with_inner_key(table: object, key: str, value: object, where: str) -> object:
+    """Return a table in which a key has another value. A key with dots reaches into further tables.
+    A list stands for its only table; of several, the key begins with the number of one, from 0.
+    """
+    first, dot, rest = key.partition(".")
+    if isinstance(table, list | tuple) and all(isinstance(one, Mapping) for one in table):
+        numbers = list(map(str, range(len(table))))
+        if not (dot and first in numbers):
+            if len(table) != 1 or first.isdigit():
+                example = f"{where}.0.{rest if first.isdigit() else key}"
+                expected = f"the number of one of its {len(table)} tables, as in {example}"
+                parse.reject(where, f"{where}.{key}", expected)
+            first, rest = "0", key
+        return [
+            with_inner_key(one, rest, value, where) if number == first else one
+            for number, one in zip(numbers, table, strict=True)
+        ]
+    found = dict(table) if isinstance(table, Mapping) else {}
+    if dot and isinstance(found.get(first), Mapping):
+        return found | {first: with_inner_key(found[first], rest, value, f"{where}.{first}")}
+    return found | {key: value}
 
 
 def resolve_paths(keys: Mapping[str, object], folder: Path) -> dict[str, object]:

@@ -82,6 +82,7 @@ class FailureRepairRule(Table, frozen=True):
     time_to_repair: AnyDelay
     fault: Literal["crash", "fail", "pause", "wipe"] = "crash"
     until_us: Duration | None = None  # no node fails after this time
+    start: Literal["up", "stationary"] | None = None  # the default is like `up`, but a sweep warns
 
     def __post_init__(self) -> None:
         for key in ("time_to_failure", "time_to_repair"):

@@ -35,6 +35,7 @@ from paxos_des.scenario.keys import (
     parse_keys,
     parse_setting,
     resolve_paths,
+    with_inner_key,
 )
 from paxos_des.scenario.latency_matrix import nodes_by_region, region_of_nodes
 from paxos_des.scenario.nemesis_config import DRAWN
@@ -59,6 +60,7 @@ _WRITTEN_IF_SET = (
     "default_seed",
     "failed_at_us",
     "failed_order",
+    "failure_probability",
     "check_quorum",
     "bandwidth",
     "stall_max_us",
@@ -322,6 +324,11 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """The nodes that fail at `failed_at`, unless a run picks others: see `possible_failed`."""
         return self.failed_around(self.failed_centre)
 
+    @property
+    def may_fail_nodes(self) -> bool:
+        """Whether a run may have nodes that fail at `failed_at`."""
+        return bool(self.failed_names or self.failure_probability)
+
     @cached_property
     def failed_groups(self) -> tuple[tuple[Names, int], ...]:
         """Each group of which nodes fail, and how many do."""
@@ -361,7 +368,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def possible_failed(self) -> tuple[Names, ...]:
-        """The sets of nodes that may fail in a run; of very many random ones, only some."""
+        """The sets of nodes that may fail in a run; of very many random ones, only some. A run may
+        add those of `failure_probability`.
+        """
         if self.failed_order == "random":
             picks = (islice(combinations(*group), _FAILED_SETS_MAX) for group in self.failed_groups)
             return tuple(tuple(chain(*one)) for one in islice(product(*picks), _FAILED_SETS_MAX))
@@ -373,8 +382,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """Return this scenario without failed nodes, unless they are failed from the start."""
         if not self.failed_at_us:
             return self
-        counts = dict.fromkeys(("failed_nodes", *self.definition.failed_keys), 0)
-        return self.replace(**counts, failed_at_us=0, failed_order="index")
+        keys = ("failed_nodes", "failure_probability", *self.definition.failed_keys)
+        return self.replace(**dict.fromkeys(keys, 0), failed_at_us=0, failed_order="index")
 
     @cached_property
     def client_names(self) -> Names:
@@ -445,6 +454,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         if self.failed_at_us and self.failed_names:
             failing = pluralize(len(self.failed_names), "node")
             faults.append(f"{failing} failed at {unparse_duration(self.failed_at_us)}")
+        if share := self.failure_probability:
+            at = unparse_duration(self.failed_at_us)
+            faults.append(f"nodes fail at {at} with a probability of {100 * share:.3g} %")
         if self.random_failures:
             faults.append("random failures")
         if self.nemesis is not None:
@@ -520,7 +532,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 )
                 if name in ("receive_cost", "send_cost") and isinstance(table, str):
                     table = {"*": table}  # the other nodes keep their cost
-                found[name] = {**(table if isinstance(table, Mapping) else {}), inner: value}
+                if known[attribute].default == () and attribute != "regions" and not table:
+                    table = [{}]
+                found[name] = with_inner_key(table, inner, value, name)
             else:
                 found[key] = value
         return found

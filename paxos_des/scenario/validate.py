@@ -175,7 +175,7 @@ def _check_faults(it: "Scenario") -> None:
                 why = "liveness_deadline is set, and progress may need timers"
                 reject("faults", str(fault), f"a duration, or healing: {why}")
         has_steps = any(fault.trigger for fault in it.faults)
-        for failed in it.possible_failed:
+        for failed in (it.roles.voters,) if it.failure_probability else it.possible_failed:
             for turn in range(len(it.roles.servers) if has_steps else 1):
                 _check_quorum_remains(it, failed, turn)
         _check_horizon(it, it.liveness_deadline_us)
@@ -260,7 +260,8 @@ def _check_quorum_remains(it: "Scenario", failed: Iterable[NodeId], turn: int) -
                 reject("faults", str(last), f"a duration, or healing: {why}")
             group = group_of(voters.members[0] if _has_leader(it, down) else it.leader_names[0])
             key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
-            reject(key, unparse(key, getattr(it, key)), f"fewer: {why}")
+            key, less = ("failure_probability", "0") if it.failure_probability else (key, "fewer")
+            reject(key, unparse(key, getattr(it, key)), f"{less}: {why}")
 
 
 def _has_leader(it: "Scenario", down: Collection[tuple[NodeId, ...]]) -> bool:
@@ -270,7 +271,7 @@ def _has_leader(it: "Scenario", down: Collection[tuple[NodeId, ...]]) -> bool:
 def _check_horizon(it: "Scenario", deadline_us: int) -> None:
     """Refuse a horizon that comes before the deadline for liveness."""
     ends_us = [0 if it.nemesis is None else it.nemesis.until_us]
-    ends_us.append(it.failed_at_us if it.failed_names else 0)
+    ends_us.append(it.failed_at_us if it.may_fail_nodes else 0)
     ends_us += [fault.at_us + fault.length_us for fault in it.faults]
     for rule in it.random_failures:
         if rule.end_us is None:

@@ -16,7 +16,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from decimal import Decimal, localcontext
-from functools import lru_cache
+from fractions import Fraction
+from functools import cached_property, lru_cache
 from itertools import accumulate, pairwise
 from typing import NoReturn, assert_never
 
@@ -297,6 +298,29 @@ class QuantileFunction:
         index = bisect_right(self._starts, bits) - 1
         share = min((bits - self._starts[index]) // self._units[index], 2**32 - 1)
         return self._lows[index] + (self._spans[index] * share >> 32)
+
+    @cached_property
+    def _areas(self) -> list[int]:
+        """Twice the area below the function, up to the end of each segment."""
+        widths = (end - start for start, end in pairwise((*self._starts, ALL)))
+        parts = zip(widths, self._lows, self._spans, strict=True)
+        return list(accumulate(width * (2 * low + span) for width, low, span in parts))
+
+    @property
+    def mean_us(self) -> Fraction:
+        return Fraction(self._areas[-1], 2 * ALL)
+
+    def sample_rest(self, segment: int, first: int, second: int, moment: int) -> int:
+        """Return, for four times 64 bits, what is left of a delay at a random moment of an endless
+        series of them. That moment falls into a delay in proportion to its length (the *residual
+        life*: D. R. Cox, *Renewal Theory*, 1962, chapter 5).
+        """
+        index = bisect_right(self._areas, self._areas[-1] * segment >> 64)
+        low, span = self._lows[index], self._spans[index]
+        # The area of a segment is a rectangle below a triangle. In that, the larger of two counts.
+        is_in_triangle = (segment & 0xFFFF_FFFF) * (2 * low + span) < span << 32
+        length_us = low + (span * (max(first, second) if is_in_triangle else first) >> 64)
+        return length_us * moment >> 64
 
 
 @dataclass(frozen=True, slots=True)

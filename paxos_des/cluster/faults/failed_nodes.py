@@ -5,8 +5,10 @@ from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.sim.choices import ChoiceKey, ChoiceSource, stream_id
+from paxos_des.sim.choices import ChoiceKey, ChoiceSource, probability_threshold, stream_id
 from paxos_des.sim.events import PrimaryEvent
+
+_BY_CHANCE = '{"by":"chance"}'
 
 
 class FailedNodes:
@@ -22,26 +24,49 @@ class FailedNodes:
                 name for group in scenario.failed_groups for name in _draw(*group, choices=choices)
             }
             self.names = tuple(name for name in scenario.roles.servers if name in drawn)
+        self._by_chance = _draw_by_chance(scenario, choices) if scenario.failure_probability else ()
+        self.names = self._with_chance(self.names)
         self._is_due = bool(scenario.failed_at_us)
 
     @property
     def possible(self) -> tuple[Names, ...]:
         """What `names` may be in the end, as far as that is known before the run."""
         scenario = self._scenario
-        return (self.names,) if scenario.failed_order == "random" else scenario.possible_failed
+        if scenario.failed_order == "random":
+            return (self.names,)
+        return tuple(map(self._with_chance, scenario.possible_failed))
 
     def note(self, entry: PrimaryEvent) -> None:
         if self.first_primary is None and entry.primary in self._scenario.leader_names:
             self.first_primary = entry.primary
             if self._is_due:
                 self.centre = entry.primary
-                self.names = self._scenario.failed_around(entry.primary)
+                self.names = self._with_chance(self._scenario.failed_around(entry.primary))
 
     def fail(self, injector: FaultInjector) -> None:
         """Fail them after the start. As a fault, that outlasts another `fail` with a duration."""
         self._is_due = False
         for name in self.names:
             injector.apply(Fault(self._scenario.failed_at_us, "fail", (name,)))
+
+    def _with_chance(self, names: Names) -> Names:
+        if not self._by_chance:
+            return names
+        failed = {*names, *self._by_chance}
+        return tuple(name for name in self._scenario.roles.servers if name in failed)
+
+
+def _draw_by_chance(scenario: Scenario, choices: ChoiceSource) -> Names:
+    """Return the nodes that `failure_probability` fails; by default, without a seed, none."""
+    random = choices.random or choices.operations
+    threshold = probability_threshold(scenario.failure_probability)
+
+    def fails(name: NodeId) -> bool:
+        stream = stream_id("failed", (name,), "chance")
+        drawn = random is not None and random.bits(stream, 0) < threshold
+        return bool(choices.resolve(ChoiceKey("failed", (name,), _BY_CHANCE, 1), drawn, False))  # noqa: FBT003
+
+    return tuple(filter(fails, scenario.roles.voters))
 
 
 def _draw(group: Names, count: int, choices: ChoiceSource) -> Names:
@@ -50,7 +75,11 @@ def _draw(group: Names, count: int, choices: ChoiceSource) -> Names:
     """
     # A scheduled run has no `random`. It draws what no order of events decides.
     random, overrides = choices.random or choices.operations, choices.origin[1]
-    wanted = {one.key.place[0]: one.answer for one in overrides if one.key.kind == "failed"}
+    wanted = {
+        one.key.place[0]: one.answer
+        for one in overrides
+        if one.key.kind == "failed" and one.key.what != _BY_CHANCE
+    }
 
     def rank(name: NodeId) -> tuple[int, int]:
         bits = 0 if random is None else random.bits(stream_id("failed", (name,)), 0)

@@ -12,7 +12,7 @@ from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.scenario.rules import FailureRepairRule
 from paxos_des.scenario.topology import life_of
 from paxos_des.sim.choices import ChoiceKey, ChoiceSource, canonical_json, stream_id
-from paxos_des.sim.delays import quantile_function
+from paxos_des.sim.delays import ALL, quantile_function
 
 
 class FailureRepairProcess:
@@ -54,6 +54,8 @@ class FailureRepairProcess:
                 (rule.time_to_repair, stream_id("fault", (node,), "down")),
             )
         )
+        if rule.start == "stationary" and not number:
+            up_us, down_us = self._first_life(node, down_us)
         at_us = self._env.now + up_us
         if rule.until_us is not None and at_us > rule.until_us:
             return
@@ -64,6 +66,15 @@ class FailureRepairProcess:
             fault = Fault(at_us, rule.fault, (node,), duration_us=down_us)
             self._due.setdefault(at_us, []).append((key, fault))
         self._env.call_at(at_us + down_us, self._begin, (node, number + 1))
+
+    def _first_life(self, node: NodeId, down_us: int) -> tuple[int, int]:
+        """Return what is left of a life at a random time of a very long run: up, and then down."""
+        rule, stream = self._rules[node], stream_id("fault", (node,), "start")
+        up, down = quantile_function(rule.time_to_failure), quantile_function(rule.time_to_repair)
+        state, *bits = (self._random.bits(stream, number) for number in range(5))
+        if state * (up.mean_us + down.mean_us) < ALL * down.mean_us:
+            return 0, max(down.sample_rest(*bits), 1)
+        return max(up.sample_rest(*bits), 1), down_us
 
     def _end(self, at_us: int) -> None:
         """Apply all failures that are due now."""

@@ -129,8 +129,10 @@ def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     until_us = it.nemesis.until_us
     why = "the nemesis then ends all faults (to prevent that, set nemesis=none)"
     rest = f" after {unparse_duration(until_us)}"
-    for key in sorted(asked.keys & {"failed_nodes", *it.definition.failed_keys}):
-        fails = (Fault(it.failed_at_us, "fail", (name,)) for name in it.failed_names)
+    failed = it.roles.voters if it.failure_probability else it.failed_names
+    keys = {"failed_nodes", "failure_probability", *it.definition.failed_keys}
+    for key in sorted(asked.keys & keys):
+        fails = (Fault(it.failed_at_us, "fail", (name,)) for name in failed)
         if any(_outlasts(it, one, until_us) for one in fails):
             yield Doubt(key, why, rest=rest)
     for _, fault in asked.items("faults"):
@@ -159,8 +161,9 @@ def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
 def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
     """Yield what `failed_at` and `failed_order` need."""
     at_us, centre = it.failed_at_us, it.failed_centre
-    for key in ("failed_at", "failed_order"):
-        yield Doubt(key, f"no node fails (set {_failed_key(it)})", bool(it.failed_names))
+    for key in ("failed_at", "failed_order", "failure_probability"):
+        fails = bool(it.failed_names) if key == "failed_order" else it.may_fail_nodes
+        yield Doubt(key, f"no node fails (set {_failed_key(it)})", fails)
         yield Doubt(key, "the run ends before, at its horizon", at_us < it.horizon_us)
         yield Doubt(key, _ENDED_BEFORE, partial(_has_reached, at_us))
     groups = [names for names, count in it.failed_groups if count < len(names)]

@@ -19,7 +19,7 @@ _TIMED = (
     "pump", "bandwidth",
 )  # fmt: skip
 """Keys that a scheduled run leaves out."""
-_RANDOM = ("drop", "duplicate", "nemesis", "random_failures")
+_RANDOM = ("drop", "duplicate", "nemesis", "random_failures", "failure_probability")
 """Keys that need a seed."""
 
 
@@ -101,15 +101,16 @@ class IdleSettings:
         if not any(watch.open for watch in self.watches):  # as after most runs
             return []
         asked, idle = Counter[str](), Counter[str]()
-        first: dict[str, Doubt] = {}
+        reasons: dict[str, Counter[Doubt]] = {}
         for watch in self.watches:
             asked.update({one.subject for one in watch.doubts})
             found = [one for one in watch.open if are_runs_over or one.is_wrong is False]
             idle.update({one.subject for one in found})
             for one in sorted(found, key=lambda one: callable(one.is_wrong)):
-                first.setdefault(one.subject, one)
+                reasons.setdefault(one.subject, Counter())[one._replace(is_wrong=False)] += 1
         alike: dict[Doubt, list[str]] = {}
-        for subject, one in first.items():
+        for subject, counts in reasons.items():
+            one = max(counts, key=counts.__getitem__)  # the reason that most scenarios have
             is_idle = idle[subject] == asked[subject] >= share * len(self.watches)
             if is_idle and subject not in self._told:
                 self._told.add(subject)

@@ -63,16 +63,18 @@ class Scope:
             requests = scenario.requests if scenario.requests <= REQUESTS_MAX else REQUESTS
         # Clients need no timer to wait before a request: its message can take any time.
         keys: dict[str, Any] = {"arrivals": "closed", "think_min": "0us", "think_max": "0us"}
-        keys["arrival_rate"] = Scenario.arrival_rate
+        keys |= {"arrival_rate": Scenario.arrival_rate, "failure_probability": 0}
         if budget.crashes:
             keys["disks"] = "on"
         if budget.duplicates and not allowed_actions(scenario).duplicating:
             keys["duplicate"] = 0.01
         has_faults = scenario.faults or scenario.nemesis or scenario.random_failures
         unseen = ["the faults of the scenario"] if has_faults else []
-        if scenario.failed_names and scenario.failed_at_us:
+        if scenario.may_fail_nodes and scenario.failed_at_us:
             unseen.append("nodes that fail at failed_at")
-        elif scenario.failed_names and scenario.failed_order == "random":
+        elif scenario.failure_probability or (
+            scenario.failed_names and scenario.failed_order == "random"
+        ):
             unseen.append("other failed nodes")
         scenario = without_timed_faults(scenario).replace(
             requests=requests, stop_when="horizon", **keys

@@ -229,7 +229,7 @@ def calm_scenario(scenario: Scenario, *, heals: bool = True) -> Scenario:
     """Return a scenario without faults. With `heals`, no node is failed from the start, either."""
     scenario = scenario.without_late_failures()
     faults = [one for one in scenario.faults if one.kind == "request"]
-    if heals and scenario.failed_names:
+    if heals and scenario.may_fail_nodes:
         faults.insert(0, Fault(0, "heal-all"))
     disks = "on" if scenario.has_disks else scenario.disks
     return scenario.replace(faults=tuple(faults), nemesis=None, random_failures=(), disks=disks)

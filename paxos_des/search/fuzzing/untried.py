@@ -19,7 +19,7 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
     is_own, nemesis = bool(scenario.definition.kinds), scenario.nemesis
     is_scheduled = strategy_class(strategy).scheduled_runs(scenario) != "none"
     has_faults = any(one.kind != "request" for one in scenario.faults)
-    if not (has_faults or nemesis or scenario.random_failures or scenario.failed_names):
+    if not (has_faults or nemesis or scenario.random_failures or scenario.may_fail_nodes):
         if not (is_scheduled and scenario.has_disks):  # a scheduler crashes such nodes
             preset = "own" if is_own else "everything"
             loses = is_scheduled or scenario.drop or any(rule.drop for rule in scenario.links)
