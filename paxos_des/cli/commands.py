@@ -311,14 +311,18 @@ SWEEP = LazyCommand(
     "Run every combination of some scenario keys, and save a table of what was measured.",
     [
         Argument(
-            ["plan"], required=False, type=options.input_file, help="TOML file, instead of --vary."
+            ["plan"],
+            required=False,
+            type=options.input_file,
+            shell_complete=options.complete(options.SCENARIOS),
+            help="TOML file with a plan; or a scenario, as for run.  [default: steady]",
         ),
         Option(
             ["--vary"],
             multiple=True,
             metavar="KEY=VALUES",
             help="Values of a scenario key: acceptors=3,5,7, or failed_acceptors=0:4 for 0 to 3. "
-            "May be repeated.",
+            "A key with dots is inside a table. May be repeated.",
         ),
         Option(
             ["--out"],
@@ -328,7 +332,7 @@ SWEEP = LazyCommand(
             help="Folder for the table. The same command continues an interrupted sweep.",
         ),
         Option(["--plot"], is_flag=True, help="Draw availability and latency."),
-        Option(["--scenario"], metavar="NAME", help="Scenario to vary.  [default: steady]"),
+        Option(["--scenario"], metavar="NAME", help="Scenario to vary, instead of PLAN."),
         SETTINGS,
         PROTOCOL,
         Option(
@@ -338,7 +342,15 @@ SWEEP = LazyCommand(
             help="Number of runs of each combination.  [default: 50, or the plan's]",
         ),
         Option(["--quick"], is_flag=True, help="Run each combination only twice."),
-        Option(["--warm-up"], metavar="TIME", help="Leave out earlier requests.  [default: 0ms]"),
+        Option(
+            ["--seed"],
+            type=options.integer_option,
+            metavar="N",
+            help="Seed of the first run of each combination.  [default: 0]",
+        ),
+        Option(
+            ["--warm-up"], metavar="TIME", help="Leave out earlier requests.  [default: failed_at]"
+        ),
         Option(["--deadline"], metavar="TIME", help="Time for an answer.  [default: 1s]"),
         JOBS,
         _DASK,

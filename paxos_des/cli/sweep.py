@@ -1,9 +1,10 @@
 """`paxos-des sweep`: run every combination of some scenario keys, and draw what clients see."""
 
+import os
 import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from math import isnan
+from math import isnan, nan
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,18 +18,20 @@ from paxos_des.cli.console import (
     progress,
 )
 from paxos_des.cli.files import scenario_of
-from paxos_des.errors import FailureError, InputError
+from paxos_des.errors import FailureError, InputError, ScenarioError
 from paxos_des.scenario.parse import read_toml
-from paxos_des.scenario.scenario import pluralize
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures import check_size
 from paxos_des.search.failures.shell_commands import file_command, scenario_words, shell_command
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.support.first_release import compat
+from paxos_des.sweep.cautions import has_clients_share
 from paxos_des.sweep.intervals import estimates
+from paxos_des.sweep.measured_time import measured_time, planned_points
 from paxos_des.sweep.outages import NO_ANSWER
-from paxos_des.sweep.plan import DEFAULT, is_old_plan, parse_vary, points_of, read_plan
-from paxos_des.sweep.provenance import has_closed_loop, provenance_of
+from paxos_des.sweep.plan import DEFAULT, SETTINGS, is_old_plan, is_plan, parse_vary, read_plan
+from paxos_des.sweep.provenance import fails_by_chance, has_closed_loop, provenance_of
 from paxos_des.sweep.runner import sweep as run_sweep
 from paxos_des.sweep.store import EARLIER, FAILURES, FIGURE, TABLE
 from paxos_des.workers.dask_cluster import requested_executor
@@ -38,6 +41,7 @@ if TYPE_CHECKING:
 
 POINTS_SHOWN = 40
 QUICK = 2
+SHARES = ("availability", "late_by_timeout", "quorum_up")
 CLOSED_LOOP = (
     "These clients ask no more while they wait, so availability understates an outage "
     "(--set arrivals=open)."
@@ -52,6 +56,7 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
     settings: Sequence[str],
     protocol: str | None,
     replications: int | None,
+    seed: int | None = None,
     warm_up: str | None,
     deadline: str | None,
     out: Path,
@@ -62,14 +67,14 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
     as_json: bool,
 ) -> int:
     has_new_options = any((vary, scenario, settings, protocol, replications, warm_up, deadline))
-    if plan is not None and not has_new_options and is_old_plan(read_toml(plan)):
+    if plan is not None and not has_new_options and seed is None and _is_old_plan(plan):
         old = compat("old_sweep_commands").sweep_file
         return int(old(plan, out, jobs, dask, quick=quick, plot=plot, as_json=as_json))
     wanted = _arguments(plan, vary, scenario, settings, protocol)
     if replications or quick:
         wanted["replications"] = replications or QUICK
-    window = {"warm_up": warm_up, "deadline": deadline}
-    wanted |= {key: value for key, value in window.items() if value is not None}
+    given = {"seed": seed, "warm_up": warm_up, "deadline": deadline}
+    wanted |= {key: value for key, value in given.items() if value is not None}
     earlier = _earlier(out)
     if plot:
         # Other sweeps need no Matplotlib; if it is missing, this is reported before the sweep.
@@ -96,10 +101,13 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
         document: dict[str, Any] = {"runs": len(table), **counts, "table": str(out / TABLE)}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}
         document |= {"command": command, "warnings": [str(one.message) for one in left_out]}
+        document |= {"measured": measured_time(table)}
         print_json(document | {"earlier": moved, "points": points.to_dict("records")})
     else:
         print_text(*(str(one.message) for one in left_out))
-        print_table(_rows(points, varied))
+        print_table(_rows(points, table, varied))
+        if measured := measured_time(table):
+            print_text(measured)
         if counts["violated"]:
             print_text("Violated runs are not measured.")
         if has_closed_loop(provenance_of(table)) and (points["availability"] < 1).any():
@@ -124,25 +132,47 @@ def _arguments(
     protocol: str | None,
 ) -> dict[str, Any]:
     """Return the arguments for the Python function: those of a plan, or of the options."""
-    if plan is not None and (vary or scenario or protocol):
-        message = "sweep: a PLAN contains what --vary, --scenario and --protocol say"
-        raise InputError(message)
-    if plan is not None:
-        wanted = read_plan(plan)
-        return wanted | {"scenario": wanted["scenario"].with_settings(settings)}
-    if not vary:
-        message = "sweep: expected a PLAN, or --vary KEY=VALUES"
-        raise InputError(message)
     values = dict(map(parse_vary, vary))
     if len(values) < len(vary):
         message = "--vary: expected each key once, with all its values: KEY=VALUE,VALUE"
         raise InputError(message)
-    return {"vary": values, "scenario": scenario_of(scenario or DEFAULT, settings, protocol)}
+    if plan is not None and scenario:
+        message = "sweep: expected a PLAN or --scenario, got both"
+        raise InputError(message)
+    if plan is not None and not _is_scenario(plan, has_vary=bool(vary)):
+        wanted = read_plan(plan, further=values)
+        base = wanted["scenario"].replace(**({} if protocol is None else {"protocol": protocol}))
+        return wanted | {"scenario": base.with_settings(settings)}
+    if not vary:
+        message = "sweep: expected a PLAN, or --vary KEY=VALUES"
+        raise InputError(message)
+    name = scenario or (DEFAULT if plan is None else str(plan))
+    try:
+        return {"vary": values, "scenario": scenario_of(name, settings, protocol)}
+    except ScenarioError:  # `--vary` may have a key that a table of `--set` needs
+        inner = [f"{key}={one[0]}" for key, one in values.items() if "." in key and one]
+        return {"vary": values, "scenario": scenario_of(name, [*settings, *inner], protocol)}
+
+
+def _is_file(path: Path) -> bool:
+    return path.suffix == ".toml" or len(path.parts) > 1 or os.path.lexists(path)
+
+
+def _is_scenario(path: Path, *, has_vary: bool) -> bool:
+    """Whether the argument names a scenario, and no plan."""
+    if str(path) in Scenario.names() or not _is_file(path):
+        return True
+    return has_vary and not is_plan(keys := read_toml(path)) and not is_old_plan(keys)
+
+
+def _is_old_plan(path: Path) -> bool:
+    return not _is_scenario(path, has_vary=False) and is_old_plan(read_toml(path))
 
 
 def _first_violated(table: "pd.DataFrame", wanted: dict[str, Any], out: Path) -> str:
     """Return the command that repeats the first violated run; by its seed if no file can."""
-    points, _ = points_of(wanted["vary"], wanted["scenario"])  # in the order of the table
+    settings = {key: value for key, value in wanted.items() if key in SETTINGS}
+    points, *_ = planned_points(wanted["vary"], wanted["scenario"], settings)  # as in the table
     number = list(table["verdict"]).index("violated")
     row, scenario = table.iloc[number], points[number * len(points) // len(table)].scenario
     if isinstance(row["failure"], str):
@@ -159,10 +189,9 @@ def _earlier(out: Path) -> set[str]:
 
 def _points(table: "pd.DataFrame", varied: list[str]) -> "pd.DataFrame":
     """Return what clients see at each point. `lower_bounds` names the times that depend on
-    requests without an answer.
+    requests without an answer. Shares have the ends of their intervals, too.
     """
-    columns = {"availability": ("availability", "mean"), "throughput": ("throughput", "mean")}
-    columns[NO_ANSWER] = NO_ANSWER, "mean"
+    columns = {name: (name, "mean") for name in (*SHARES, "throughput", NO_ANSWER)}
     columns |= {f"latency_{one}_us": ("latency_us", one) for one in ("p50", "p99")}
     points = table.assign(violated=table["verdict"] == "violated").groupby(varied, sort=False)
     found = points.agg(
@@ -174,29 +203,43 @@ def _points(table: "pd.DataFrame", varied: list[str]) -> "pd.DataFrame":
             continue
         one = estimates(table, column, varied, statistic)
         found[name], bounds[name] = one["estimate"], one["is_lower_bound"]
+        if name in SHARES:
+            found[f"{name}_low"], found[f"{name}_high"] = one["low"], one["high"]
     found["lower_bounds"] = [[name for name in bounds if bounds[name][at]] for at in found.index]
     return found
 
 
-def _rows(points: "pd.DataFrame", varied: list[str]) -> Iterator[Row]:
-    hidden = {*varied, "deadline_us", "lower_bounds"}
-    if not points["violated"].any():
-        hidden.add("violated")
-    shown = [name for name in points if name not in hidden]
-    titles = [*varied, *(name.removesuffix("_us") for name in shown)]
+def _rows(points: "pd.DataFrame", table: "pd.DataFrame", varied: list[str]) -> Iterator[Row]:
+    ends = (f"{name}_{end}" for name in SHARES for end in ("low", "high"))
+    is_by_chance = fails_by_chance(provenance_of(table))
+    matters = {
+        "violated": points["violated"].any(),
+        "late_by_timeout": has_clients_share(table),
+        "quorum_up": is_by_chance,
+    }
+    hidden = {*varied, "deadline_us", "lower_bounds", *ends}
+    shown = [name for name in points if name not in hidden and matters.get(name, True)]
+    spread = ("availability", "quorum_up") * is_by_chance  # these are printed with intervals
+    titles = [*varied, *(name.removesuffix("_us") + " (95%)" * (name in spread) for name in shown)]
     yield [name.replace("_", " ") for name in titles]
     first = (points["violated"] == 0).sort_values(kind="stable").index[:POINTS_SHOWN]
     for point in points.loc[sorted(first)].to_dict("records"):
-        yield [*(str(point[name]) for name in varied), *(_cell(name, point) for name in shown)]
+        cells = (_cell(name, point) + _interval(name, point) * (name in spread) for name in shown)
+        yield [*(str(point[name]) for name in varied), *cells]
     if len(points) > POINTS_SHOWN:
         yield ["…", *[""] * (len(titles) - 1)]
+
+
+def _interval(name: str, point: dict[str, Any]) -> str:
+    low, high = point.get(f"{name}_low", nan), point.get(f"{name}_high", nan)
+    return "" if isnan(low) else f" ({100 * low:.1f}-{100 * high:.1f})"
 
 
 def _cell(name: str, point: dict[str, Any]) -> str:
     value = point[name]
     if isnan(value):
         return "-"
-    if name == "availability":  # only all and none are 100 % and 0 %
+    if name in SHARES:  # only all and none are 100 % and 0 %
         return f"{min(max(value, 0.001), 0.999) if 0 < value < 1 else value:.1%}"
     if name == "throughput":
         return f"{value:,.1f}/s" if value >= 1 else f"{value:.2g}/s"

@@ -1,159 +1,203 @@
-"""Finds varied keys whose effect the clients' timeout hides.
+"""Tells the requests that were late because of their client from those that the cluster delayed.
 
-A client that waits for its timeout does not notice when the cluster works again. Points that
-recover at different times then have the same long time without an answer. But a table cannot tell
-this from a key that has no effect. So a few runs of such points are repeated with *eager* clients,
-which ask again very soon. The effect is hidden if these see a difference with every seed, and the
-table shows little of it.
+A late request is *late by timeout* if its client waited for its timeout while the cluster could
+have answered before the deadline. The run shows that in one of two ways:
+
+- Each copy of the request was lost: on a link, with a node that was down, or in a redirect. After
+  that, the cluster `is_ready`, or serves a newer request of the client.
+- A running node kept the request, and the cluster serves a newer one of the client: at another
+  node, or at the same one if that answers as soon as the client asks again.
+
+A request that waits in its client is as late as the one that it waits for.
+
+If clients send nothing while they wait, a run cannot show when the cluster works again.
+`timeout_wait_us` says for how long that is so.
 """
 
+from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
-from itertools import combinations
-from statistics import fmean
-from typing import TypeVar
-
-import pandas as pd
+from collections.abc import Container, Sequence
+from dataclasses import dataclass, field
+from operator import attrgetter
+from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.idle_settings.watch import SettingsWatch
-from paxos_des.cluster.run import simulate
-from paxos_des.errors import InputError
-from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.metrics import Meter, Window
-from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
-from paxos_des.sweep.plan import Point, Settings
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.client import RETRY_TIMER
+from paxos_des.node.runtime.messages import Redirect, Reply, Request
+from paxos_des.sim.events import CompleteEvent, InvokeEvent, SendEvent, TimerEvent
+from paxos_des.sweep.quorum_time import QuorumTime
+from paxos_des.sweep.service import MeasuredRequest, RequestId, Window, request_id
 
-T = TypeVar("T")
-
-SEEDS = 4
-TRIED_MAX = 5
-"""Of each varied column: how many values are tried, beside how many values of the other columns."""
-SOONER, RETRIES_MAX = 400, 5_000
-"""By which factor eager clients ask again sooner, and how often they may do so in a run."""
-RESOLUTION = 8
-"""A difference counts from so many timeouts of eager clients: they ask one node after another."""
-_OF_CLIENTS = ("request_timeout_us", "request_timeout_max_us", "client_retries", "retry_jitter")
+LATE_BY_TIMEOUT, TIMEOUT_WAIT = "late_by_timeout", "timeout_wait_us"
+NEVER = 2**63
 
 
-class TimeoutProbe:
-    """Looks at a finished sweep. Its table has the runs of one point after another."""
+@dataclass(slots=True)
+class _Copy:
+    """One message with a request. It is lost at `lost_us`, or if its node goes down before."""
 
-    def __init__(
-        self,
-        points: Sequence[Point],
-        table: pd.DataFrame,
-        settings: Settings,
-        extend: Callable[[Cluster], object] | None,
-    ) -> None:
-        self._points, self._settings, self._extend = points, settings, extend
-        columns = [NO_ANSWER, NO_ANSWER_IS_OPEN, "quorum_up", "simulated_us"]
-        runs = table[columns].astype(float).groupby(table.index // settings.replications)
-        self._means: list[dict[str, float]] = runs.mean().to_dict("records")
-        self._eager_us: dict[tuple[int, int, int], int | None] = {}
+    node: NodeId
+    sent_us: int
+    arrives_us: int
+    lost_us: int
 
-    def sentences(self) -> Iterator[str]:
-        """Yield one for each varied column that is hidden at some points."""
-        suspects = [number for number in range(len(self._points)) if self._is_suspect(number)]
-        for column in self._points[0].cells:
-            lines: dict[object, list[int]] = defaultdict(list)
-            for number in suspects:
-                cells, scenario = self._points[number]
-                others = (cell for name, cell in cells.items() if name != column)
-                lines[*others, *(getattr(scenario, key) for key in _OF_CLIENTS)].append(number)
-            tried = _some([line for line in lines.values() if len(line) > 1])
-            if found := next(filter(None, (self._hidden(column, one) for one in tried)), None):
-                yield found
 
-    def _is_suspect(self, number: int) -> bool:
-        """Return whether the clients of a point may have waited for their timeout."""
-        means, timeout_us = self._means[number], self._points[number].scenario.request_timeout_us
-        has_waited = 2 * means[NO_ANSWER] >= timeout_us or means[NO_ANSWER_IS_OPEN] > 0
-        return has_waited and means["quorum_up"] != 0
+@dataclass(slots=True)
+class _Asking:
+    """A request that its client has sent."""
 
-    def _hidden(self, column: str, line: list[int]) -> str | None:
-        """Return the sentence about two points that differ only in a column, if there are any."""
-        line, first = _some(line), self._settings.seed
-        timeout_us = max(map(self._eager_timeout_us, line))
-        for pair in combinations(line, 2):
-            found_us: list[tuple[int, int]] = []
-            seen_us = [self._means[number][NO_ANSWER] for number in pair]
-            least_us = max(RESOLUTION * timeout_us, 2 * abs(seen_us[0] - seen_us[1]))
-            if least_us >= max(seen_us):
-                continue
-            for seed in range(first, first + SEEDS):
-                one_us, other_us = (self._eager(number, seed, timeout_us) for number in pair)
-                if one_us is None or other_us is None:
-                    break
-                found_us.append((one_us, other_us))
-                is_alike = (one_us < other_us) == (found_us[0][0] < found_us[0][1])
-                if not is_alike or abs(one_us - other_us) <= least_us:
-                    break
-            else:
-                eager_us = [fmean(times_us) for times_us in zip(*found_us, strict=True)]
-                if _is_due_to_timeout(seen_us, eager_us):
-                    return self._sentence(column, pair, seen_us, eager_us)
-        return None
+    sent_us: int
+    is_read: bool
+    tried_us: int  # when it was last sent after a timeout, or else for the first time
+    ended_us: int = NEVER  # it was answered, or given up
+    answered_by: NodeId | None = None
+    is_answered: bool = False
+    copies: list[_Copy] = field(default_factory=list)
 
-    def _eager_timeout_us(self, number: int) -> int:
-        scenario, length_us = self._points[number].scenario, self._means[number]["simulated_us"]
-        least_us = int(length_us * scenario.clients / RETRIES_MAX)
-        return max(scenario.request_timeout_us // SOONER, least_us, 1)
 
-    def _eager(self, number: int, seed: int, timeout_us: int) -> int | None:
-        """Return for how long eager clients have no answer in a run; None if it goes wrong. Each
-        sends one request at a time, so that they do not flood the cluster.
+class _Served(NamedTuple):
+    """A request that was answered within one deadline."""
+
+    sent_us: int
+    answered_us: int
+    node: NodeId | None
+    is_read: bool
+
+
+class TimeoutMeter:
+    """Follows the messages between clients and nodes."""
+
+    def __init__(self, cluster: Cluster, window: Window, quorum: QuorumTime) -> None:
+        self._window, self._quorum = window, quorum
+        self._asked: defaultdict[NodeId, dict[int, _Asking]] = defaultdict(dict)  # open, or late
+        self._served: defaultdict[NodeId, list[_Served]] = defaultdict(list)
+        self._timeouts_us: dict[NodeId, int] = {}  # the last one of each client
+        self._quickest_us, self._slowest_us = NEVER, 0  # from an attempt to its answer
+        self._has_reached = False  # whether a request was ever sent to a running node
+        self._active_us = window.warm_up_us  # a client last sent a request, or got an answer
+        self._longest_wait_us = 0
+        cluster.trace.observe(InvokeEvent, self._on_invoke)
+        cluster.trace.observe(TimerEvent, self._on_timer)
+        cluster.trace.observe(Request, self._on_request)
+        cluster.trace.observe(Redirect, self._on_response)
+        cluster.trace.observe(Reply, self._on_response)
+        cluster.trace.observe(CompleteEvent, self._on_complete)
+
+    def row(self, requests: Sequence[MeasuredRequest], end_us: int) -> dict[str, Any]:
+        """Return the columns for the requests that count."""
+        for client, asked in self._asked.items():
+            if any(one.ended_us == NEVER for one in asked.values()):
+                self._note_wait(client, end_us)
+        is_slow = self._longest_wait_us <= 2 * self._slowest_us  # answers take about as long
+        found: dict[str, Any] = {TIMEOUT_WAIT: 0 if is_slow else self._longest_wait_us}
+        if requests:
+            late = (one for one in requests if one.latency_us >= self._window.deadline_us)
+            found[LATE_BY_TIMEOUT] = sum(map(self._is_late_by_timeout, late)) / len(requests)
+        return found
+
+    def _is_late_by_timeout(self, request: MeasuredRequest) -> bool:
+        deadline_us, asked = self._window.deadline_us, self._asked[request.client]
+        due_us = request.arrived_us + deadline_us
+        asking = None if request.sent_as is None else asked.get(request.sent_as[1])
+        if asking is None or asking.sent_us >= due_us:
+            waiting = (one for one in asked.values() if one.sent_us < due_us <= one.ended_us)
+            if (asking := next(waiting, None)) is None:
+                return False
+        if asking.is_answered and asking.ended_us - asking.tried_us >= deadline_us:
+            return False  # its last attempt alone took too long
+        copies = [one for one in asking.copies if one.sent_us < due_us]
+        holders = {one.node for one in copies if self._lost_us(one) >= due_us}
+        since_us = max(request.arrived_us, asking.sent_us)
+        if holders:
+            others_than = () if asking.is_answered else holders
+            return self._serves(request.client, asking, range(since_us, due_us), others_than)
+        lost_us = max(map(self._lost_us, copies), default=due_us)
+        times = range(max(since_us, lost_us), due_us)
+        return self._serves(request.client, asking, times, ()) or self._is_ready(times)
+
+    def _lost_us(self, copy: _Copy) -> int:
+        down_us = self._quorum.down_from_us(copy.node, copy.arrives_us)
+        return copy.lost_us if down_us is None else min(copy.lost_us, down_us)
+
+    def _serves(
+        self, client: NodeId, like: _Asking, times: range, others_than: Container[NodeId | None]
+    ) -> bool:
+        """Whether a client sends a request in these times, and gets its answer. A read says nothing
+        about writes.
         """
-        key, meters = (number, seed, timeout_us), list[Meter]()
-        window = Window(self._settings.warm_up_us, self._settings.deadline_us)
-        if key not in self._eager_us:
-            self._eager_us[key] = None
-            with suppress(InputError):
-                scenario = self._points[number].scenario.replace(
-                    request_timeout_us=timeout_us, request_timeout_max_us=0, retry_jitter=0,
-                    client_retries="on", max_in_flight=1,
-                )  # fmt: skip
-                with SettingsWatch(scenario).watching():  # it keeps warnings back
-                    run = simulate(
-                        scenario, seed=seed, record="nothing", checks=("no-exceptions",),
-                        extend=self._extend,
-                        observe=lambda cluster, _: meters.append(Meter(cluster, window)),
-                    )  # fmt: skip
-                if run.first_violation is None:
-                    self._eager_us[key] = meters[0].row(run).get(NO_ANSWER)
-        return self._eager_us[key]
-
-    def _sentence(
-        self, column: str, pair: Sequence[int], seen_us: list[float], eager_us: list[float]
-    ) -> str:
-        points = [self._points[number] for number in pair]
-        values = " and ".join(str(point.cells[column]) for point in points)
-        others = "".join(f", {key}={one}" for key, one in points[0].cells.items() if key != column)
-        seen, eager = (" and ".join(map(_rounded, times_us)) for times_us in (seen_us, eager_us))
-        return (
-            f"the clients' timeout hides the effect of {column}: with {column}={values}{others}, "
-            f"clients have no answer for {seen}; if they asked again at once, it would be {eager} "
-            f"(set a request_timeout far below "
-            f"{format_duration(points[0].scenario.request_timeout_us)})"
+        served = self._served[client]
+        places = (bisect_left(served, one, key=_ANSWERED) for one in (times.start, times.stop))
+        return any(
+            one.sent_us >= times.start
+            and one.is_read <= like.is_read
+            and one.node not in others_than
+            for one in map(served.__getitem__, range(*places))
         )
 
+    def _is_ready(self, times: range) -> bool:
+        """Whether the cluster is ready early enough, unless it has never answered in time."""
+        if self._quickest_us >= self._window.deadline_us:
+            return not self._has_reached and self._quorum.is_ready(times.start, times.stop)
+        return self._quorum.is_ready(times.start, times.stop - self._quickest_us)
 
-def _is_due_to_timeout(seen_us: list[float], eager_us: list[float]) -> bool:
-    """Return whether the timeout removes a difference, or makes up most of the shorter wait. If
-    eager clients wait longer than others, they have overloaded the cluster.
-    """
-    is_gone = 10 * abs(seen_us[0] - seen_us[1]) < abs(eager_us[0] - eager_us[1])
-    is_sooner = max(eager_us) <= 1.1 * max(seen_us)
-    return is_sooner and (is_gone or 2 * min(eager_us) < min(seen_us))
+    def _note_wait(self, client: NodeId, now_us: int) -> None:
+        if self._quorum.nodes.is_up(client) and self._quorum.is_ready(now_us, now_us + 1):
+            self._longest_wait_us = max(self._longest_wait_us, now_us - self._active_us)
+
+    def _asking(self, name: RequestId) -> _Asking | None:
+        return self._asked[name[0]].get(name[1])
+
+    def _on_invoke(self, entry: InvokeEvent) -> None:
+        operation, (client, sequence) = entry.command.operation, request_id(entry.command)
+        is_read = isinstance(operation, tuple) and operation[:1] in (("get",), ("read",))
+        self._asked[client][sequence] = _Asking(entry.time_us, is_read, entry.time_us)
+
+    def _on_timer(self, entry: TimerEvent) -> None:
+        if entry.timer == RETRY_TIMER:
+            self._timeouts_us[entry.node] = entry.time_us
+
+    def _on_request(self, entry: SendEvent) -> None:
+        now_us, node, way_us = entry.time_us, entry.to[0], entry.delays_us[0]
+        asking = self._asking(request_id(entry.message.command))
+        if asking is None or entry.node != entry.message.command.client:
+            return
+        if self._timeouts_us.get(entry.node) == now_us and asking.copies:
+            asking.tried_us = now_us
+            self._note_wait(entry.node, now_us)
+        lost_us = now_us if way_us is None else NEVER
+        asking.copies.append(_Copy(node, now_us, now_us + (way_us or 0), lost_us))
+        self._has_reached |= self._quorum.nodes.is_up(node)
+        self._active_us = max(self._active_us, now_us)
+
+    def _on_response(self, entry: SendEvent) -> None:
+        asking, way_us = self._asking((entry.to[0], entry.message.sequence)), entry.delays_us[0]
+        if asking is None:
+            return
+        if isinstance(entry.message, Reply) and way_us is not None:
+            asking.answered_by = asking.answered_by or entry.node
+            return
+        for copy in asking.copies:
+            if copy.node == entry.node or isinstance(entry.message, Reply):
+                copy.lost_us = min(copy.lost_us, entry.time_us + (way_us or 0))
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        now_us, (client, sequence) = entry.time_us, request_id(entry.command)
+        asking = self._asked[client][sequence]
+        asking.ended_us, asking.is_answered = now_us, entry.outcome == "ok"
+        if not asking.is_answered:
+            self._note_wait(client, now_us)
+            return
+        self._active_us = max(self._active_us, now_us)
+        self._quickest_us = min(self._quickest_us, now_us - asking.tried_us)
+        self._slowest_us = max(self._slowest_us, now_us - asking.tried_us)
+        if not asking.is_read:
+            self._quorum.note_write(asking.sent_us)
+        if now_us - asking.sent_us < self._window.deadline_us:
+            del self._asked[client][sequence]
+            self._served[client].append(
+                _Served(asking.sent_us, now_us, asking.answered_by, asking.is_read)
+            )
 
 
-def _some(items: list[T]) -> list[T]:
-    """Return the first item, the last, and some in between."""
-    if len(items) <= TRIED_MAX:
-        return items
-    return [items[step * (len(items) - 1) // (TRIED_MAX - 1)] for step in range(TRIED_MAX)]
-
-
-def _rounded(time_us: float) -> str:
-    return format_duration(int(float(f"{time_us:.3g}")))
+_ANSWERED = attrgetter("answered_us")

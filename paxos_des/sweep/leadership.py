@@ -7,7 +7,6 @@ from typing import Any
 
 import numpy as np
 
-from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.sim.events import (
@@ -35,6 +34,8 @@ class Nodes:
         The beginning and end of each time without a leader.
     on_change
         Functions that are called with the time, after a node may have gone down or come up.
+    are_enough
+        Functions with which a protocol says that it can go on without all of its quorums.
     """
 
     def __init__(self, cluster: Cluster) -> None:
@@ -45,6 +46,7 @@ class Nodes:
         self._without_since_us: int | None = 0
         self._without_us = 0
         self.on_change: list[Callable[[int], object]] = []
+        self.are_enough: list[Callable[[], bool]] = []
         trace = cluster.trace
         for event in (*STOPS, *CONTINUES):
             trace.observe(event, self._on_change)
@@ -58,6 +60,14 @@ class Nodes:
 
     def is_up(self, name: NodeId) -> bool:
         return not self._troubles.get(name)
+
+    @property
+    def down(self) -> frozenset[NodeId]:
+        return frozenset(name for name, troubles in self._troubles.items() if troubles)
+
+    @property
+    def leaders(self) -> frozenset[NodeId]:
+        return frozenset(filter(self._leads, self._believers))
 
     def _leads(self, name: NodeId) -> bool:
         return name in self._believers and self.is_up(name)
@@ -132,28 +142,3 @@ def reports_leaders(classes: Iterable[type]) -> bool:
             return True
         codes.extend(one for one in code.co_consts if isinstance(one, CodeType))
     return False
-
-
-class QuorumTime:
-    """Adds up the time after the warm-up in which enough voters are up."""
-
-    def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
-        self._nodes = nodes
-        self._voters = make_check_context(cluster.scenario).voters
-        self._warm_up_us = self._since_us = warm_up_us
-        self._is_up = True
-        self._up_us = 0
-        nodes.on_change.append(self._on_change)
-
-    def row(self, end_us: int) -> dict[str, float]:
-        self._on_change(end_us)
-        length_us = end_us - self._warm_up_us
-        return {"quorum_up": self._up_us / length_us} if length_us > 0 else {}
-
-    def _on_change(self, now_us: int) -> None:
-        if now_us > self._since_us:
-            self._up_us += (now_us - self._since_us) * self._is_up
-            self._since_us = now_us
-        self._is_up = all(
-            one.can_progress([*filter(self._nodes.is_up, one.members)]) for one in self._voters
-        )

@@ -8,7 +8,10 @@ from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.support.lazy_imports import lazy_getattr
-from paxos_des.sweep.leadership import Nodes, QuorumTime, reports_leaders
+from paxos_des.sweep.client_timeouts import TimeoutMeter
+from paxos_des.sweep.late_faults import FaultTimes
+from paxos_des.sweep.leadership import Nodes, reports_leaders
+from paxos_des.sweep.quorum_time import QuorumTime
 from paxos_des.sweep.service import ServiceMeter, Window
 from paxos_des.sweep.sweep_hooks import FurtherColumns, Row, sweep_hooks_of
 
@@ -20,6 +23,8 @@ _OF_CLIENTS = (Request, Reply, Redirect)
 COLUMNS = {
     "measured_requests": "number of requests that count",
     "availability": "share of them that were answered before the deadline",
+    "late_by_timeout": "share of them that were late only because their client waited for its "
+    "timeout",
     "unanswered": "number of them without an answer; they are the last ones in each list",
     "deadline_us": "the deadline",
     "latency_us": "time from the arrival of each request to its answer; without one, a lower bound",
@@ -28,6 +33,8 @@ COLUMNS = {
     "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
     "an answer; time in which no client waits is left out",
     "no_answer_is_open": "whether that is a lower bound, because the run ended during a long wait",
+    "timeout_wait_us": "longest time in which clients waited for their timeout and sent nothing, "
+    "although the cluster was ready at its end; 0 if some answer took half as long",
     "utilisation": "share of the time of `throughput` in which the busiest processor "
     "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
     "leader_changes": "number of times that a node took the lead after the warm-up, except at "
@@ -35,12 +42,16 @@ COLUMNS = {
     "false_elections": "number of those while another primary was running",
     "leaderless_us": "length of each time without a running primary, between the warm-up and the "
     "end; a primary that is cut off counts as running",
-    "quorum_up": "share of the time after the warm-up in which enough of the initial voters were "
-    "up to make progress",
+    "quorum_up": "share of the time after the warm-up in which enough voters were up: the quorums "
+    "that the primary needs, or any nodes that answered a write",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "
     "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
     **hooks_of(protocol_named(DEFAULT_PROTOCOL), "summary").sweep_columns,
     "simulated_us": "simulated time of the whole run",
+    "measured_from_us": "end of the warm-up",
+    "measured_until_us": "time after which an arriving request no longer counts",
+    "late_fault_us": "time of the first fault after the last request that counts, unless it only "
+    "continues random or repeated ones",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.
 Elections, leaders and quorums are measured from the warm-up to the end."""
@@ -57,6 +68,8 @@ class Meter:
         hears_answers = scenario.definition.client_habits.gets_answers and scenario.total_requests
         self._service = ServiceMeter(cluster, window, self._nodes) if hears_answers else None
         self._quorum = QuorumTime(cluster, self._nodes, window.warm_up_us)
+        self._timeouts = TimeoutMeter(cluster, window, self._quorum) if hears_answers else None
+        self._faults = FaultTimes(cluster)
         self._processors = cluster.processors
         for processor in self._processors.values():
             processor.measured_from_us = window.warm_up_us
@@ -74,16 +87,20 @@ class Meter:
             If the run ended before there was anything to measure.
         """
         end_us = run.stats.simulated_us
-        found: Row = {"simulated_us": end_us}
+        found: Row = {"simulated_us": end_us, "measured_until_us": end_us}
+        found["measured_from_us"] = self._window.warm_up_us
         # A cluster that answers although no node says that it leads needs no leader.
         if self._nodes.elections or (
             not run.stats.answered and reports_leaders(run.scenario.definition.classes)
         ):
             found |= self._nodes.row(self._window.warm_up_us, end_us)
         requests = None
-        if self._service is not None:
+        if self._service is not None and self._timeouts is not None:
             requests = self._service.requests(run)
-            found |= self._service.row(run, requests)
+            found |= self._service.row(run, requests) | self._timeouts.row(requests, end_us)
+            found["measured_until_us"] = last_us = self._service.last_us(end_us)
+            arrivals_us = (one.arrived_us for one in requests)
+            found["late_fault_us"] = self._faults.first_after(max(arrivals_us, default=last_us))
         found |= self._utilisation_until_idle if self._is_idle else self._utilisation(end_us)
         messages = sum(
             count for kind, count in self._network.sent_by_type.items() if kind not in _OF_CLIENTS

@@ -64,32 +64,35 @@ class Settings(Table, frozen=True, kw_only=True):
         that small differences between them are visible (common random numbers: Law, *Simulation
         Modeling and Analysis*, 11.2).
     warm_up_us
-        Requests that are made earlier are not measured.
+        Requests that are made earlier are not measured. By default, it lasts up to `failed_at`.
     deadline_us
         A request that is not answered within this time counts as not served.
     """
 
     replications: Annotated[int, Meta(ge=1, le=10**7)] = 50
     seed: Annotated[int, Meta(ge=0, le=2**53)] = 0
-    warm_up_us: DurationOrZero = 0
+    warm_up_us: DurationOrZero | None = None
     deadline_us: Duration = 1_000_000
 
 
 class PlanFile(Settings, frozen=True, kw_only=True):
     """A plan as its file has it."""
 
-    vary: dict[str, list[Any] | dict[str, dict[str, Any]]]
+    vary: dict[str, list[Any] | dict[str, dict[str, Any]]] = {}  # noqa: RUF012
     scenario: str | dict[str, Any] = DEFAULT
     question: str = ""
 
 
-SETTINGS = Settings().to_dict().keys()
+SETTINGS = Settings.__struct_encode_fields__
 RESERVED = (
     "seed", "verdict", "violation", "failure", "estimate", "low", "high", "runs", "is_lower_bound",
     "violated", *COLUMNS,
 )  # fmt: skip
 """Columns that a sweep or a summary adds."""
-NEWEST = (NO_ANSWER, NO_ANSWER_IS_OPEN)
+NEWEST = (
+    NO_ANSWER, NO_ANSWER_IS_OPEN, "late_by_timeout", "timeout_wait_us", "measured_from_us",
+    "measured_until_us", "late_fault_us",
+)  # fmt: skip
 """Programs for earlier releases may give a metric such a name. It replaces the measured column."""
 REPLACEABLE = ("throughput", "client_wait_us", "utilisation", *NEWEST)
 """Plans of earlier releases may give a varied column such a name. It replaces the measured one."""
@@ -135,11 +138,12 @@ def points_of(
     return points, left_out
 
 
-def read_plan(path: str | Path) -> dict[str, Any]:
+def read_plan(path: str | Path, *, further: Vary | None = None) -> dict[str, Any]:
     """Return the arguments of `sweep` that a TOML file contains.
 
     `scenario` is a name, or a table of keys that change the scenario `from` (default: `steady`).
-    Relative paths start at the folder of the file.
+    Relative paths start at the folder of the file. `further` keys are varied too, or replace the
+    values that the file has.
 
     Raises
     ------
@@ -152,7 +156,7 @@ def read_plan(path: str | Path) -> dict[str, Any]:
     if is_old_plan(found):
         return dict(compat("old_plans").sweep_arguments(path))
     plan: PlanFile = parse.convert(found, PlanFile, where)
-    if not plan.vary:
+    if not (plan.vary or further):
         parse.reject(f"{where}, vary", plan.vary, "one key or more, with their values")
     changes = {"from": plan.scenario} if isinstance(plan.scenario, str) else {**plan.scenario}
     base = parse.text(changes.pop("from", DEFAULT), f"{where}, scenario, from")
@@ -166,7 +170,12 @@ def read_plan(path: str | Path) -> dict[str, Any]:
         else:
             vary[column] = [resolve_paths({column: one}, folder)[column] for one in levels]
     settings = {key: value for key, value in found.items() if key in SETTINGS}
-    return {"vary": vary, "scenario": scenario.replace(**keys), **settings}
+    return {"vary": {**vary, **(further or {})}, "scenario": scenario.replace(**keys), **settings}
+
+
+def is_plan(keys: Mapping[str, object]) -> bool:
+    """Return whether a file with these keys is a plan, and not a scenario."""
+    return not keys.keys().isdisjoint(PlanFile.__struct_encode_fields__)
 
 
 def is_old_plan(keys: Mapping[str, object]) -> bool:
@@ -186,8 +195,21 @@ def parse_vary(text: str) -> tuple[str, list[Any]]:
         if stop - start > POINTS_MAX:
             parse.reject(f"--vary {key}", values, f"at most {POINTS_MAX:,} values")
         return key, list(range(start, stop))
-    parts = values.split(",") if isinstance(values, str) else [values]
-    return key, [parse_setting(f"{key}={part}")[1] for part in parts]
+    if not isinstance(values, str):
+        return key, [values]
+    return key, [parse_setting(f"{key}={part}")[1] for part in _split(values)]
+
+
+def _split(text: str) -> list[str]:
+    """Split at the commas that are not between brackets, braces or quotes."""
+    parts, depth = [""], 0
+    for token in re.findall(r""""[^"]*"|'[^']*'|.""", text, re.DOTALL):
+        depth += (token in ("[", "{")) - (token in ("]", "}"))
+        if token == "," and depth <= 0:  # noqa: S105 - no password
+            parts.append("")
+        else:
+            parts[-1] += token
+    return parts
 
 
 def _reject_overlaps(columns: Mapping[str, list[Level]]) -> None:

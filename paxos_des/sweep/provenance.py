@@ -16,8 +16,10 @@ if TYPE_CHECKING:
     import pandas as pd
 
 ATTRIBUTE = "paxos_des"
-FORMAT_VERSION = 2
-"""Tables of version 1 have no provenance, and count a request's time from when it was sent."""
+FORMAT_VERSION = 3
+"""Tables of version 1 have no provenance, and count a request's time from when it was sent. In
+version 2, `warm_up` is always a time.
+"""
 
 
 def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
@@ -25,7 +27,8 @@ def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
 
     The keys are `version`, `python`, `format_version`, `scenario` (its `to_dict()`), `points` (the
     varied `columns` of each, and its `changes` of the scenario), `seed` (the first),
-    `replications`, `warm_up`, `deadline`, and the names of `metrics` and `extend`.
+    `replications`, `warm_up` (a time, or `failed_at`), `deadline`, and the names of `metrics` and
+    `extend`.
     """
     return dict(json.loads(table.attrs.get(ATTRIBUTE, "{}")))
 
@@ -33,9 +36,26 @@ def provenance_of(table: "pd.DataFrame") -> dict[str, Any]:
 provenance = provenance_of  # as released; in `paxos_des.sweep`, this module has that name
 
 
+def is_measured(table: "pd.DataFrame", *columns: str) -> bool:
+    """Whether a table has these columns, and no metric or varied key has replaced one."""
+    origin = provenance_of(table)
+    varied = (key for point in origin.get("points", ())[:1] for key in point["columns"])
+    return set(columns) <= set(table).difference(origin.get("metrics", ()), varied)
+
+
+def scenarios_of(origin: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Return the keys of each point of a provenance."""
+    return [origin["scenario"] | point["changes"] for point in origin.get("points", ())]
+
+
+def fails_by_chance(origin: Mapping[str, Any]) -> bool:
+    keys = ("failure_probability", "random_failures")
+    return any(one.get(key) for one in scenarios_of(origin) for key in keys)
+
+
 def has_closed_loop(origin: Mapping[str, Any]) -> bool:
     """Whether, by this provenance, some clients wait for answers before they ask again."""
-    scenarios = (origin["scenario"] | point["changes"] for point in origin.get("points", ()))
+    scenarios = scenarios_of(origin)
     return any(one["arrivals"] == "closed" and one["max_in_flight"] != "all" for one in scenarios)
 
 
@@ -52,6 +72,7 @@ def provenance_text(
         "version": __version__,
         "python": python_version(),
         "format_version": FORMAT_VERSION,
+        "warm_up": "failed_at",
         **settings.to_dict(),
         "metrics": list(metrics),
         "extend": None if extend is None else getattr(extend, "__name__", type(extend).__name__),

@@ -25,11 +25,12 @@ from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.search.failures import Failure
 from paxos_des.support.files import format_json
-from paxos_des.sweep.client_timeouts import TimeoutProbe
+from paxos_des.sweep.cautions import cautions
+from paxos_des.sweep.measured_time import planned_points, window_of
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
-from paxos_des.sweep.plan import DEFAULT, NEWEST, Cell, Point, Settings, Vary, points_of
+from paxos_des.sweep.plan import DEFAULT, Cell, Point, Settings, Vary
 from paxos_des.sweep.provenance import provenance_text
 from paxos_des.sweep.store import ResultStore
 from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
@@ -100,8 +101,8 @@ def sweep(
         Called with the number of finished runs, of all runs, and of violated ones.
     **settings
         `replications`, the runs of each combination (default: 50); `seed`, that of the first one
-        (0); `warm_up`, before which no request is measured ("0ms"); and `deadline`, the time that
-        an answer may take ("1s").
+        (0); `warm_up`, before which no request is measured (`failed_at`); and `deadline`, the time
+        that an answer may take ("1s").
 
     Returns
     -------
@@ -119,8 +120,7 @@ def sweep(
     scenario = as_scenario(scenario)
     if jobs is not None and (type(jobs) is not int or jobs < 1):
         parse.reject("jobs", jobs, "an integer from 1")
-    wanted: Settings = parse.convert(settings, Settings, "sweep")
-    points, left_out = points_of(vary, scenario, wanted.replications)
+    points, left_out, wanted = planned_points(vary, scenario, settings)
     wanted_runs = len(points) * wanted.replications
     functions = UserFunctions({} if metrics is None else metrics, extend)
     check_metrics(functions.metrics, vary)
@@ -158,22 +158,15 @@ def sweep(
             store.add(key, rows)
     idle.warn()
     table = store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
-    _warn_of_timeouts(points, table, wanted, functions)
+    for sentence in cautions(points, table):
+        warnings.warn(sentence, UntestedWarning, stacklevel=2)
     return table
-
-
-def _warn_of_timeouts(
-    points: list[Point], table: pd.DataFrame, settings: Settings, functions: UserFunctions
-) -> None:
-    if {*points[0].cells, *functions.metrics}.isdisjoint(NEWEST):
-        for sentence in TimeoutProbe(points, table, settings, functions.extend).sentences():
-            warnings.warn(sentence, UntestedWarning, stacklevel=3)
 
 
 def _tasks(point: Point, settings: Settings, functions: UserFunctions) -> list[Task]:
     """Return the tasks that run a point as often as wanted."""
     seeds = range(settings.seed, settings.seed + settings.replications)
-    window = Window(settings.warm_up_us, settings.deadline_us)
+    window = window_of(point.scenario, settings)
     return [
         Task(point.cells, point.scenario, seeds[at : at + RUNS_PER_TASK], window, functions)
         for at in range(0, len(seeds), RUNS_PER_TASK)

@@ -49,6 +49,7 @@ class MeasuredRequest(NamedTuple):
     client_wait_us: int
     latency_us: int
     is_answered: bool
+    client: NodeId = ""
 
 
 class ServiceMeter:
@@ -60,7 +61,7 @@ class ServiceMeter:
         self._scenario = cluster.scenario
         self._clients = {name: cluster.machines[name] for name in cluster.scenario.client_names}
         self._queued: dict[RequestId, int] = {}  # when each arrived
-        self._lost_us: list[int] = []  # the same, for those that a crash took from the queue
+        self._lost: list[tuple[RequestId, int]] = []  # the same, if a crash took it from the queue
         self._sent: dict[RequestId, tuple[int, int]] = {}  # when each arrived, and was sent
         self._given_up = 0
         self._answered: list[MeasuredRequest] = []
@@ -78,8 +79,7 @@ class ServiceMeter:
             If none counts, and the reason is not that the cluster has stopped answering.
         """
         end_us = run.stats.simulated_us
-        warm_up_us, deadline_us = self._window
-        last_us = end_us if self._is_finished else end_us - deadline_us
+        warm_up_us, last_us = self._window.warm_up_us, self.last_us(end_us)
         unanswered = self._unanswered(end_us)
         found = [
             one for one in self._answered + unanswered if warm_up_us <= one.arrived_us <= last_us
@@ -88,6 +88,10 @@ class ServiceMeter:
         if not found and not is_stuck and not self._is_blocked(end_us):
             _refuse(run, self._window)
         return found
+
+    def last_us(self, end_us: int) -> int:
+        """Return the last time at which a request may arrive, and still count."""
+        return end_us if self._is_finished else end_us - self._window.deadline_us
 
     def row(self, run: Run, requests: Sequence[MeasuredRequest]) -> dict[str, Any]:
         """Return the columns that say how these requests were served."""
@@ -134,12 +138,12 @@ class ServiceMeter:
             return max(end_us - arrived_us, self._window.deadline_us)
 
         sent = [
-            MeasuredRequest(name, at_us, sent_us - at_us, waited_us(at_us), is_answered=False)
+            MeasuredRequest(name, at_us, sent_us - at_us, waited_us(at_us), False, name[0])  # noqa: FBT003
             for name, (at_us, sent_us) in self._sent.items()
         ]
         return sent + [
-            MeasuredRequest(None, at_us, waited_us(at_us), waited_us(at_us), is_answered=False)
-            for at_us in (*self._lost_us, *self._queued.values())
+            MeasuredRequest(None, at_us, waited_us(at_us), waited_us(at_us), False, name[0])  # noqa: FBT003
+            for name, at_us in (*self._lost, *self._queued.items())
         ]
 
     def _throughput(self, end_us: int) -> float | None:
@@ -157,7 +161,7 @@ class ServiceMeter:
             client: Any = self._clients[entry.node].node
             name = entry.node, client.arrived
             if name in self._queued:  # the client has crashed, and uses the number again
-                self._lost_us.append(self._queued[name])
+                self._lost.append((name, self._queued[name]))
             self._queued[name] = entry.time_us
             self._outages.begin(*name, entry.time_us)
 
@@ -179,7 +183,7 @@ class ServiceMeter:
             return
         at_us, sent_us = self._sent.pop(name)
         self._answered.append(
-            MeasuredRequest(name, at_us, sent_us - at_us, entry.time_us - at_us, is_answered=True)
+            MeasuredRequest(name, at_us, sent_us - at_us, entry.time_us - at_us, True, name[0])  # noqa: FBT003
         )
 
 
@@ -191,9 +195,10 @@ def _refuse(run: Run, window: Window) -> NoReturn:
     warm_up, deadline, end = map(
         format_duration, (window.warm_up_us, window.deadline_us, run.stats.simulated_us)
     )
+    key = "failed_at" if 0 < window.warm_up_us == run.scenario.failed_at_us else "warm_up"
     message = (
         f"nothing to measure: the run with seed {run.seed} ended at {end}, and no request was made "
-        f"from {warm_up} (warm_up) up to {deadline} before that (deadline); change one of them, or "
+        f"from {warm_up} ({key}) up to {deadline} before that (deadline); change one of them, or "
         f"set more requests or a later horizon"
     )
     raise InputError(message)

@@ -6,8 +6,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pandas as pd
 import pytest
 from shell import assert_refuses, in_process, interrupted_at_a_terminal
+
+from paxos_des.sweep import provenance_of
 
 SMALL = ("--set", "requests=3", "--set", "stop_when=answered", "--replications", "2")
 OWN = """
@@ -76,10 +79,46 @@ def test_a_violated_check_leaves_a_failure_that_can_be_replayed(
 
 
 @pytest.mark.parametrize(
+    ("first", "text"),
+    [
+        ("duel", ""),
+        ("my.toml", 'from = "duel"'),
+        ("my.toml", 'scenario = "duel"'),
+        ("my.toml", 'scenario = "duel"\n[vary]\nacceptors = [5, 7]'),
+    ],
+)
+def test_a_preset_a_scenario_or_a_plan_is_varied_from_a_seed(first, text, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("my.toml").write_text(text)
+
+    code, _, _ = in_process("sweep", first, "--vary=acceptors=3", "--seed=7", *SMALL, "--out=out")
+
+    table = pd.read_parquet("out/table.parquet")
+    assert (code, list(table["acceptors"]), list(table["seed"])) == (0, [3, 3], [7, 8])
+    assert provenance_of(table)["scenario"]["max_slots"] == 1
+
+
+@pytest.mark.lengthy
+def test_failures_by_chance_are_printed_with_intervals_and_the_measured_time(tmp_path):
+    rule = 'random_failures=[{node="acceptor-*",time_to_repair="60s",start="stationary"}]'
+    vary = "random_failures.time_to_failure=1s"
+
+    _, printed, _ = in_process(
+        "sweep", "--set", rule, "--vary", vary, "--quick", f"--out={tmp_path}"
+    )
+
+    titles, row, measured, *_ = (re.split(" {2,}", line) for line in printed.splitlines())
+    assert (titles[3], row[3]) == ("quorum up (95%)", "0.0% (0.0-65.8)")
+    assert measured == ["Measured: requests that arrive from 0 µs to 2 s."]
+
+
+@pytest.mark.parametrize(
     ("arguments", "says"),
     [
         ((), "expected a PLAN, or --vary"),
-        (("plan.toml", "--vary", "drop=0"), "a PLAN contains what --vary"),
+        (("wan", "--vary", "drop=0", "--scenario", "wan"), "a PLAN or --scenario, got both"),
+        (("wna", "--vary", "drop=0"), "unknown scenario 'wna' (did you mean 'wan'?)"),
+        (("wan",), "expected a PLAN, or --vary"),
         (("nowhere.toml",), "nowhere.toml: cannot read file"),
         (("--vary", "drop"), "--vary: expected KEY=VALUES, got 'drop'"),
         (("--vary", "drop=0", "--vary", "drop=0.1"), "expected each key once"),

@@ -203,6 +203,7 @@ def test_a_quorum_is_up_while_enough_acceptors_are() -> None:
         ("majority", 3, 0.9), ("flexible 3 1", 3, 0.7), ("grid 2 2", 4, 0.9),
     ):  # fmt: skip
         keys = {"quorums": quorums, "acceptors": acceptors, "requests": 20, "horizon": "10s"}
+        keys["phase1"] = "per-slot"  # each request needs both quorums
         assert with_faults(*faults, **keys)["quorum_up"] == pytest.approx(share), quorums
 
 

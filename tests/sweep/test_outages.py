@@ -1,13 +1,9 @@
-"""How long clients had no answer, and whether their timeout hides what a sweep varies."""
-
-import json
-import warnings
+"""How long clients had no answer."""
 
 import pytest
-from shell import ROOT, in_process
 
 from paxos_des import Node, Scenario
-from paxos_des.sweep import read_plan, sweep
+from paxos_des.sweep import sweep
 from paxos_des.sweep.intervals import compare, estimates, summarize
 from paxos_des.sweep.plot import plot_service
 from paxos_des.sweep.provenance import provenance_of
@@ -100,68 +96,3 @@ def test_a_metric_may_have_the_name_of_the_column():
     table = sweep({"failed_nodes": [0, 1]}, EVERY_100_MS, metrics=metrics, replications=1)
 
     assert list(summarize(table, "no_answer_us", "failed_nodes")["estimate"]) == [7, 7]
-
-
-CLOSED = EVERY_100_MS.replace(
-    arrivals="closed", max_in_flight=1, think_min="200ms", think_max="200ms", horizon="6s",
-    faults=[{"at": "500ms", "crash": "node-0", "duration": "1ms"}], params={"recovery": 0.4},
-)  # fmt: skip
-RECOVERY = {"params.recovery": [0.4, 1.2]}
-CUT = {"at": "500ms", "cut": ["client-0", "*"], "duration": "3s"}
-
-
-@pytest.mark.parametrize(
-    ("vary", "keys", "hidden"),
-    [
-        (RECOVERY, {}, ["params.recovery"]),
-        (RECOVERY, {"horizon": "3s"}, ["params.recovery"]),  # it ends before the timeout
-        (RECOVERY, {"client_retries": "off"}, ["params.recovery"]),
-        (RECOVERY | {"params.color": [0, 1]}, {}, ["params.recovery"]),
-        (RECOVERY, {"request_timeout": "100ms"}, []),
-        (RECOVERY, {"faults": [*CLOSED.faults, CUT]}, []),  # the fault hides it
-        (RECOVERY, {"arrivals": "open", "max_in_flight": "all", "think_min": "0us",
-                    "think_max": "0us"}, []),  # new requests show it
-        ({"params.recovery": [2.2, 3.6]}, {}, ["params.recovery"]),  # both end at one retry
-        ({"params.recovery": [3.8, 9]}, {"horizon": "15s"}, []),
-        ({"params.color": [0, 1]}, {}, []),
-        ({"request_timeout": ["1s", "2s"]}, {}, []),
-    ],
-)  # fmt: skip
-@pytest.mark.lengthy
-def test_a_sweep_warns_only_if_the_timeout_hides_a_key(vary, keys, hidden):
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        sweep(vary, CLOSED.replace(**keys), replications=1, deadline="100ms")
-
-    said = [str(one.message).partition(":")[0] for one in caught if "hides" in str(one.message)]
-    assert said == [f"the clients' timeout hides the effect of {key}" for key in hidden]
-
-
-@pytest.mark.slow
-@pytest.mark.filterwarnings("error:the clients' timeout")
-@pytest.mark.parametrize(
-    ("name", "keys", "runs"),
-    [
-        ("adversarial-pump/program-of-2009", {}, 1),  # eager clients overload the pump
-        ("heartbeat-timeouts/crash", {"clocks": [{"node": "leader-0", "rate": 1.5}]}, 4),
-    ],
-)
-def test_long_waits_with_other_reasons_get_no_warning(name, keys, runs):
-    plan = read_plan(ROOT / "experiments" / f"{name}.toml")
-    table = sweep(**plan | {"scenario": plan["scenario"].replace(**keys), "replications": runs})
-
-    assert table["no_answer_us"].max() > plan["scenario"].request_timeout_us
-
-
-@pytest.mark.slow
-def test_a_hidden_takeover_is_reported_also_when_the_sweep_is_repeated(tmp_path):
-    command = (
-        "sweep --vary heartbeat_timeout=200ms,1s --set heartbeat_interval=50ms --set horizon=8s "
-        '--set faults=[{at="1s",crash="primary"}] --quick --jobs 1 --out'
-    )
-    arguments = (*command.split(), str(tmp_path))
-
-    (warning,) = json.loads(in_process(*arguments, "--json")[1])["warnings"]
-    code, printed, _ = in_process(*arguments)
-
-    assert "no answer for 4 s and 4 s; if they asked again at once, it would be 163 ms" in warning
-    assert (code, printed.splitlines()[0]) == (0, warning)

@@ -103,7 +103,7 @@ def test_a_plan_can_be_read_from_a_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("", "plan.toml: .*vary"),
+        ("", "plan.toml, vary: expected one key or more"),
         ("replication = 3\n[vary]\ndrop = [0]\n", "plan.toml: .*replication"),
         ("scenario = 'lozzy'\n[vary]\ndrop = [0]\n", "unknown scenario 'lozzy'"),
         ("[vary]\ndrop = 0\n", "plan.toml.*vary"),
@@ -124,6 +124,8 @@ def test_values_on_the_command_line() -> None:
         ("acceptors=3,5,7", [3, 5, 7]), ("failed_acceptors=0:3", [0, 1, 2]), ("drop=0.1", [0.1]),
         ("delay=1ms,uniform 1ms 9ms", ["1ms", "uniform 1ms 9ms"]), ("reads=log", ["log"]),
         ('quorums=["majority", "flexible 3 1"]', ["majority", "flexible 3 1"]),
+        ("params={a=1,b=2},{a=3}", [{"a": 1, "b": 2}, {"a": 3}]),
+        ('nemesis.kinds=["crash","cut"],all', [["crash", "cut"], "all"]),
     ):  # fmt: skip
         assert parse_vary(text) == (text.partition("=")[0], values)
 
@@ -169,3 +171,29 @@ def test_values_may_be_a_numpy_array():
     points, _ = points_of({"acceptors": np.arange(3, 5), "drop": np.zeros(1)}, Scenario())
 
     assert [point.cells for point in points] == [{"acceptors": n, "drop": 0} for n in (3, 4)]
+
+
+RULE = {"node": "acceptor-*", "time_to_failure": "1s", "time_to_repair": "1s"}
+FAULT = {"on": {"sends": "Accept", "nth": 1}, "crash": "it"}
+
+
+@pytest.mark.parametrize(
+    ("keys", "key", "value", "expected"),
+    [
+        ({"random_failures": [RULE]}, "random_failures.time_to_repair", "2s",
+         [RULE | {"time_to_repair": "2s"}]),
+        ({"random_failures": [RULE, RULE]}, "random_failures.1.node", "leader-*",
+         [RULE, RULE | {"node": "leader-*"}]),
+        ({"faults": [FAULT]}, "faults.on.nth", 3, [FAULT | {"on": {"sends": "Accept", "nth": 3}}]),
+    ],
+)  # fmt: skip
+def test_a_key_with_dots_reaches_into_lists_and_tables(keys, key, value, expected):
+    (point,), _ = points_of({key: [value]}, STEADY.replace(**keys))
+
+    assert point.scenario == STEADY.replace(**dict.fromkeys(keys, expected))
+
+
+@pytest.mark.parametrize("key", ["random_failures.node", "random_failures.2.node"])
+def test_of_several_tables_it_has_to_name_one(key):
+    with pytest.raises(ScenarioError, match=r"one of its 2 tables, as in random_failures\.0\.node"):
+        points_of({key: ["leader-0"]}, STEADY.replace(random_failures=[RULE, RULE]))

@@ -208,3 +208,20 @@ def test_a_legend_that_finds_no_room_stands_beside_the_data(tmp_path):
     figure.draw_without_rendering()
     box = axes.get_legend().get_window_extent()
     assert axes.bbox.x1 <= box.x0 < box.x1 <= figure.bbox.x1
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("more", [{}, {"acceptors": [3, 5, 7], "leaders": [1, 2, 3]}])
+def test_the_figure_of_the_command_fits_a_slide_and_says_what_was_measured(more):
+    scenario = Scenario.named("steady").replace(failed_at="1s", arrivals="poisson", arrival_rate=5)
+    vary = more | {"failed_acceptors": [0, 3]}
+
+    figure = plot_service(sweep(vary, scenario, replications=1), [*vary], details=True)
+
+    assert 1.5 < figure.get_figwidth() / figure.get_figheight() < 2.2
+    title, caption = (
+        one.replace("\n", " ") for one in (figure.get_suptitle(), figure.get_supxlabel())
+    )
+    assert title.startswith("What clients see, by failed acceptors")
+    assert title.endswith("; nodes fail at 1 s")
+    assert "requests that arrive from 1 s to 3 s" in caption

@@ -13,6 +13,7 @@ from paxos_des.node.runtime.commands import commands_in
 from paxos_des.paxos.adapter.summary import CONSENSUS_MESSAGES, PARTS
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
+from paxos_des.paxos.settings import settings_of
 from paxos_des.paxos.types import Ballot, Slot
 from paxos_des.sim.events import (
     CompleteEvent,
@@ -86,6 +87,9 @@ class PaxosMeter:
         self._open: dict[RequestId, Wait] = {}
         self._done: dict[RequestId, Parts] = {}
         self._phase_1: dict[tuple[NodeId, Slot | None], tuple[int, int | None]] = {}
+        self._established: set[NodeId] = set()  # leaders that have done phase 1 for all slots
+        self._settings = settings_of(cluster.scenario)
+        nodes.are_enough.append(self._has_phase_2_quorum)
         trace = cluster.trace
         trace.observe(InvokeEvent, self._on_invoke)
         trace.observe(CompleteEvent, self._on_complete)
@@ -119,6 +123,14 @@ class PaxosMeter:
             until_us = max(end_us, request.arrived_us + request.latency_us)
             parts = self._since_sent(self._open[request.sent_as], until_us, is_answered=False)
         return parts._replace(queueing_us=parts.queueing_us + request.client_wait_us)
+
+    def _has_phase_2_quorum(self) -> bool:
+        """Whether a primary is up that needs no more than that, and has it."""
+        self._established &= self._nodes.leaders
+        return bool(self._established) and all(
+            self._settings.quorums.rule(len(names)).is_phase2([*filter(self._nodes.is_up, names)])
+            for names in self._settings.member_sets
+        )
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
         leaderless_us = self._nodes.leaderless_us(entry.time_us)
@@ -158,12 +170,15 @@ class PaxosMeter:
         since_us, until_us = self._phase_1.get((entry.node, slot), (entry.time_us, None))
         if slot is None and until_us is not None:
             since_us = entry.time_us  # a new ballot for all slots
+            self._established.discard(entry.node)
         self._phase_1[entry.node, slot] = since_us, None
 
     def _on_phase_1_complete(self, entry: Phase1CompleteEvent) -> None:
         # A mutant may complete a phase 1 that it never began.
         since_us, _ = self._phase_1.get((entry.node, entry.slot), (entry.time_us, None))
         self._phase_1[entry.node, entry.slot] = since_us, entry.time_us
+        if entry.slot is None:
+            self._established.add(entry.node)
 
     def _on_accept(self, entry: SendEvent) -> None:
         for command in commands_in(entry.message.value):

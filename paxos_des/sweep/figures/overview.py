@@ -1,8 +1,8 @@
 """The figure of a whole sweep. It chooses its panels, lines and scales from the table."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from math import ceil
+from math import ceil, sqrt
 from pathlib import PurePath
 from textwrap import fill
 from typing import Any
@@ -21,6 +21,7 @@ from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.parse import duration_us
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
+from paxos_des.sweep.cautions import has_clients_share
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
     STYLE,
@@ -39,11 +40,14 @@ from paxos_des.sweep.figures.panel import (
     unit_of,
 )
 from paxos_des.sweep.intervals import check_columns
+from paxos_des.sweep.measured_time import measured_time
 from paxos_des.sweep.outages import NO_ANSWER
-from paxos_des.sweep.provenance import has_closed_loop, provenance_of
+from paxos_des.sweep.provenance import fails_by_chance, has_closed_loop, provenance_of, scenarios_of
 
 PANEL_IN, LINE_IN, LETTER_IN = 1.8, 0.17, 0.065
 """The height of a panel and of a line of text, and the width of a letter."""
+SLIDE_IN = 4.5
+"""The least height of a wide figure."""
 FACETS_MAX, FACETS_ACROSS, LEGEND_MAX = 12, 4, 16
 WIDE = 20
 """An axis is logarithmic if its values differ by more than this factor."""
@@ -65,6 +69,8 @@ AXIS_TITLES = {
     "duplicate": "probability of message duplication",
 }
 SETTINGS_MAX, SETTING_LETTERS_MAX = 8, 24
+BESIDE_LETTERS = 30
+FAILED = ("failed_nodes", "failed_acceptors", "failed_leaders", "failure_probability")
 PLAIN = "{:,.10g}"
 
 
@@ -79,8 +85,8 @@ def plot_service(table: pd.DataFrame, varied: Sequence[str], *, details: bool = 
         The varied columns. The last one is the horizontal axis, and the others name the lines. If
         these are too many, the first columns name groups of panels (*facets*).
     details
-        Whether to add the median latency, the longest time without an answer, and the throughput if
-        the load is varied or is a closed loop.
+        Whether to draw the figure of `--plot`: wide, with a title, and with further panels. Without
+        them, it fits a column of a paper.
     """
     check_columns(table, *varied)
     x, line_keys, facet_keys = _roles(table, varied)
@@ -89,32 +95,49 @@ def plot_service(table: pd.DataFrame, varied: Sequence[str], *, details: bool = 
     lines, facets = _groups(points, line_keys), _groups(points, facet_keys)
     horizontal = _Horizontal(points[x])
     shown = list(facets)[:FACETS_MAX]
-    bands = ceil(len(shown) / FACETS_ACROSS)
-    across = ceil(len(shown) / bands)
+    cells = _cells(len(panels), len(shown), is_wide=details)
+    rows, columns = (1 + max(one) for one in zip(*cells.values(), strict=True))
     with mpl.rc_context(STYLE):
-        height_in = bands * (len(panels) * PANEL_IN + horizontal.height_in)
-        figure = SweepFigure(figsize=(0.6 + across * horizontal.width_in, height_in))
-        grid = figure.add_gridspec(bands * len(panels), across)
-        for row, panel in enumerate(panels):
+        labelled = 1 if details else rows // len(panels)
+        height_in = rows * PANEL_IN + labelled * horizontal.height_in
+        figure = SweepFigure(figsize=(0.6 + columns * horizontal.width_in, height_in))
+        grid = figure.add_gridspec(rows, columns)
+        for place, panel in enumerate(panels):
             alike: list[Axes] = []
             for number, facet in enumerate(shown):
-                band, column = divmod(number, across)
-                cell = grid[band * len(panels) + row, column]
-                axes = figure.add_subplot(cell, sharey=alike[0] if alike else None)
+                row, column = cells[place, number]
+                axes = figure.add_subplot(grid[row, column], sharey=alike[0] if alike else None)
                 alike.append(axes)
                 _draw(axes, panel, horizontal, [one & facets[facet] for one in lines.values()])
-                horizontal.label(axes, is_lowest=panel is panels[-1])
-                axes.set_ylabel(
-                    "" if column else _title(panel, table) or fill(axes.get_ylabel(), 28)
-                )
-                if row == 0 and facet:
+                is_last = panel is panels[-1] or (row + 1, column) not in cells.values()
+                horizontal.label(axes, is_lowest=is_last)
+                title = _title(panel, table) or fill(axes.get_ylabel(), 28)
+                axes.set_ylabel("" if column and number else title)
+                if place == 0 and facet:
                     _name_facet(axes, facet_keys, facet)
             _scale(alike[0], panel)
         figure.align_ylabels()
+        if details:
+            height_in = max(height_in + 0.6, SLIDE_IN)
+            figure.set_size_inches(max(figure.get_figwidth(), height_in * 16 / 9), height_in)
+            _add_title(figure, table, [x, *line_keys, *facet_keys])
         if line_keys:
-            _add_legend(figure, line_keys, list(lines))
+            _add_legend(figure, line_keys, list(lines), is_beside=details)
         _add_caption(figure, table, varied, len(facets) - len(shown))
     return figure
+
+
+def _cells(panels: int, facets: int, *, is_wide: bool) -> dict[tuple[int, int], tuple[int, int]]:
+    """Return the row and the column of each panel of each facet."""
+    if is_wide and facets == 1:
+        across = ceil(panels / round(sqrt(panels / 1.5)))
+        return {(panel, 0): divmod(panel, across) for panel in range(panels)}
+    across = facets if is_wide else ceil(facets / ceil(facets / FACETS_ACROSS))
+    return {
+        (panel, facet): (facet // across * panels + panel, facet % across)
+        for panel in range(panels)
+        for facet in range(facets)
+    }
 
 
 def _roles(table: pd.DataFrame, varied: Sequence[str]) -> tuple[str, list[str], list[str]]:
@@ -152,6 +175,10 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
 
     panels = measured("availability")
     if details:
+        if has_clients_share(table):
+            panels += measured("late_by_timeout")
+        if fails_by_chance(origin):
+            panels += measured("quorum_up")
         if has_closed_loop(origin) or LOAD & _changed_keys(origin):
             panels += measured("throughput")
         panels += measured("utilisation")
@@ -237,6 +264,8 @@ def _title(panel: Panel, table: pd.DataFrame) -> str | None:
         return f"requests answered\nin {format_duration(int(table['deadline_us'].max()))}"
     return {
         NO_ANSWER: f"longest time without\nan answer{panel.unit}",
+        "late_by_timeout": "requests late only by\ntheir client's timeout",
+        "quorum_up": "time with a quorum",
         "violated": "runs that violate a check",
         "throughput": "answers per second",
         "utilisation": "utilisation of the\nbusiest processor",
@@ -279,23 +308,49 @@ def _name_facet(axes: Axes, keys: Sequence[str], values: Sequence[object]) -> No
     axes.annotate(as_typed(name), (0.5, 1), offset, weight="bold", **above)
 
 
-def _add_legend(figure: Figure, keys: Sequence[str], lines: Sequence[tuple[Any, ...]]) -> None:
-    """Name the lines above all panels; of very many, some that are evenly spaced."""
+def _add_legend(
+    figure: Figure, keys: Sequence[str], lines: Sequence[tuple[Any, ...]], *, is_beside: bool
+) -> None:
+    """Name the lines above or beside all panels; of very many, some that are evenly spaced."""
     numbers = np.unique(np.linspace(0, len(lines) - 1, LEGEND_MAX).round().astype(int))
-    room = int(figure.get_figwidth() / LETTER_IN)
+    room = BESIDE_LETTERS if is_beside else int(figure.get_figwidth() / LETTER_IN)
     labels = [_wrapped(", ".join(map(str, lines[one])), room - 10) for one in numbers]
-    rows = ceil(len(labels) / max(room // (max(map(len, labels)) + 7), 1))
+    across = 1 if is_beside else max(room // (max(map(len, labels)) + 7), 1)
+    rows = ceil(len(labels) / across)
     looks: list[dict[str, Any]] = [{**line_look(one, len(lines)), "ls": "none"} for one in numbers]
     figure.legend(
         [Line2D([], [], **look) for look in looks],
         [f" {as_typed(one)}" for one in labels],  # Matplotlib hides what starts with "_"
         title=as_typed(_wrapped(", ".join(map(column_title, keys)), room)),
-        loc="outside upper center", ncols=ceil(len(labels) / rows), handletextpad=0,
-        columnspacing=1,
+        loc="outside center right" if is_beside else "outside upper center",
+        ncols=ceil(len(labels) / rows), handletextpad=0, columnspacing=1,
     )  # fmt: skip
-    figure.set_figheight(
-        figure.get_figheight() + LINE_IN * (rows + 1 + "".join(labels).count("\n"))
-    )
+    if not is_beside:
+        figure.set_figheight(
+            figure.get_figheight() + LINE_IN * (rows + 1 + "".join(labels).count("\n"))
+        )
+
+
+def _add_title(figure: Figure, table: pd.DataFrame, keys: Sequence[str]) -> None:
+    """Say what was varied, and when nodes failed."""
+    *others, last = map(column_title, keys)
+    title = f"What clients see, by {' and '.join(filter(None, (', '.join(others), last)))}"
+    said = "; ".join((title, *_when_failed(provenance_of(table))))
+    room = int(figure.get_figwidth() / LETTER_IN / 1.5)
+    figure.suptitle(as_typed(_wrapped(said, room)), size=11, weight="bold")
+
+
+def _when_failed(origin: Mapping[str, Any]) -> Iterator[str]:
+    scenarios = scenarios_of(origin)
+    failed_at = {one.get("failed_at", "0us") for one in scenarios if any(map(one.get, FAILED))}
+    faults_at = {fault.get("at") for one in scenarios for fault in one["faults"][:1]} - {None}
+    for what, times in (("nodes fail", failed_at), ("faults begin", faults_at)):
+        if times_us := sorted(duration_us(one, "title") for one in times):
+            first, last = map(format_duration, (times_us[0], times_us[-1]))
+            when = f"at {first}" if first == last else f"at {first} to {last}"
+            yield f"{what} {when if times_us[-1] else 'at the start'}"
+    if any(one["random_failures"] or one["nemesis"] != "none" for one in scenarios):
+        yield "faults come at random times"
 
 
 def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hidden: int) -> None:
@@ -310,6 +365,8 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
         facts += [f"{column_title(name)} = {table[name].iloc[0]}" for name in fixed]
         facts += [f"seeds {seeds.min()} to {seeds.max()}", f"paxos_des {origin['version']}"]
         said.append(", ".join(facts) + ".")
+    if measured := measured_time(table):
+        said.append(measured)
     if table.duplicated(list(varied)).any():
         said.append("Bars: 95% confidence, unless all runs agree.")
     else:

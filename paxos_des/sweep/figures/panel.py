@@ -26,7 +26,7 @@ from paxos_des.sweep.provenance import ATTRIBUTE
 
 TICKS_MAX = 8
 FAR = 5
-SHARES = ("availability", "quorum_up", "utilisation", "violated")
+SHARES = ("availability", "quorum_up", "late_by_timeout", "utilisation", "violated")
 ARROW = np.array([(0, 0), (0, 1), (-0.2, 0.72), (0, 1), (0.2, 0.72)])
 OPEN = "↕ open interval"
 CROSS = "\N{MULTIPLICATION SIGN}"

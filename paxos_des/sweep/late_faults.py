@@ -1,0 +1,34 @@
+"""Finds a fault that begins too late for any measured request to meet it."""
+
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.sim.events import STOPS, NemesisEvent, TraceEvent
+from paxos_des.sim.fault_kinds import RULES
+
+_FAULTS = {kind for kind, rule in RULES.items() if not rule.ends} - {"heal-all", "request"}
+
+
+class FaultTimes:
+    """Notes when the faults of a run begin, whatever causes them."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        scenario = cluster.scenario
+        self._times_us: list[int] = []
+        self._planned_us = {scenario.failed_at_us, *(one.at_us for one in scenario.faults)}
+        repeats = any(one.rule.repeats for one in scenario.faults)
+        self._go_on = bool(scenario.nemesis or scenario.random_failures or repeats)
+        for kind in STOPS:
+            cluster.trace.observe(kind, self._note)
+        cluster.trace.observe(NemesisEvent, self._on_fault)
+
+    def first_after(self, time_us: int) -> int | None:
+        """Return when the first later fault begins, unless it only continues earlier ones."""
+        is_continued = self._go_on and any(one <= time_us for one in self._times_us)
+        later_us = (one for one in self._times_us if one > time_us)
+        return next((one for one in later_us if one in self._planned_us or not is_continued), None)
+
+    def _on_fault(self, entry: NemesisEvent) -> None:
+        if entry.action in _FAULTS and entry.detail not in (0, ()):  # with these, a fault ends
+            self._note(entry)
+
+    def _note(self, entry: TraceEvent) -> None:
+        self._times_us.append(entry.time_us)
