@@ -9,11 +9,13 @@ import random
 import socket
 import sqlite3
 import threading
+import time
 from dataclasses import dataclass
 from functools import reduce
 from pathlib import Path
 
 import pytest
+from hypothesis import given, settings
 from planted import plant
 from programs import scenario_of
 from shell import in_process
@@ -27,7 +29,7 @@ from paxos_des.node.storage import Storage
 from paxos_des.search import explore, fuzz
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.trace import Trace
-from paxos_des.testing import assert_safe
+from paxos_des.testing import assert_safe, runs, scenarios
 
 pytestmark = pytest.mark.own_errors
 
@@ -282,6 +284,41 @@ def test_a_wrong_call_stays_the_bug_of_its_caller(base, members):
 
     assert (run.verdicts["no-exceptions"], run.gap) == ("violated", None)
     assert "handler that returns nothing" not in run.first_violation.message
+
+
+@pytest.mark.parametrize(
+    "thread",
+    [
+        lambda _: threading.Thread(target=lambda: None, args=(1,)),
+        lambda _: threading.Thread(target=int, args=("text",)),
+        lambda _: threading.Thread(target=3),
+        lambda _: threading.Thread(target=time.sleep, args=("soon",)),
+        lambda _: threading.Timer(0, divmod, (1,)),
+        lambda node: threading.Thread(target=node.learned, args=(1,)),
+    ],
+)
+def test_so_does_the_wrong_call_of_a_thread(thread):
+    members = {"packages": (), "threads": True, "main": lambda node: thread(node).start()}
+
+    run = simulate(Scenario(protocol=type("Wrong", (Program,), members), horizon="1s"))
+
+    assert (run.verdicts["no-exceptions"], run.gap) == ("violated", None)
+
+
+@pytest.mark.lengthy
+def test_hypothesis_does_not_shrink_our_error(monkeypatch):
+    seeds = set()
+    monkeypatch.setattr(Machine, "seeds", seeds, raising=False)
+    plant(monkeypatch, Machine.receive, "self.seeds.add(self.network.choices.origin[0]); oops")
+
+    @settings(max_examples=20, database=None)
+    @given(runs(scenarios(protocol=Greets, requests=2)))
+    def test(run):
+        assert_safe(run)
+
+    with pytest.raises(NotSimulatedError, match=OURS):
+        test()
+    assert len(seeds - {0}) == 1  # the simplest example comes first, and is rejected
 
 
 def test_a_module_of_the_user_may_have_the_name_of_one_of_python():

@@ -29,6 +29,8 @@ from paxos_des.support.failed_code import failed_code, names_read, value_of
 
 _PYTHON = str(Path(ast.__file__).parent)
 _DEPENDENCIES = ("simpy", "numpy", "msgspec", "greenlet")
+_OF_THREADS = ("threading", "concurrent.futures.thread")
+"""Their `run` makes a call that the user has put together, so it counts as the user's code."""
 _PROTOCOLS = ("paxos", "compat")
 """These folders have roles, whose exceptions are findings as those of a user's roles are."""
 _DOORS = ("node", "hosting")
@@ -183,7 +185,9 @@ def _calls(error: BaseException) -> list[TracebackType]:
     """Return the calls of a traceback, without those in Python and in our dependencies."""
     calls, call = [], error.__traceback__
     while call is not None:
-        if not _is_library(*map(call.tb_frame.f_globals.get, ("__name__", "__file__"))):
+        module, file = map(call.tb_frame.f_globals.get, ("__name__", "__file__"))
+        is_thread = module in _OF_THREADS and call.tb_frame.f_code.co_name == "run"
+        if is_thread or not _is_library(module, file):
             calls.append(call)
         call = call.tb_next
     return calls

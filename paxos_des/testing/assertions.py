@@ -9,7 +9,7 @@ from paxos_des.checks.suite import FINAL_CHECKS
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact
-from paxos_des.errors import InputError, NotSimulatedError, mismatch, short_repr
+from paxos_des.errors import InputError, NotSimulatedError, SimulatorError, mismatch, short_repr
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import save_page
@@ -153,7 +153,7 @@ def refuse_gap(run: Run) -> None:
     """Fail a test whose run has a gap, even after a violation that the test ignores."""
     __tracebackhide__ = True
     if gap := vars(run).get("gap"):  # a `SmallestRun` has none yet
-        raise NotSimulatedError(gap)
+        raise (SimulatorError if vars(run).get("_own_error") else NotSimulatedError)(gap)
 
 
 def _require_run(run: object) -> None:

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run
-from paxos_des.errors import InputError, is_runaway, mismatch, short_repr
+from paxos_des.errors import InputError, SimulatorError, is_runaway, mismatch, short_repr
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.fairness import is_dead, is_stall
 from paxos_des.sim.choices import Choice
@@ -75,12 +75,17 @@ def _require_scenario(scenario: object) -> Scenario:
 def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run:
     stop_tracing()
     tally = current_tally()
-    with untimed():
-        run = _draw_run(draw, scenarios, tally)
-        add_to_tally(run)
-    if "_watch" in vars(run):
-        tally.idle.watches.append(run._watch)
-    refuse_gap(run)
+    try:
+        with untimed():
+            run = _draw_run(draw, scenarios, tally)
+            add_to_tally(run)
+        if "_watch" in vars(run):
+            tally.idle.watches.append(run._watch)
+        refuse_gap(run)
+    except SimulatorError:
+        tally.has_run_away = True  # so Hypothesis gets no other run: there is nothing to shrink
+        tally.add_failure()
+        raise
     for violation in run._violations:
         if tally.failed_at_s is None and is_runaway(violation.message):
             tally.has_run_away = True
