@@ -242,11 +242,11 @@ def test_checks_find_a_bug_in_the_quorums_of_leaders(monkeypatch):
 def test_a_sweep_counts_the_messages_and_quorums_of_any_protocol():
     scenario = TELLERS.replace(first_contact="node-2", stop_when="horizon")
     table = sweep(
-        {"failed_nodes": [0, 1, 2]}, scenario=scenario, replications=1, warm_up="0us", jobs=1
+        {"failed_nodes": [0, 1, 2, 3]}, scenario=scenario, replications=1, warm_up="0us", jobs=1
     )
 
-    assert table["messages"].tolist() == [9, 9, 9]
-    assert table["quorum_up"].tolist() == [1, 1, 0]
+    assert table["messages"].tolist() == [9, 9, 9, 0]
+    assert table["quorum_up"].tolist() == table["availability"].tolist() == [1, 1, 1, 0]
 
 
 def nobody_votes(nodes):

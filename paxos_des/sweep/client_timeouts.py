@@ -39,7 +39,7 @@ class _Copy:
 
     node: NodeId
     sent_us: int
-    arrives_us: int
+    at_us: int  # when it arrives
     lost_us: int
 
 
@@ -106,19 +106,20 @@ class TimeoutMeter:
                 return False
         if asking.is_answered and asking.ended_us - asking.tried_us >= deadline_us:
             return False  # its last attempt alone took too long
-        copies = [one for one in asking.copies if one.sent_us < due_us]
-        holders = {one.node for one in copies if self._lost_us(one) >= due_us}
+        lost = [
+            (
+                one.node,
+                min(one.lost_us, self._quorum.up_until_us(one.node, range(one.at_us, due_us))),
+            )
+            for one in asking.copies
+            if one.sent_us < due_us
+        ]
         since_us = max(request.arrived_us, asking.sent_us)
-        if holders:
+        if holders := {node for node, lost_us in lost if lost_us >= due_us}:
             others_than = () if asking.is_answered else holders
             return self._serves(request.client, asking, range(since_us, due_us), others_than)
-        lost_us = max(map(self._lost_us, copies), default=due_us)
-        times = range(max(since_us, lost_us), due_us)
+        times = range(max(since_us, max((at_us for _, at_us in lost), default=due_us)), due_us)
         return self._serves(request.client, asking, times, ()) or self._is_ready(times)
-
-    def _lost_us(self, copy: _Copy) -> int:
-        down_us = self._quorum.down_from_us(copy.node, copy.arrives_us)
-        return copy.lost_us if down_us is None else min(copy.lost_us, down_us)
 
     def _serves(
         self, client: NodeId, like: _Asking, times: range, others_than: Container[NodeId | None]
@@ -138,11 +139,11 @@ class TimeoutMeter:
     def _is_ready(self, times: range) -> bool:
         """Whether the cluster is ready early enough, unless it has never answered in time."""
         if self._quickest_us >= self._window.deadline_us:
-            return not self._has_reached and self._quorum.is_ready(times.start, times.stop)
-        return self._quorum.is_ready(times.start, times.stop - self._quickest_us)
+            return not self._has_reached and self._quorum.is_ready(times)
+        return self._quorum.is_ready(range(times.start, times.stop - self._quickest_us))
 
     def _note_wait(self, client: NodeId, now_us: int) -> None:
-        if self._quorum.nodes.is_up(client) and self._quorum.is_ready(now_us, now_us + 1):
+        if self._quorum.nodes.is_up(client) and self._quorum.is_ready(range(now_us, now_us + 1)):
             self._longest_wait_us = max(self._longest_wait_us, now_us - self._active_us)
 
     def _asking(self, name: RequestId) -> _Asking | None:

@@ -1,7 +1,6 @@
 """Records which nodes were up when, and whether they were enough."""
 
 from bisect import bisect_right
-from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 from operator import attrgetter
@@ -55,28 +54,29 @@ class QuorumTime:
         """Note that a write is answered now, which its client first sent at this time."""
         self._periods[-1].has_quorum |= sent_us >= self._periods[-1].from_us
 
-    def is_ready(self, from_us: int, until_us: int) -> bool:
-        """Return whether the cluster is ready at any time of a range: enough voters are up, no link
+    def is_ready(self, times: range) -> bool:
+        """Return whether the cluster is ready at any of these times: enough voters are up, no link
         has a fault, and a node leads, if the protocol names its leaders.
         """
         if self._names_leaders is None:
             self._names_leaders = reports_leaders(self._classes)
         needs_leader = bool(self.nodes.elections) or self._names_leaders
-        for one in self._periods_from(from_us):
-            if max(one.from_us, from_us) >= until_us:
-                break
-            if one.has_quorum and not one.has_link_fault and (one.leaders or not needs_leader):
-                return True
-        return False
+        return any(
+            one.has_quorum and not one.has_link_fault and (one.leaders or not needs_leader)
+            for one in self._during(times)
+        )
 
-    def down_from_us(self, node: NodeId, from_us: int) -> int | None:
-        """Return the first time from a given one at which a node is down."""
-        found = (one.from_us for one in self._periods_from(from_us) if node in one.down)
-        return next((max(one, from_us) for one in found), None)
+    def up_until_us(self, node: NodeId, times: range) -> int:
+        """Return the first of these times at which a node is down, or else their end."""
+        found = (max(one.from_us, times.start) for one in self._during(times) if node in one.down)
+        return next(found, times.stop)
 
-    def _periods_from(self, time_us: int) -> Iterator[_Period]:
-        first = bisect_right(self._periods, time_us, key=attrgetter("from_us")) - 1
-        return map(self._periods.__getitem__, range(first, len(self._periods)))
+    def _during(self, times: range) -> list[_Period]:
+        first, last = (
+            bisect_right(self._periods, one, key=attrgetter("from_us"))
+            for one in (times.start, times.stop - 1)
+        )
+        return self._periods[first - 1 : last] if times else []
 
     def _on_fault(self, entry: NemesisEvent) -> None:
         if entry.peer is not None:
