@@ -108,9 +108,11 @@ def _silent_clients(point: Point, means: Means) -> str | None:
 
 
 def _advice(scenario: Scenario, deadline_us: float) -> str:
-    retries = "client_retries = on, and " if scenario.client_retries == "off" else ""
-    below = format_duration(min(int(deadline_us), scenario.request_timeout_us))
-    return f"set {retries}a request_timeout far below {below}"
+    if scenario.client_retries == "off":
+        return f"set client_retries = on, and a request_timeout far below {_rounded(deadline_us)}"
+    return (
+        f"set a request_timeout far below {_rounded(min(deadline_us, scenario.request_timeout_us))}"
+    )
 
 
 def _where(point: Point) -> str:

@@ -8,6 +8,9 @@ have answered before the deadline. The run shows that in one of two ways:
 - A running node kept the request, and the cluster serves a newer one of the client: at another
   node, or at the same one if that answers as soon as the client asks again.
 
+A user's protocol may serve only some requests, for example those for the shards that are up. So one
+request says nothing about another if its node leaves others unanswered.
+
 A request that waits in its client is as late as the one that it waits for.
 
 If clients send nothing while they wait, a run cannot show when the cluster works again.
@@ -70,6 +73,7 @@ class TimeoutMeter:
 
     def __init__(self, cluster: Cluster, window: Window, quorum: QuorumTime) -> None:
         self._window, self._quorum = window, quorum
+        self._are_alike = not cluster.scenario.definition.kinds  # requests, to the protocol
         self._asked: defaultdict[NodeId, dict[int, _Asking]] = defaultdict(dict)  # open, or late
         self._served: defaultdict[NodeId, list[_Served]] = defaultdict(list)
         self._timeouts_us: dict[NodeId, int] = {}  # the last one of each client
@@ -89,12 +93,24 @@ class TimeoutMeter:
         for client, asked in self._asked.items():
             if any(one.ended_us == NEVER for one in asked.values()):
                 self._note_wait(client, end_us)
+            for asking in asked.values():
+                self._note_stuck(asking, end_us)
         is_slow = self._longest_wait_us <= 2 * self._slowest_us  # answers take about as long
         found: dict[str, Any] = {TIMEOUT_WAIT: 0 if is_slow else self._longest_wait_us}
         if requests:
             late = (one for one in requests if one.latency_us >= self._window.deadline_us)
             found[LATE_BY_TIMEOUT] = sum(map(self._is_late_by_timeout, late)) / len(requests)
         return found
+
+    def _note_stuck(self, asking: _Asking, end_us: int) -> None:
+        for copy in asking.copies:
+            due_us = copy.at_us + self._window.deadline_us
+            if min(asking.ended_us, end_us, self._lost_us(copy, due_us)) >= due_us:
+                self._quorum.note_stuck(copy.node, copy.at_us)
+
+    def _lost_us(self, copy: _Copy, due_us: int) -> int:
+        """Return when a copy is lost; if it is kept that long, `due_us`."""
+        return min(copy.lost_us, self._quorum.up_until_us(copy.node, range(copy.at_us, due_us)))
 
     def _is_late_by_timeout(self, request: MeasuredRequest) -> bool:
         deadline_us, asked = self._window.deadline_us, self._asked[request.client]
@@ -106,14 +122,8 @@ class TimeoutMeter:
                 return False
         if asking.is_answered and asking.ended_us - asking.tried_us >= deadline_us:
             return False  # its last attempt alone took too long
-        lost = [
-            (
-                one.node,
-                min(one.lost_us, self._quorum.up_until_us(one.node, range(one.at_us, due_us))),
-            )
-            for one in asking.copies
-            if one.sent_us < due_us
-        ]
+        copies = (one for one in asking.copies if one.sent_us < due_us)
+        lost = [(one.node, self._lost_us(one, due_us)) for one in copies]
         since_us = max(request.arrived_us, asking.sent_us)
         if holders := {node for node, lost_us in lost if lost_us >= due_us}:
             others_than = () if asking.is_answered else holders
@@ -127,12 +137,13 @@ class TimeoutMeter:
         """Whether a client sends a request in these times, and gets its answer. A read says nothing
         about writes.
         """
-        served = self._served[client]
+        served, is_typical = self._served[client], self._are_alike or like.is_answered
         places = (bisect_left(served, one, key=_ANSWERED) for one in (times.start, times.stop))
         return any(
             one.sent_us >= times.start
             and one.is_read <= like.is_read
             and one.node not in others_than
+            and (is_typical or not self._quorum.is_stuck(one.node, one.sent_us))
             for one in map(served.__getitem__, range(*places))
         )
 

@@ -43,7 +43,8 @@ COLUMNS = {
     "leaderless_us": "length of each time without a running primary, between the warm-up and the "
     "end; a primary that is cut off counts as running",
     "quorum_up": "share of the time after the warm-up in which enough voters were up: the quorums "
-    "that the primary needs, or any nodes that answered a write",
+    "that the primary needs, or any nodes that answered a write. Your own protocol needs a "
+    "majority, or its `nodes_needed`",
     "messages": "number of messages between nodes in the whole run, without those of clients; in "
     "Paxos, of Prepare, Promise, Accept, Accepted and Nack",
     **hooks_of(protocol_named(DEFAULT_PROTOCOL), "summary").sweep_columns,

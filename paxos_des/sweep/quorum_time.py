@@ -21,6 +21,8 @@ class _Period:
     leaders: frozenset[NodeId]
     has_quorum: bool
     has_link_fault: bool
+    has_served: bool = False  # a write was sent and answered in it
+    stuck: frozenset[NodeId] = frozenset()  # each has got a request, and kept it for a deadline
 
 
 class QuorumTime:
@@ -28,13 +30,14 @@ class QuorumTime:
 
     The quorums of the protocol say how many that are. But they may have changed since the start,
     and a user's protocol need not declare them. So the nodes that are up are also enough if they
-    answer a write, and remain so until one goes down or the leader changes.
+    answer a write, and remain so until one goes down or the leader changes. They are too few if
+    each of them keeps its requests, and the protocol has no leader that they could be waiting for.
     """
 
     def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
         self.nodes = nodes
         self._voters = make_check_context(cluster.scenario).voters
-        self._classes = cluster.scenario.definition.classes
+        self._scenario = cluster.scenario
         self._network = cluster.network
         self._warm_up_us = warm_up_us
         self._periods = [_Period(0, frozenset(), frozenset(), True, False)]  # noqa: FBT003
@@ -46,23 +49,31 @@ class QuorumTime:
     def row(self, end_us: int) -> dict[str, float]:
         starts_us = (max(one.from_us, self._warm_up_us) for one in self._periods)
         times = zip(self._periods, pairwise((*starts_us, end_us)), strict=True)
-        up_us = sum(until_us - from_us for one, (from_us, until_us) in times if one.has_quorum)
+        up_us = sum(until_us - from_us for one, (from_us, until_us) in times if self._is_up(one))
         length_us = end_us - self._warm_up_us
         return {"quorum_up": up_us / length_us} if length_us > 0 else {}
 
     def note_write(self, sent_us: int) -> None:
         """Note that a write is answered now, which its client first sent at this time."""
-        self._periods[-1].has_quorum |= sent_us >= self._periods[-1].from_us
+        if sent_us >= (last := self._periods[-1]).from_us:
+            last.has_quorum = last.has_served = True
+
+    def note_stuck(self, node: NodeId, at_us: int) -> None:
+        """Note that a running node has kept a request for a whole deadline, from this time on."""
+        (period,) = self._during(range(at_us, at_us + 1))
+        period.stuck |= {node}
+
+    def is_stuck(self, node: NodeId | None, at_us: int) -> bool:
+        return any(node in one.stuck for one in self._during(range(at_us, at_us + 1)))
 
     def is_ready(self, times: range) -> bool:
         """Return whether the cluster is ready at any of these times: enough voters are up, no link
-        has a fault, and a node leads, if the protocol names its leaders.
+        has a fault, no node is stuck, and a node leads, if the protocol names its leaders.
         """
-        if self._names_leaders is None:
-            self._names_leaders = reports_leaders(self._classes)
-        needs_leader = bool(self.nodes.elections) or self._names_leaders
         return any(
-            one.has_quorum and not one.has_link_fault and (one.leaders or not needs_leader)
+            one.has_quorum
+            and not (one.has_link_fault or one.stuck)
+            and (one.leaders or not self._needs_leader)
             for one in self._during(times)
         )
 
@@ -70,6 +81,18 @@ class QuorumTime:
         """Return the first of these times at which a node is down, or else their end."""
         found = (max(one.from_us, times.start) for one in self._during(times) if node in one.down)
         return next(found, times.stop)
+
+    @property
+    def _needs_leader(self) -> bool:
+        if self._names_leaders is None and not self.nodes.elections:
+            self._names_leaders = reports_leaders(self._scenario.definition.classes)
+        return bool(self.nodes.elections or self._names_leaders)
+
+    def _is_up(self, period: _Period) -> bool:
+        if period.down and period.stuck and not (period.has_served or period.has_link_fault):
+            all_are_stuck = (period.stuck | period.down).issuperset(self._scenario.names_asked)
+            return period.has_quorum and (self._needs_leader or not all_are_stuck)
+        return period.has_quorum
 
     def _during(self, times: range) -> list[_Period]:
         first, last = (

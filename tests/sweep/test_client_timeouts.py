@@ -2,6 +2,7 @@
 
 import json
 import warnings
+from dataclasses import dataclass
 
 import pytest
 from shell import ROOT, in_process
@@ -10,6 +11,12 @@ from paxos_des import Node, Scenario
 from paxos_des.sweep import read_plan, sweep
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*waited for (its|their) timeout")
+
+
+@dataclass(frozen=True)
+class Ask:
+    number: int
+    is_answer: bool = False
 
 
 class Echo(Node):
@@ -61,6 +68,30 @@ class OnlyReads(Node):
             self.reply(request)
 
 
+class NeedsAll(Node):
+    """Answers when all peers have, or with `shards`, the one that has the key."""
+
+    params = {"shards": False}  # noqa: RUF012
+
+    def on_start(self):
+        self.waiting = {}
+
+    def on_request(self, request):
+        owner = self.nodes[request.number // 3 % 3]
+        asked = {owner} if self.params["shards"] else set(self.nodes)
+        self.waiting[request.number] = request, asked
+        self.send(sorted(asked), Ask(request.number))
+
+    def on_message(self, sender, message):
+        if not message.is_answer:
+            self.send(sender, Ask(message.number, is_answer=True))
+            return
+        request, missing = self.waiting[message.number]
+        missing.discard(sender)
+        if not missing:
+            self.reply(request)
+
+
 STEADY = Scenario.named("steady").replace(
     delay="1ms", interarrival_min="100ms", interarrival_max="100ms"
 )
@@ -99,6 +130,8 @@ def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
         {"protocol": Echo, "faults": [{"at": "0s", "cut": ["client-0", "*"]}]},
         {"protocol": Slow, "nodes": 1, "horizon": "3s"},
         {"protocol": OnlyReads, "failed_nodes": 2},
+        {"protocol": NeedsAll, "failed_nodes": 1, "failed_at": "1s"},
+        {"protocol": NeedsAll, "failed_nodes": 1, "params.shards": True},
         {"failed_acceptors": 3, "failed_at": "1s", "drop": 0.1},
         {"faults": [{"at": "50ms", "partition": "quorum-loss"}], "drop": 0.1},
         {"faults": [{"at": "500ms", "crash": "primary"}], "heartbeats": "off"},
@@ -107,10 +140,7 @@ def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
 def test_none_is_if_the_cluster_could_not_have_answered(keys):
     row = row_of(keys)
 
-    if keys.get("protocol") is OnlyReads:  # the reads that went to failed nodes
-        assert row["late_by_timeout"] < (1 - row["availability"]) * 0.6
-    else:
-        assert (row["late_by_timeout"], row["availability"] < 0.9) == (0, True)
+    assert (row["late_by_timeout"], row["availability"] < 0.9) == (0, True)
 
 
 def test_only_requests_count_whose_deadline_is_after_the_takeover():
@@ -127,6 +157,7 @@ def test_only_requests_count_whose_deadline_is_after_the_takeover():
         ({"quorums": "flexible 4 2", "failed_acceptors": 4, "failed_at": "1s"}, (0, 0)),
         ({"quorums": "flexible 4 2", "failed_acceptors": 2}, (0, 0)),  # there is no election
         ({"protocol": Echo, "failed_nodes": 2, "first_contact": "node-2"}, (1, 1)),
+        ({"protocol": NeedsAll, "failed_nodes": 1, "failed_at": "1s"}, (0, 0)),  # a majority is up
     ],
 )
 def test_a_cluster_that_answers_has_its_quorum(keys, expected):

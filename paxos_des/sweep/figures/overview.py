@@ -42,7 +42,7 @@ from paxos_des.sweep.figures.panel import (
 from paxos_des.sweep.intervals import check_columns
 from paxos_des.sweep.measured_time import measured_time
 from paxos_des.sweep.outages import NO_ANSWER
-from paxos_des.sweep.provenance import fails_by_chance, has_closed_loop, provenance_of, scenarios_of
+from paxos_des.sweep.provenance import has_closed_loop, provenance_of, scenarios_of
 
 PANEL_IN, LINE_IN, LETTER_IN = 1.8, 0.17, 0.065
 """The height of a panel and of a line of text, and the width of a letter."""
@@ -177,7 +177,7 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
     if details:
         if has_clients_share(table):
             panels += measured("late_by_timeout")
-        if fails_by_chance(origin):
+        if any(one["random_failures"] for one in scenarios_of(origin)):
             panels += measured("quorum_up")
         if has_closed_loop(origin) or LOAD & _changed_keys(origin):
             panels += measured("throughput")
