@@ -57,6 +57,7 @@ def at_shares(delay, *shares):
         "delay,percent\n1,90\n5,6\n20,4\n",
         "delay,unit,count\n1000,us,90\n5,ms,6\n0.02,s,4\n",
         "time_us,syncs\n1000,90\n5000,6\n20000,4\n",
+        "delay_s,count\n1e-03,90\n5e-03,6\n2e-02,4\n",
         "rtt,count\n2,90\n10,6\n40,4\n",
     ],
 )
@@ -134,6 +135,66 @@ def test_no_delay_lies_in_an_empty_bucket(read):
 
 
 @pytest.mark.parametrize(
+    "text",
+    [
+        "lower_ms,upper_ms,count\n10,11,500\n11,12,300\n15,30,200\n",
+        "from,to,count\n15,30,200\n10,11,500\n11,12,300\n",
+        "bin_start_us,bin_end,cumulative\n10000,11000,5\n11000,12000,8\n15000,30000,10\n",
+        "from_ms,to_ms,count\n10,11,500\n11,12,300\n15,30,200\n30,inf,0\n",
+        "delay,to_ms,count\n10,11,500\n11,12,300\n12,15,0\n15,30,200\n",
+        "rtt_from,rtt_to,percent\n20,22,50\n22,24,30\n30,60,20\n",
+        "latency (ms),count\n10-11,500\n11-12,300\n15-30,200\n",
+        "bucket;count\n0,01 - 0,011 s;500\n11ms\u201312ms;300\n15000 to 30000us;200\n",
+        'delay,count\n"(10.0, 11.0]",500\n"(11.0, 12.0]",300\n"(15.0, 30.0]",200\n',
+    ],
+)
+def test_a_bucket_starts_at_its_lower_bound(read, text):
+    assert read(text) == read("upper_ms,count\n10,0\n11,500\n12,300\n15,0\n30,200\n")
+
+
+@pytest.mark.parametrize("bounds", [(11, 12, 13, 14), (11, 12, 15, 30)])
+def test_a_wide_first_bucket_gets_a_warning(read, bounds):
+    text = "upper_ms,count\n{},500\n{},300\n{},150\n{},50\n".format(*bounds)
+
+    with pytest.warns(UserWarning, match="first bucket.* from 0 to 11.*a row with its lower bound"):
+        assert at_shares(read(text), 0, 0.5) == [0, 11_000]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "upper_ms,count\n11,1\n12,300\n13,150\n",
+        "upper_ms,count\n10,500\n11,300\n12.1,150\n13.3,50\n",
+        "from,to,count\n0,11,500\n11,12,300\n12,13,150\n",
+        HISTOGRAM.replace("0.002", "0.0011"),
+    ],
+)
+def test_a_first_bucket_that_is_rare_or_meant_to_be_wide_gets_no_warning(read, text):
+    assert at_shares(read(text), 0) == [0]
+
+
+@pytest.mark.parametrize("heading", ["time_total\n", ""])
+def test_times_that_may_be_seconds_get_a_warning(read, heading):
+    with pytest.warns(UserWarning, match="may be seconds.*'_s' or '_ms'"):
+        assert read(f"{heading}0.012\n0.014\n0.020\n") == Empirical((12, 14, 20))
+
+
+@pytest.mark.parametrize(
+    ("text", "time_us"),
+    [
+        ("time_total_s\n0.012\n", 12_000),
+        ("time_total_ms\n0.012\n", 12),
+        ("# in ms\n0.012\n", 12),
+        ("0.012ms\n", 12),
+        ("0.2\n", 200),
+        ("0\n", 0),
+    ],
+)
+def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us):
+    assert read(text) == Empirical((time_us,))
+
+
+@pytest.mark.parametrize(
     ("text", "says"),
     [
         ("delay,count\n1,600\n2,900\n4,1000\n", "call it 'cumulative' if"),
@@ -147,6 +208,13 @@ def test_no_delay_lies_in_an_empty_bucket(read):
         ("delay,count\n1,\n5,\n", "line 2: expected a number"),
         ("percentile,delay\n50,\n99,\n", "a column with times"),
         ("bucket_ms,count\n1,90\n5,6\n", "where in its bucket"),
+        ("from,to,count\n1,3,90\n2,4,6\n", "buckets that do not overlap"),
+        ("delay,count\n2-1,90\n3-4,6\n", "lower bound first"),
+        ("delay,count\n1-2,90\n2+,6\n", "line 3: expected a range"),
+        ("from,to,count\n,2,90\n2,3,6\n", "line 2: expected a time"),
+        ("from_us,to_ms,count\n1,2,90\n2,3,6\n", "one unit for both bounds"),
+        ("from us,to us,count\n1,2,90\n2,3,6\n", "one unit for both bounds"),
+        ("from,to,percentile\n1,2,50\n2,3,99\n", "only bounds and counts"),
         ("le,count\n0.001,90\n0.002,96\n", "bounds with a unit"),
         ("le_ms,count\n1,90\n2,96\n+Inf,100\n", "line 4: expected no times above"),
         ("delay,count\n1,90\n5,\n", "line 3: expected a number"),

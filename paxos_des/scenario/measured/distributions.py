@@ -32,18 +32,42 @@ def delay_of_counts(times: Counted, where: str) -> Empirical | Quantiles:
     return Empirical(tuple(delays_us))
 
 
-def delay_of_buckets(buckets: Counted, where: str) -> Quantiles:
+def delay_of_buckets(buckets: Counted, where: str, lowers_us: Sequence[Fraction] = ()) -> Quantiles:
     """Return the delay that is uniform within each bucket, as Prometheus assumes it.
 
-    The times are the upper bounds. A bucket starts at the bound below it, the first one at 0.
+    The times are the upper bounds. Without `lowers_us`, which has the lower bounds in the same
+    order, a bucket starts at the bound below it, and the first one at 0.
     """
     buckets = _in_order(buckets, where)
-    bounds_us = pairwise([0, *(round(bound_us) for bound_us, _ in buckets)])
-    ranges = [(*bounds, count) for bounds, (_, count) in zip(bounds_us, buckets, strict=True)]
+    ranges, below_us = [], Fraction(0)
+    for at, (high_us, count) in enumerate(buckets):
+        low_us = lowers_us[at] if lowers_us else below_us
+        if not round(below_us) <= round(low_us) <= round(high_us):
+            allowed = "buckets that do not overlap, each with its lower bound first"
+            parse.reject(where, f"{time_text(low_us)} to {time_text(high_us)}", allowed)
+        ranges.append((round(low_us), round(high_us), count))
+        below_us = high_us
     delay = _of_ranges(ranges, where)
     if median_us(delay) == 0 < buckets[0][0]:
         _reject_nanoseconds(where)
     return delay
+
+
+def warn_of_wide_first_bucket(buckets: Counted, where: str) -> None:
+    """Warn if many times are spread from 0, although the bounds suggest a later start."""
+    (first_us, count), total = buckets[0], sum(count for _, count in buckets)
+    steps = list(pairwise(bound_us for bound_us, _ in buckets))
+    widths = [high - low for low, high in steps]
+    if not steps or first_us <= 4 * widths[0] or 20 * count < total:
+        return
+    factors = [high / low for low, high in steps]
+    is_exponential = widths[-1] > widths[0] and max(factors) - min(factors) < 1 / 50
+    if not is_exponential:
+        warn_about_input(
+            f"{where}: spread the first bucket, with {float(count / total):.0%} of the times, "
+            f"from 0 to {time_text(first_us)}; if it starts later, add a row with its lower bound "
+            "and the count 0"
+        )
 
 
 def counts_of_cumulative(totals: Counted, where: str) -> Counted:

@@ -9,13 +9,14 @@ from typing import Literal, NamedTuple
 from paxos_des.errors import short_repr
 from paxos_des.names import fold_name
 from paxos_des.scenario import parse
-from paxos_des.scenario.measured.cells import TimeFormat, is_gap, is_time, unit_in
+from paxos_des.scenario.measured.cells import UNITS_US, TimeFormat, is_gap, is_time, unit_in
 from paxos_des.scenario.measured.distributions import (
     Counted,
     counts_of_cumulative,
     delay_of_buckets,
     delay_of_counts,
     delay_of_percentiles,
+    warn_of_wide_first_bucket,
 )
 from paxos_des.sim.delays import Empirical, Quantiles
 from paxos_des.support.text import warn_about_input
@@ -56,6 +57,8 @@ _SOME_BOUND = re.compile(
     r"\b(buckets?|bins?|bound|edge|range|lower|low|high|from|start|end|min|max|ge|gt|above|over)\b"
     r"|[>\u2265]"
 )
+_FIRST_OF_PAIR = re.compile(r"\b(lower|low|lo|from|start|begin|left|min|ge|gt)\b")
+_SECOND_OF_PAIR = re.compile(r"\b(upper|high|hi|to|end|stop|right|max|le|lt)\b")
 _TIME_WORD = re.compile(r"rtt|round ?trip|latency|delay|ping|sync|duration|\b(ms|lat|time|value)\b")
 _MIDDLE = re.compile(r"\b(mid|middle|midpoint|center|centre)\b")
 NOT_BY_CHANCE = 3
@@ -70,21 +73,28 @@ class SampleColumn(NamedTuple):
 
 
 class SampleTable(NamedTuple):
-    """The cells with times, each with its line, the headings above them, and the other columns."""
+    """The cells with times, each with its line, the headings above them, and the other columns.
+
+    If buckets have both bounds, `times` has the upper ones, and `lowers` has the lower ones.
+    """
 
     times: list[tuple[int, str]]
     headings: list[str]
     others: Sequence[SampleColumn] = ()
+    lowers: Sequence[str] = ()
 
 
 def weighted_delay(
-    table: SampleTable, times_us: list[Fraction], where: str
+    table: SampleTable, times_us: list[Fraction], lowers_us: list[Fraction], where: str
 ) -> Empirical | Quantiles | None:
     """Return the delay of a histogram or of percentiles; None if all rows are equally likely.
 
-    `times_us` has the times of the rows that are no gaps.
+    `times_us` has the times of the rows that are no gaps, and `lowers_us` their lower bounds.
     """
     found = _weights(table, times_us, where) if table.others else []
+    if lowers_us and (not found or "percentile" in dict(found)):
+        names = [one.heading for one in table.others]
+        parse.reject(where, names, "only bounds and counts: remove the other columns")
     if not found:
         return None
     role = next(role for role in _ROLES if role in dict(found))
@@ -101,7 +111,7 @@ def weighted_delay(
             parse.reject(f"{where}, line {line}", time, allowed)
     if role == "percentile":
         return delay_of_percentiles(_percentiles(column.heading, rows, times_us), where)
-    return _of_histogram(table, column.heading, rows, times_us, where)
+    return _of_histogram(table, column.heading, rows, times_us, lowers_us, where)
 
 
 def without_empty_overflow(table: SampleTable, where: str) -> SampleTable:
@@ -119,12 +129,12 @@ def without_empty_overflow(table: SampleTable, where: str) -> SampleTable:
                 allowed = "no times above the last bound: write the longest time that you expect"
                 parse.reject(f"{where}, line {table.times[-1][0]}", table.times[-1][1], allowed)
     others = [SampleColumn(column.heading, column.cells[:-1]) for column in table.others]
-    return SampleTable(table.times[:-1], table.headings, others)
+    return SampleTable(table.times[:-1], table.headings, others, table.lowers[:-1])
 
 
 def _says_le(table: SampleTable) -> bool:
     """Whether the bounds are called as in Prometheus, whose counts are cumulative."""
-    return "le" in _heading_words(table.headings[-1]).split()
+    return not table.lowers and "le" in _heading_words(table.headings[-1]).split()
 
 
 def _weights(
@@ -179,6 +189,7 @@ def _of_histogram(
     heading: str,
     rows: list[tuple[str, str]],
     times_us: list[Fraction],
+    lowers_us: list[Fraction],
     where: str,
 ) -> Empirical | Quantiles:
     """Return the delay of counts or shares. `rows` has the place and the cell of each."""
@@ -191,7 +202,7 @@ def _of_histogram(
     is_count = not is_share and all(not cell.startswith("0.") for _, cell in cells)
     numbers = [form.number(cell, place, is_count=is_count) for place, cell in cells]
     counted: Counted = sorted(zip(times_us, numbers, strict=True))
-    is_bound = _is_upper_bound(table, where)
+    is_bound = bool(lowers_us) or _is_upper_bound(table, where)
     if role == "share":
         is_cumulative = all(
             50 * abs(sum(numbers, Fraction(0)) - whole) > whole for whole in (1, 100)
@@ -207,7 +218,11 @@ def _of_histogram(
             return delay_of_percentiles(_percentiles("percentile", rows, times_us), where)
         counted = counts_of_cumulative(counted, where)
     if is_bound:
-        return delay_of_buckets(counted, where)
+        in_order = [low_us for _, low_us in sorted(zip(times_us, lowers_us, strict=False))]
+        delay = delay_of_buckets(counted, where, in_order)
+        if not lowers_us:
+            warn_of_wide_first_bucket(counted, where)
+        return delay
     if len({count for _, count in counted}) == 1 and counted[0][1]:
         counted = [(time_us, 1) for time_us, _ in counted]
     return delay_of_counts(counted, where)
@@ -286,6 +301,19 @@ def says_time(heading: str) -> bool:
     return bool(unit_in(heading)) or any(
         pattern.search(words) for pattern in (_TIME_WORD, _UPPER_BOUND, _SOME_BOUND, _MIDDLE)
     )
+
+
+def are_bounds(lower: SampleColumn, upper: SampleColumn, where: str) -> bool:
+    """Whether two columns have the lower and the upper bounds of buckets."""
+    first, second = _heading_words(lower.heading), _heading_words(upper.heading)
+    is_chain = len(lower.cells) > 1 and lower.cells[1:] == upper.cells[:-1]
+    if not _SECOND_OF_PAIR.search(second) or not (_FIRST_OF_PAIR.search(first) or is_chain):
+        return False
+    units = {UNITS_US.get(word) for word in f"{first} {second}".split()} - {None}
+    if len(units) > bool(unit_in(lower.heading) or unit_in(upper.heading)):
+        allowed = "one unit for both bounds, as in 'lower_us,upper_us'"
+        parse.reject(where, [lower.heading, upper.heading], allowed)
+    return True
 
 
 def role_of(heading: str) -> _Role | None:

@@ -24,6 +24,7 @@ from paxos_des.scenario.measured.sample_columns import (
     NOT_BY_CHANCE,
     SampleColumn,
     SampleTable,
+    are_bounds,
     is_numbering,
     named_share,
     role_of,
@@ -31,7 +32,7 @@ from paxos_des.scenario.measured.sample_columns import (
     weighted_delay,
     without_empty_overflow,
 )
-from paxos_des.sim.delays import SAMPLES_MAX, Empirical, Quantiles
+from paxos_des.sim.delays import SAMPLES_MAX, Empirical, Quantiles, median_us
 from paxos_des.support.text import numbered_lines, warn_about_input
 
 SAMPLES_ALLOWED = (
@@ -39,6 +40,13 @@ SAMPLES_ALLOWED = (
 )
 _SPREADSHEET_ERROR = re.compile(r"^#(?:[A-Z]{3,6}[!?]|DIV/0!|N/A|NV\b)", re.MULTILINE)
 """In the first column, it looks like a comment."""
+_RANGE = re.compile(
+    r"[\[(]?(\d[\d.,]{0,30}) ?([^\W\d]?s|) ?(?:[-\u2013]|\.\.| to |, ) ?"
+    r"(\d[\d.,]{0,30}|inf) ?([^\W\d]?s|)[\])]?"
+)
+"""The bounds of a bucket and their units: `10-11`, `10 to 11 ms` or, from pandas, `(10, 11]`."""
+_SMALL_US = 100
+"""Shorter times are rare. Without a unit, they are more likely to be seconds than milliseconds."""
 
 _Cells = list[tuple[int, str]]
 """Texts, each with the number of its line."""
@@ -57,23 +65,36 @@ def table_delay(
     if is_round_trip is None:
         is_round_trip = is_link and says_round_trip(" ".join(table.headings))
     first_lines = {cell: number for number, cell in reversed(table.times) if not is_gap(cell)}
-    form = TimeFormat(first_lines, table.headings)
-    form.warn_of_remarks(comments_in(text), where, is_round_trip=is_round_trip if is_link else None)
+    form = TimeFormat([*first_lines, *table.lowers], table.headings)
+    comments, ways = comments_in(text), 2 if is_round_trip else 1
+    form.warn_of_remarks(comments, where, is_round_trip=is_round_trip if is_link else None)
     times_us = {
-        cell: form.time_us(cell, f"{where}, line {number}") / (2 if is_round_trip else 1)
+        cell: form.time_us(cell, f"{where}, line {number}") / ways
         for cell, number in sorted(first_lines.items(), key=lambda item: item[1])
     }
     in_rows = [times_us[cell] for _, cell in table.times if cell in times_us]
-    delay = weighted_delay(table, in_rows, where)
+    lowers_us = [
+        form.time_us(lower, f"{where}, line {number}") / ways
+        for lower, (number, cell) in zip(table.lowers, table.times, strict=False)
+        if cell in times_us
+    ]
+    delay = weighted_delay(table, in_rows, lowers_us, where)
     if error := _SPREADSHEET_ERROR.search(text):
         line = text.count("\n", 0, error.start()) + 1
         if delay:
             parse.reject(f"{where}, line {line}", error[0], "a number: correct the cell")
         warn_about_input(f"{where}: ignored line {line}, which starts with {error[0]}")
-    if delay:
-        return delay
     counts = Counter(cell for _, cell in table.times)
-    return delay_of_counts([(time_us, counts[cell]) for cell, time_us in times_us.items()], where)
+    delay = delay or delay_of_counts([(us, counts[cell]) for cell, us in times_us.items()], where)
+    has_unit = any(map(unit_in, table.headings + comments)) or any(
+        cell[-1].isalpha() for cell in times_us
+    )
+    if not has_unit and 0 < ways * median_us(delay) < _SMALL_US:
+        warn_about_input(
+            f"{where}: took the times in ms, but most are below 0.1 and may be seconds; "
+            "add '_s' or '_ms' to their heading, as in 'delay_s'"
+        )
+    return delay
 
 
 def require_few_samples(count: int, where: str) -> None:
@@ -146,6 +167,8 @@ def _of_rows(lines: _Cells, where: str) -> SampleTable:
     percentiles = [at for at in sorted(numbers) if named_share(header.at(at)) is not None]
     if sum(0 < (named_share(header.at(at)) or 0) < 1 for at in percentiles) > 1:
         return _of_one_row(titles, header, body, percentiles, where)
+    if buckets := _of_both_bounds(titles, header, body, numbers, where):
+        return buckets
     named = {at for at, cell in enumerate(header.cells) if says_round_trip(cell)}
     found = sorted(numbers | named)
     if any(role_of(header.at(at)) for at in found):
@@ -158,12 +181,48 @@ def _of_rows(lines: _Cells, where: str) -> SampleTable:
             warn_about_input(f"{where}: ignored line {row.line}, which has too few cells")
             break
     times = zip((row.line for row in body), time_cells(header, body, column), strict=True)
-    others = [
+    return SampleTable(list(times), [*titles, header.at(column)], _others(header, body, [column]))
+
+
+def _others(header: TableRow, body: list[TableRow], taken: list[int]) -> list[SampleColumn]:
+    return [
         SampleColumn(heading, [row.at(at) for row in body])
         for at, heading in enumerate(header.cells)
-        if at != column
+        if at not in taken
     ]
-    return SampleTable(list(times), [*titles, header.at(column)], others)
+
+
+def _of_both_bounds(
+    titles: list[str], header: TableRow, body: list[TableRow], numbers: set[int], where: str
+) -> SampleTable | None:
+    """Return a histogram that has both bounds of its buckets, in two columns or in one."""
+    plain = [at for at, heading in enumerate(header.cells) if not role_of(heading)]
+    if len(plain) == len(header.cells):
+        return None
+    columns = {at: SampleColumn(header.at(at), time_cells(header, body, at)) for at in plain}
+    pairs = (
+        [low, high]
+        for low, high in pairwise(at for at in plain if at in numbers)
+        if are_bounds(columns[low], columns[high], where)
+    )
+    with_times = [at for at in plain if says_time(header.at(at))]
+    ranges = ([at] for at in with_times if any(map(_RANGE.fullmatch, columns[at].cells)))
+    taken = next(pairs, None) or next(ranges, None)
+    if not taken or numbers.intersection(with_times).difference(taken):
+        return None  # in `from,to,delay,count`, the first two columns are nodes
+    lowers, uppers = columns[taken[0]].cells, columns[taken[-1]].cells
+    if len(taken) == 1:
+        lowers, uppers = [], []
+        for row, cell in zip(body, columns[taken[0]].cells, strict=True):
+            if not (found := _RANGE.fullmatch(cell)):
+                parse.reject(f"{where}, line {row.line}", cell, "a range such as 10-11")
+            lowers.append(found[1] + (found[2] or found[4]))
+            uppers.append(found[3] + (found[4] or found[2]))
+    for at in taken:
+        require_known_unit(header.at(at), f"{where}, line {header.line}")
+    times = [(row.line, upper) for row, upper in zip(body, uppers, strict=True)]
+    headings = [*titles, *map(header.at, taken)]
+    return SampleTable(times, headings, _others(header, body, taken), lowers)
 
 
 def _of_one_row(
