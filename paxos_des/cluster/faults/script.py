@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from typing import Any
 
 from msgspec.structs import replace
@@ -65,6 +66,7 @@ class _Wait:
         self.trigger, self.on_step, self.from_us = trigger, on_step, from_us
         self.is_after = is_after
         self.count = 0
+        self.until_us: float = inf  # from then on, the step would have no effect
         # A fault may cause its own step again. Once per instant, so that time goes on.
         self.last_us: dict[NodeId, int] = {}
 
@@ -190,6 +192,7 @@ class Script:
         its cause.
         """
         found, now_us = [], self._env.now
+        self._waits = [one for one in self._waits if now_us < one.until_us]
         for wait in tuple(self._waits):
             if now_us < wait.from_us or not self._matches(wait.trigger, step):
                 continue
@@ -257,12 +260,11 @@ class Script:
             self._machines[occurrence.node].crash()  # healing could cancel the first of the loop
         if now.until is not None:
             end = partial(self._end, occurrence, self._injector.ending_of_last())
-            self._waits.append(_Wait(now.until, end, 0, is_after=False))
+            self._waits.append(wait := _Wait(now.until, end, 0, is_after=False))
+            wait.until_us = occurrence.at_us + (now.duration_us or inf)
 
     def _end(self, occurrence: Occurrence, end: Action, node: NodeId) -> None:
         fault, now_us = occurrence.fault, self._env.now
-        if fault.duration_us is not None and now_us >= occurrence.at_us + fault.duration_us:
-            return
         occurrence.ended_us, table = now_us, fault.to_dict()
         step = describe_step(table.pop("until"), node)
         self._note(f"when {step}, end this fault: {describe_fault(table)}", now_us)

@@ -24,7 +24,7 @@ _FIO_LOG = re.compile(r"\s*\d+, (\d{1,15}), ([012]), (\d+)(?:, \w+){0,3}\s*", re
 _FIO_REPORT = re.compile(r"\(groupid=\d+, jobs=\d+\)")
 _FIO_SYNC = re.compile(
     r"\bsync \((?P<unit>[num]sec)\): min=(?P<min>[^,\s]+), max=(?P<max>[^,\s]+),"
-    r"(?: avg= *+(?P<mean>[0-9.]++))?.*\s+"
+    r"(?: avg= *+(?P<mean>[0-9.]++))?.{0,200}\s+"
     r"sync percentiles \((?P<listed_unit>[num]sec)\):(?P<listed>(?:\s*+(?:\||[\d.]++th=).*)+)"
 )
 _FIO_PERCENT = r"[0-9]{1,3}(?:\.[0-9]{1,18})?"

@@ -135,9 +135,10 @@ def _tables(
     rows = _of_rows(parts.items())
     if rows:
         yield _Found(key, rows, headings)
+    axes = _axes_in(parts)
     for name, part in () if _is_square(rows) else parts.items():
         inside = [*headings, _heading(_words(name))]
-        if entries := _of_grid(part, parts):
+        if axes and (entries := _of_grid(part, *axes)):
             yield _Found(_words(name), entries, inside)
         else:
             inner = _tables(part, _words(name), inside, where, depth + 1)
@@ -225,17 +226,21 @@ def _of_records(records: list[Any]) -> list[_Entry]:
     return entries or (wide if _is_square(wide) else [])
 
 
-def _of_grid(rows: object, beside: dict[str, Any]) -> list[_Entry]:
-    """Return the entries of a list of lists, for which the lists beside it have the names."""
-    if not isinstance(rows, list) or not all(isinstance(row, list) for row in rows):
-        return []
-    lists = {key: names for key, one in beside.items() if (names := _as_names(one))}
+def _axes_in(parts: dict[str, Any]) -> tuple[list[str], list[str]] | None:
+    """Return the sources and the targets that some lists name for a list of lists beside them."""
+    lists = {key: names for key, one in parts.items() if (names := _as_names(one))}
     if not lists:
-        return []
+        return None
     only = next(iter(lists)) if len(lists) == 1 else None
     both = only or _key_in(lists, _NAME) or ""
     sources = lists.get(_key_in(lists, _FROM, _any_of("index|rows")) or both, [])
-    targets = lists.get(_key_in(lists, _TO, _any_of("columns")) or both, [])
+    return sources, lists.get(_key_in(lists, _TO, _any_of("columns")) or both, [])
+
+
+def _of_grid(rows: object, sources: list[str], targets: list[str]) -> list[_Entry]:
+    """Return the entries of a list of lists."""
+    if not isinstance(rows, list) or not all(isinstance(row, list) for row in rows):
+        return []
     if any(len(row) != len(targets) for row in rows):
         return []
     named = _of_records([dict(zip(targets, row, strict=True)) for row in rows])
