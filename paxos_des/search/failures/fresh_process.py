@@ -4,6 +4,7 @@ import json
 import os
 import sys
 from contextlib import suppress
+from contextvars import ContextVar
 from itertools import combinations
 from pathlib import Path
 from subprocess import DEVNULL, PIPE, Popen
@@ -24,6 +25,7 @@ sys.path[:], *protocol = json.loads(sys.argv[1])
 from paxos_des.search.failures.fresh_process import answer_requests
 answer_requests(*protocol)
 """
+_IS_FRESH = ContextVar("_IS_FRESH", default=False)
 
 
 class RunRequest(msgspec.Struct, frozen=True):
@@ -77,6 +79,8 @@ class FreshProcess:
 
     def start(self) -> None:
         """Start the process, which imports the protocol. It takes some tenths of a second."""
+        if _IS_FRESH.get():  # importing the protocol starts a search, which would import it again
+            sys.exit()
         module = defining_module(self._protocol)
         start = json.dumps([sys.path, module, self._protocol, folders_searched()])
         self._process = Popen(  # noqa: S603 - it is this Python
@@ -122,6 +126,7 @@ _ORDERS_WITH_0 = (False, True, True)
 
 def answer_requests(module: str, protocol: str, folders: list[str]) -> None:
     """Import a protocol, and repeat runs for another process, until it ends."""
+    _IS_FRESH.set(True)
     answers = os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # what a protocol prints is no answer
     for folder in reversed(folders):
