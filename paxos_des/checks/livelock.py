@@ -53,7 +53,11 @@ class LivelockDetector:
             start_us = max(start_us, self._events[0].time_us)
         events = [one for one in self._events if one.time_us >= start_us]
         repeats = _describe_repeats(events)
-        sentences = [_describe_busiest_link(events), self._describe_cycle(end_us), repeats]
+        sentences = [
+            _describe_busiest_link(events, end_us - start_us),
+            self._describe_cycle(end_us),
+            repeats,
+        ]
         times_us = (start_us, *(one.time_us for one in events), end_us)
         from_us, to_us = max(pairwise(times_us), key=lambda gap: gap[1] - gap[0])
         if not repeats or 2 * (to_us - from_us) > end_us - start_us:
@@ -94,9 +98,9 @@ def _describe_repeats(events: list[TraceEvent]) -> str:
     return f"From {first} to {last}, {said}."
 
 
-def _describe_busiest_link(events: list[TraceEvent]) -> str:
+def _describe_busiest_link(events: list[TraceEvent], waited_us: int) -> str:
     """Return what occupies the link whose bandwidth delays a message most; empty unless that is
-    most of the message's delay.
+    most of the message's delay, and a hundredth of the time that was waited.
     """
     sent = [one for one in events if isinstance(one, SendEvent) and one.wire_us]
     waits = [
@@ -105,7 +109,7 @@ def _describe_busiest_link(events: list[TraceEvent]) -> str:
         for target, delay_us in zip(one.to, one.delays_us, strict=False)
         if 2 * (wire_us := (one.wire_us or {}).get(target, 0)) > (delay_us or 0)
     ]
-    if not waits:
+    if not waits or 100 * max(waits)[0] < waited_us:
         return ""
     wire_us, source, target = max(waits)
     sizes, counts = Counter[str](), Counter[str]()

@@ -8,7 +8,7 @@ from collections.abc import Callable, Container, Iterator, Mapping
 from functools import partial
 from typing import Any, ClassVar, NamedTuple
 
-from paxos_des.checks.check import Check, CheckContext, Observers, Verdict
+from paxos_des.checks.check import Check, CheckContext, Observers, Verdict, VoterSet
 from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.checks.obstacles import Obstacles, Stall
 from paxos_des.checks.values import describe_value
@@ -37,6 +37,8 @@ from paxos_des.sim.events import (
 
 _DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
 _ENDS = {"heal": "failed", "restart": "crashed", "resume": "paused"}
+_BLOCKS = ("cut", "hold")
+_OPENS = {"heal": "cut", "release": "hold"}
 _REFUSED = "refused to recover"
 _LEFT = {"crash": "crashed", "one-link": "lacks a link"}
 
@@ -91,6 +93,7 @@ class WaitGraph:
         self.beliefs: dict[NodeId, NodeId] = {}  # the node that a leader takes for the primary
         self.asked: dict[NodeId, NodeId] = {}  # the leader that a client has asked last
         self._reasons: dict[NodeId, list[str]] = {}  # all that stop a node; the latest is last
+        self._blocked: set[tuple[str, NodeId, NodeId | None]] = set()  # by fault and link
 
     @property
     def harmed(self) -> dict[NodeId, str]:
@@ -112,6 +115,33 @@ class WaitGraph:
             self.down[node] = reasons[-1]
         else:
             self.down.pop(node, None)
+
+    def change_link(self, action: str | None, source: NodeId, target: NodeId | None) -> None:
+        """Note an event that may block a link, or open it."""
+        if action in _BLOCKS:
+            self._blocked.add((action, source, target))
+        elif action in _OPENS:
+            self._blocked.discard((_OPENS[action], source, target))
+        elif action == "healed":
+            self._blocked.clear()
+
+    def hears(self, target: NodeId, source: NodeId) -> bool:
+        return all((kind, source, target) not in self._blocked for kind in _BLOCKS)
+
+    def are_linked(self, one: NodeId, other: NodeId) -> bool:
+        is_down = one in self.down or other in self.down
+        return not is_down and self.hears(one, other) and self.hears(other, one)
+
+    def describe_missing(self) -> str:
+        """Say which nodes are harmed, and which of the others lack a link."""
+        harmed, cut = self.harmed, dict[NodeId, list[NodeId]]()
+        links = sorted({(source, target or "") for _, source, target in self._blocked})
+        for source, target in links:
+            if source not in harmed and target not in harmed and source not in cut.get(target, ()):
+                cut.setdefault(source, []).append(target)
+        said = [f"{name} {state}" for name, state in sorted(harmed.items())]
+        said += (f"{name} cannot reach {', '.join(others)}" for name, others in cut.items())
+        return "; ".join(said)
 
     def keep_clients(self, waiting: Container[NodeId]) -> None:
         """Forget whom the other clients have asked, and those that do not run."""
@@ -168,8 +198,10 @@ class Liveness(Check):
       or one that it leaves at that time.
     - Nothing is checked under an unbounded nemesis: it may break more than the protocol must
       survive without stopping.
-    - If the run ends before the deadline, or without a quorum of running nodes, the verdict is
-      `unknown`, unless all requests have been answered.
+    - So is a leader that reaches no quorum, and no other leader that does.
+    - If the run ends before the deadline, the verdict is `unknown`, unless all requests have been
+      answered. So it is if no node reaches a quorum of running nodes, over links that are neither
+      cut nor held, or if a client reaches no such node.
     - So it is if the run ends before the deadline of a later request that may be stuck: it has
       waited for half the deadline, or for a tenth and twice as long as any answered one.
 
@@ -177,6 +209,8 @@ class Liveness(Check):
     """
 
     name: ClassVar[str] = "liveness"
+    no_quorum: str | None = None
+    """If the verdict is `unknown` because nodes or links were missing: which ones."""
 
     def __init__(
         self, waiting: WaitGraph, context: CheckContext, obstacles: Obstacles | None = None
@@ -185,7 +219,7 @@ class Liveness(Check):
         leaders, deadline_us = context.leaders, context.liveness_deadline_us
         self._deadline_us = deadline_us
         self._leaders = leaders
-        self._voters = context.voters
+        self._voters: tuple[VoterSet, ...] = context.settings.get("voter_sets", context.voters)
         # What the nemesis says of itself: "bounded" or "unbounded"; None without a nemesis.
         self._nemesis: str | None = None
         self._is_healed = False
@@ -239,9 +273,15 @@ class Liveness(Check):
             )
             if not is_over or self._is_unknown:
                 return
-        missed = min(self._missed(end_us), key=lambda one: one[:3], default=None)
-        if missed is None or self._lacks_quorum():
-            self._is_unknown = missed is not None or self._may_be_stuck(end_us)
+        able = self._with_quorum()
+        every = list(self._missed(end_us))
+        allowed = [one for one in every if self._is_allowed(one.subject, able)]
+        missed = min(allowed, key=lambda one: one[:3], default=None)
+        if missed is None:
+            if any(not able or isinstance(one.subject, Command) for one in every):
+                why = "a client reaches no node with a quorum" if able else "no quorum is left"
+                self.no_quorum = f"{why}: {self._waiting.describe_missing()}"
+            self._is_unknown = self.no_quorum is not None or self._may_be_stuck(end_us)
         else:
             doing = missed.doing or self._describe_activity(missed, end_us)
             self._waiting.keep_clients({entry.node for entry in self._open.values()})
@@ -264,15 +304,32 @@ class Liveness(Check):
             if one.node not in self._waiting.down
         )
 
-    def _lacks_quorum(self) -> bool:
-        """Whether faults have stopped so many nodes that no progress can be expected."""
+    def _with_quorum(self) -> list[NodeId]:
+        """Return the running nodes that reach enough others for progress."""
         harmed = set(self._waiting.harmed)
         # A bounded nemesis may damage a disk of any set that it does not spare.
         stopped = {name for name in harmed if self._waiting.down.get(name) != _REFUSED}
-        return (bool(self._leaders) and stopped.issuperset(self._leaders)) or not all(
-            one.can_progress(set(one.members) - (stopped if one.is_spared else harmed))
-            for one in self._voters
+
+        def reaches(name: NodeId, voters: VoterSet) -> bool:
+            left = set(voters.members) - (stopped if voters.is_spared else harmed)
+            hears = self._waiting.hears
+            return voters.can_progress(
+                {one for one in left if hears(one, name) and hears(name, one)}
+            )
+
+        names = self._leaders or [name for one in self._voters for name in one.members]
+        running = [name for name in names if name not in stopped]
+        # Not each group of a user's protocol has to talk to each other one.
+        able = [[name for name in running if reaches(name, one)] for one in self._voters]
+        return [name for one in able for name in one] if all(able) else []
+
+    def _is_allowed(self, subject: Command | NodeId, able: list[NodeId]) -> bool:
+        """Whether the nodes and links that are left could serve a request, or a leader."""
+        name, hears = (
+            subject.client if isinstance(subject, Command) else subject,
+            self._waiting.hears,
         )
+        return not self._voters or any(hears(one, name) and hears(name, one) for one in able)
 
     def _missed(self, end_us: int) -> Iterator[_Missed]:
         if self._late is not None:
@@ -311,6 +368,7 @@ class Liveness(Check):
 
     def _on_fault(self, entry: TraceEvent) -> None:
         node, action = entry.node, getattr(entry, "action", None)
+        self._waiting.change_link(action, node, getattr(entry, "peer", None))
         if entry.event in _DOWN or entry.event in _ENDS:
             self._waiting.change_state(node, entry.event)
             if entry.event == "restart" and node in self._learned:

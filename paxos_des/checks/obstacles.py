@@ -32,8 +32,6 @@ SETTINGS_READ = (
     "total_requests", "drop", "links",
 )  # fmt: skip
 WAITS_KEPT = 1_000
-_BLOCKS = ("cut", "hold")
-_OPENS = {"heal": "cut", "release": "hold"}
 
 
 class Stall(NamedTuple):
@@ -64,7 +62,6 @@ class Obstacles:
         self._waiting, self._settings = waiting, context.settings
         self._deadline_us = context.liveness_deadline_us
         self._fault_us = 0  # since then, the same nodes are down and the same links are cut
-        self._blocked: set[tuple[str, NodeId, NodeId | None]] = set()
         self._attempts: dict[tuple[NodeId, int], _Attempt] = {}
         self._by_index: dict[int, _Attempt] = {}
         self._dropped = -1  # a loss is reported before its message
@@ -124,17 +121,10 @@ class Obstacles:
         setting = f"{key_us.removesuffix('_us')} = {format_duration(self._settings[key_us])}"
         return f"With {setting}, {effect}: set a shorter one, or a longer liveness_deadline."
 
-    def _hears(self, target: NodeId, source: NodeId) -> bool:
-        return all((kind, source, target) not in self._blocked for kind in _BLOCKS)
-
-    def _are_linked(self, one: NodeId, other: NodeId) -> bool:
-        is_down = one in self._waiting.down or other in self._waiting.down
-        return not is_down and self._hears(one, other) and self._hears(other, one)
-
     def _is_out_of_reach(self, client: NodeId, name: NodeId) -> bool:
         """Whether a client cannot talk to a node, or a lasting fault keeps that from all others."""
         is_alone = self._waiting.outside.get(name) in ("is isolated", "is mute", "is deaf")
-        return is_alone or not self._are_linked(client, name)
+        return is_alone or not self._waiting.are_linked(client, name)
 
     def _is_in_vain(self, client: NodeId, attempt: _Attempt) -> bool:
         return attempt.is_lost or self._is_out_of_reach(client, attempt.targets[-1])
@@ -143,12 +133,6 @@ class Obstacles:
         if isinstance(entry, NemesisEvent):
             if entry.action in ("bounded", "unbounded"):
                 return
-            if entry.action in _BLOCKS:
-                self._blocked.add((entry.action, entry.node, entry.peer))
-            elif entry.action in _OPENS:
-                self._blocked.discard((_OPENS[entry.action], entry.node, entry.peer))
-            elif entry.action == "healed":
-                self._blocked.clear()
         elif entry.event == "crash":
             for attempt in self._attempts.values():
                 attempt.is_lost |= attempt.targets[-1] == entry.node

@@ -160,6 +160,10 @@ class Suite:
         return self._errors.gap
 
     @property
+    def no_quorum(self) -> str | None:
+        return next((one.no_quorum for one in self.checks if isinstance(one, Liveness)), None)
+
+    @property
     def violations(self) -> tuple[Violation, ...]:
         """The first violation of each violated check, ordered by time."""
         # Some checks judge only when their verdict is asked for.

@@ -228,6 +228,8 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from _faults(done)
     yield "ended", _end(done)
     yield from verdict_rows(done.verdicts)
+    if done.no_quorum is not None:
+        yield "", f"liveness: {done.no_quorum}"
     is_skipped = "liveness" in done.checks and done.verdicts.get("liveness") == "not checked"
     if done.scenario.liveness_deadline_us and is_skipped:
         yield "", f"liveness: {why_skipped('liveness', done.scenario)}"
@@ -323,6 +325,7 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
         "tolerated": done.tolerated,
         "logged": done.logged,
         "no_contact": done.no_contact,
+        "no_quorum": done.no_quorum,
         "reached": done.reached,
         "chosen": stats.chosen,
         "answered": stats.answered,

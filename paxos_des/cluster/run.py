@@ -192,6 +192,8 @@ class Run:
         How often a `Program` has tolerated each exception, by its class and line.
     logged
         How often a `Program` has logged or printed each exception, by its class and line.
+    no_quorum
+        If `liveness` is unknown because nodes or links were missing, a sentence that names them.
     no_contact
         A sentence with the likely cause if there are several nodes and none has reached another;
         else None. It is also None after a `gap`, and after a violation of safety.
@@ -249,6 +251,7 @@ class Run:
         self.tolerated: dict[str, int] = collector.exceptions.tolerated
         self.logged: dict[str, int] = collector.exceptions.logged
         self.no_contact: str | None = done.no_contact
+        self.no_quorum: str | None = suite.no_quorum
         self.reached: dict[str, int] = roster.reached
         self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
         self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)

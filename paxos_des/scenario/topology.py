@@ -35,6 +35,11 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
     if aim == "link" and not has_link(fault, roles):
         is_loop = len(set(fault.nodes)) == 1
         expected = "a link between two nodes" if is_loop else "a link with a leader's end"
+        ends = {
+            name for one in fault.nodes for name in roles.targets(one, roles.all, roles.leaders[0])
+        }
+        if len(ends) == 1 and not is_loop:
+            expected = f"a link between two nodes: only {ends.pop()} matches both ends"
         parse.reject(where, " → ".join(fault.nodes), expected)
     if aim == "parts" and not has_link(fault, roles):
         found = fault.shape or [list(group) for group in fault.groups]

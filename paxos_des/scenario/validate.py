@@ -1,12 +1,13 @@
 """Checks of a scenario's keys against each other. The type of each key says what it allows alone.
 
-A scenario with `liveness_deadline` must let the cluster make progress in the end, so its faults
-that are never undone are computed here.
+A scenario with `liveness_deadline` is refused if it is certain that no run keeps a quorum. Where
+that depends on the run, the check `liveness` observes it.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING
+from itertools import chain
+from typing import TYPE_CHECKING, NoReturn
 
 from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError
@@ -19,6 +20,7 @@ from paxos_des.scenario.keys import CommonKeys
 from paxos_des.scenario.latency_matrix import region_of_nodes
 from paxos_des.scenario.node_params import check_params
 from paxos_des.scenario.parse import located, reject, reject_missing, unparse_duration
+from paxos_des.scenario.protocol.topology import PRIMARY
 from paxos_des.scenario.rules import unparse
 from paxos_des.scenario.script_rules import check_scripted_fault, possible_takers
 from paxos_des.scenario.topology import check_fault_target, check_type_names, require_known
@@ -27,6 +29,8 @@ from paxos_des.sim.delays import Constant
 
 if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
+
+_Lasting = dict[tuple[str, tuple[NodeId, ...]], Fault]
 
 
 def validate(it: "Scenario") -> None:
@@ -174,10 +178,11 @@ def _check_faults(it: "Scenario") -> None:
             if fault.kind == "hold-timers":
                 why = "liveness_deadline is set, and progress may need timers"
                 reject("faults", str(fault), f"a duration, or healing: {why}")
-        has_steps = any(fault.trigger for fault in it.faults)
-        for failed in (it.roles.voters,) if it.failure_probability else it.possible_failed:
-            for turn in range(len(it.roles.servers) if has_steps else 1):
-                _check_quorum_remains(it, failed, turn)
+        lasting = [endless_faults(it, one, only_certain=True) for one in it.possible_failed]
+        if all(lasting) and it.nemesis is not None and it.nemesis.leaves:
+            _refuse_beside_leaves(it, [*lasting[0].values()][-1])
+        if all(_lacks_quorum(it, {place for _, place in one}) for one in lasting) and lasting[0]:
+            _refuse_without_quorum(it, lasting[0])
         _check_horizon(it, it.liveness_deadline_us)
 
 
@@ -190,56 +195,47 @@ def _may_block(fault: Fault) -> bool:
 
 
 def endless_faults(
-    it: "Scenario", failed: Iterable[NodeId], turn: int = 0
-) -> dict[tuple[str, tuple[NodeId, ...]], Fault]:
-    """Return the scenario's own faults that stop nodes or messages for good, by kind and place.
+    it: "Scenario", failed: Iterable[NodeId], *, only_certain: bool = False
+) -> _Lasting:
+    """Return the scenario's own faults that may stop nodes or messages for good, by kind and place.
 
-    Nobody knows who will be primary, so the highest leader stands for it. A step may come at any
-    time, or never: a fault that begins at one is the last, and none ends at one.
+    Only a run can tell who is primary, and whether a step happens. A fault that depends on that
+    counts with any leader, and as the last one; with `only_certain`, it does not count.
     """
-    roles, primary = it.roles, it.leader_names[-1]
-    lasting: dict[tuple[str, tuple[NodeId, ...]], Fault] = {}
+    lasting = _Lasting()
     failures = (Fault(it.failed_at_us, "fail", (name,)) for name in failed)
     healed = () if it.nemesis is None else (Fault(it.nemesis.until_us, "heal-all"),)
-    timed = (*failures, *(one for one in it.faults if one.trigger is None), *healed)
-    for fault in (*sorted(timed, key=lambda one: one.at_us), *_at_steps(it, turn)):
-        if fault.kind == "heal-all":
+    for fault in sorted(
+        (*failures, *it.faults, *healed), key=lambda one: (bool(one.trigger), one.at_us)
+    ):
+        if fault.kind == "heal-all" and (only_certain or not fault.trigger):
             lasting.clear()
         elif ends := fault.rule.ends:
-            places = set(roles.places(fault, primary))
+            places = _places(it, fault, only_certain=not only_certain)
             for (kind, place), one in tuple(lasting.items()):
                 if place in places and one.ends_like in ends:
                     del lasting[kind, place]
-        elif _may_block(fault) and fault.duration_us is None:
-            lasting |= {(fault.kind, place): fault for place in roles.places(fault, primary)}
+        elif _may_block(fault) and not (fault.duration_us or (only_certain and fault.until)):
+            places = _places(it, fault, only_certain=only_certain)
+            lasting |= {(fault.kind, place): fault for place in sorted(places)}
     return lasting
 
 
-def _at_steps(it: "Scenario", turn: int) -> Iterator[Fault]:
-    """Yield the lasting faults that steps may begin. The nodes take these steps in turn."""
-    stepped = (one for one in it.faults if one.trigger is not None and _may_block(one))
-    for number, fault in enumerate(stepped, turn):
-        assert fault.trigger is not None
-        nodes = possible_takers(it, fault.trigger)
-        is_single = fault.trigger.nth != "every"
-        yield from map(fault.taken_by, (nodes[number % len(nodes)],) if is_single else nodes)
+def _places(it: "Scenario", fault: Fault, *, only_certain: bool) -> set[tuple[NodeId, ...]]:
+    """Return the nodes or links that a fault hits in some run, or in every run."""
+    if only_certain and fault.trigger:
+        return set()
+    needs_primary = fault.shape or PRIMARY in chain(fault.nodes, *fault.groups)
+    cases = [
+        set(it.roles.places(fault.taken_by(node), leader))
+        for node in possible_takers(it, fault.trigger)
+        for leader in it.leader_names[: None if needs_primary else 1]
+    ]
+    return set.intersection(*cases) if only_certain else set().union(*cases)
 
 
-def _check_quorum_remains(it: "Scenario", failed: Iterable[NodeId], turn: int) -> None:
-    """Refuse a deadline for liveness if faults that nothing ends leave no node with a quorum."""
-    lasting = endless_faults(it, failed, turn)
-    if not lasting:
-        return
-    last = [*lasting.values()][-1]
-    is_given = last in (*it.faults, *_at_steps(it, turn))
-    if it.nemesis is not None and it.nemesis.leaves:
-        why = "nemesis.leaves takes all nodes that the protocol can spare"
-        if is_given:
-            reject("faults", str(last), f"a fault with a duration: {why}")
-        reject(
-            "failed_at", unparse_duration(it.failed_at_us), f"a time before nemesis.until: {why}"
-        )
-    down = {place for _, place in lasting}
+def _lacks_quorum(it: "Scenario", down: set[tuple[NodeId, ...]]) -> bool:
+    """Whether no node reaches a quorum without these nodes and links."""
 
     def has_quorum(leader: NodeId, voters: VoterSet) -> bool:
         reached = [
@@ -249,19 +245,27 @@ def _check_quorum_remains(it: "Scenario", failed: Iterable[NodeId], turn: int) -
         ]
         return voters.can_progress(reached)
 
-    for voters in it.definition.voter_sets(it):
-        if not any(has_quorum(leader, voters) for leader in it.leader_names):
-            why = "liveness_deadline is set, and no quorum is left"
-            if it.definition.kinds:
-                why += " (a class that needs fewer nodes says so with nodes_needed)"
-            if is_given:
-                if any(one.trigger for one in it.faults):
-                    why += "; a fault at a step needs the duration"
-                reject("faults", str(last), f"a duration, or healing: {why}")
-            group = group_of(voters.members[0] if _has_leader(it, down) else it.leader_names[0])
-            key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
-            key, less = ("failure_probability", "0") if it.failure_probability else (key, "fewer")
-            reject(key, unparse(key, getattr(it, key)), f"{less}: {why}")
+    sets = it.definition.voter_sets(it)
+    return not all(any(has_quorum(leader, one) for leader in it.leader_names) for one in sets)
+
+
+def _refuse_beside_leaves(it: "Scenario", last: Fault) -> NoReturn:
+    why = "nemesis.leaves takes all nodes that the protocol can spare"
+    if last in it.faults:
+        reject("faults", str(last), f"a fault with a duration: {why}")
+    reject("failed_at", unparse_duration(it.failed_at_us), f"a time before nemesis.until: {why}")
+
+
+def _refuse_without_quorum(it: "Scenario", lasting: _Lasting) -> NoReturn:
+    last, why = [*lasting.values()][-1], "liveness_deadline is set, and no quorum is left"
+    if it.definition.kinds:
+        why += " (a class that needs fewer nodes says so with nodes_needed)"
+    if last in it.faults:
+        reject("faults", str(last), f"a duration, or healing: {why}")
+    has_leader = _has_leader(it, {place for _, place in lasting})
+    group = group_of(it.roles.voters[0] if has_leader else it.leader_names[0])
+    key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
+    reject(key, unparse(key, getattr(it, key)), f"fewer: {why}")
 
 
 def _has_leader(it: "Scenario", down: Collection[tuple[NodeId, ...]]) -> bool:

@@ -148,7 +148,7 @@ class LeaderObstacles(Obstacles):
             for name in self._leaders
             if beliefs.get(name) == name
             and name not in (*down, *able)
-            and all(self._hears(one, name) for one in able)
+            and all(self._waiting.hears(one, name) for one in able)
         ]
         blocks = bool(heard) and it["check_quorum"] == "off"
         if it["heartbeats"] == "off":
@@ -211,7 +211,7 @@ class LeaderObstacles(Obstacles):
     # Who can reach whom.
 
     def _reached(self, leader: NodeId, acceptors: tuple[NodeId, ...]) -> list[NodeId]:
-        return [name for name in acceptors if self._are_linked(leader, name)]
+        return [name for name in acceptors if self._waiting.are_linked(leader, name)]
 
     def _has_quorums(self, leader: NodeId) -> bool:
         sets = self._settings["voter_sets"]
@@ -230,7 +230,7 @@ class LeaderObstacles(Obstacles):
         """Whether a leader can talk to any other server."""
         acceptors = (name for one in self._settings["voter_sets"] for name in one.members)
         others = (name for name in (*self._leaders, *acceptors) if name != leader)
-        return any(self._are_linked(leader, name) for name in others)
+        return any(self._waiting.are_linked(leader, name) for name in others)
 
     # Observers.
 

@@ -6,7 +6,6 @@ import pytest
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.faults.failed_nodes import FailedNodes
-from paxos_des.errors import InputError
 from paxos_des.sim.choices import ChoiceSource, SeededRandom
 from paxos_des.sim.delays import Bimodal, Constant, Exponential, Uniform, quantile_function
 
@@ -72,9 +71,12 @@ def test_the_schedule_repeats_the_run(keys):
         assert simulate(saved, schedule=run.schedule).digest == run.digest
 
 
-def test_progress_is_not_demanded_of_a_cluster_that_may_lose_its_quorum():
-    with pytest.raises(InputError, match=r"failure_probability: expected 0, .* no quorum"):
-        Scenario(failure_probability=0.1, liveness_deadline="1s")
+def test_progress_is_demanded_only_of_runs_that_keep_their_quorum():
+    scenario = Scenario(failure_probability=0.5, requests=2, liveness_deadline="5s", horizon="6s")
+
+    for seed in range(8):
+        expected = "ok" if len(failed(scenario, seed)) < 3 else "unknown"
+        assert simulate(scenario, seed=seed).verdicts["liveness"] == expected
 
 
 @pytest.mark.parametrize(

@@ -220,7 +220,6 @@ CUT = {"at": "0us", "cut": ["leader-*", "acceptor-[01]"]}
             "failed_at: expected a time before nemesis.until",
         ),
         ({"failed_at": "55s", "failed_acceptors": 1}, "horizon: expected 65s or later"),
-        ({"failed_acceptors": 1, "failed_order": "random", "faults": [CUT]}, "no quorum is left"),
     ],
 )
 def test_what_cannot_work_is_refused(keys, said):

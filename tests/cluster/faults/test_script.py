@@ -21,6 +21,7 @@ from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.errors import InputError, ScenarioError
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.tokens import failure_of, token_of
+from paxos_des.sim.events import CompleteEvent
 from paxos_des.testing import UntestedWarning
 
 EXPERIMENTS = Path(__file__).parents[3] / "experiments"
@@ -294,16 +295,32 @@ def test_a_schedule_has_no_scripted_faults():
 LIVE = Scenario(leaders=1, requests=2, max_in_flight=1, liveness_deadline="100ms", horizon="1s")
 
 
-@pytest.mark.parametrize(
-    "fault",
-    [
-        {"on": {"sends": "Reply"}, "cut": ["it", "acceptor-*"], "until": {"sends": "Reply"}},
-        {"at": "0ms", "hold-timers": "leader-0"},
-    ],
-)
-def test_refuses_a_deadline_if_a_fault_may_never_end(fault):
+def test_refuses_a_deadline_if_timers_may_be_held_for_good():
+    faults = [{"at": "0ms", "hold-timers": "leader-0"}, {"on": {"sends": "Accept"}, "heal": "all"}]
+
     with pytest.raises(ScenarioError, match="a duration, or healing"):
-        LIVE.replace(faults=[fault, {"on": {"sends": "Accept"}, "heal": "all"}])
+        LIVE.replace(faults=faults)
+
+
+def test_a_fault_whose_end_never_comes_leaves_progress_unknown():
+    fault = {"on": {"sends": "Reply"}, "cut": ["it", "acceptor-*"], "until": {"sends": "Reply"}}
+
+    run = simulate(LIVE.replace(faults=[fault]))
+
+    assert (run.verdicts["liveness"], run.no_quorum[:17]) == ("unknown", "no quorum is left")
+
+
+def test_a_fault_that_has_ended_waits_for_no_step():
+    cut = {"on": {"sends": "Accept", "nth": "every"}, "cut": ["it", "acceptor-0"]}
+    faults, counts = [cut | {"duration": "500us", "until": {"sends": "Prepare"}}], []
+
+    def extend(cluster):
+        cluster.trace.observe(CompleteEvent, lambda _: counts.append(len(cluster.script._waits)))
+
+    simulate(Scenario(requests=30, max_in_flight=1, faults=faults), extend=extend)
+
+    assert len(counts) == 30
+    assert max(counts) <= 2
 
 
 def test_a_deadline_is_not_missed_while_a_fault_from_a_step_lasts(tmp_path):
