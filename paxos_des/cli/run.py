@@ -30,6 +30,7 @@ from paxos_des.cluster.result import format_counts, quantiles, summary_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import warn_of_unused_classes, why_skipped, why_unknown
 from paxos_des.errors import InputError, mismatch, short_repr
+from paxos_des.names import group_of
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import Failure
@@ -226,6 +227,14 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     for number, sentence in enumerate(_script(done)):
         yield "" if number else "script", sentence
     yield from _faults(done)
+    if done.verdict == "unknown" and (groups := done.scenario.failed_groups):
+        counts = (
+            f"{count} of {pluralize(len(names), group_of(names[0]))}" for names, count in groups
+        )
+        yield (
+            "failed",
+            f"{', '.join(counts)}, from {format_duration(done.scenario.failed_at_us)} on",
+        )
     yield "ended", _end(done)
     yield from verdict_rows(done.verdicts)
     if done.no_quorum is not None:

@@ -24,6 +24,7 @@ from paxos_des.scenario import parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED
 from paxos_des.scenario.delay_syntax import format_delay
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, OF_TIMERS
+from paxos_des.scenario.giving_way import concession
 from paxos_des.scenario.groups import failed_in, fit_groups
 from paxos_des.scenario.keys import (
     FIELDS,
@@ -51,6 +52,7 @@ from paxos_des.sim.clock import NOMINAL_RATE_PPM
 from paxos_des.sim.delays import Constant, median_us
 from paxos_des.sim.network import LinkConfig
 from paxos_des.support.first_release import compat
+from paxos_des.support.text import warn_about_input
 
 SHIPPED = Path(__file__).parent / "presets"
 _FAILED_SETS_MAX = 1_000
@@ -206,7 +208,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             start = cls.named(name)
             if start.nemesis is not None and isinstance(table := keys.get("nemesis"), Mapping):
                 keys["nemesis"] = start.nemesis.to_dict() | dict(table)
-        return start._but(
+        return start.with_users_keys(
             (f"{where}: ", {"name": path.stem, **keys}),
             ("", {} if protocol is None else {"protocol": protocol}),
             ("--set ", dict(map(parse_setting, settings))),
@@ -229,7 +231,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def with_settings(self, settings: Iterable[str]) -> "Scenario":
         """Return this scenario with settings as the command line gives them: `KEY=VALUE`."""
         keys = dict(map(parse_setting, settings))
-        return self._but(("--set ", keys)) if keys else self
+        return self.with_users_keys(("--set ", keys)) if keys else self
 
     def to_dict(self) -> dict[str, Any]:
         """Return the keys, as a file has them; some are left out if they have their defaults.
@@ -517,6 +519,32 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         scenario._set(self.__getstate__(), *changes)
         return scenario
 
+    def with_users_keys(self, *changes: KeyChanges) -> "Scenario":
+        """Return this scenario with some keys changed. If its preset contradicts them, that gives
+        way as far as it can, and a warning says how.
+        """
+        start, said = self.__getstate__(), list[str]()
+        while True:
+            scenario = self.__class__.__new__(self.__class__)
+            try:
+                scenario._set(start, *changes)
+                break
+            except ScenarioError as error:
+                if error.key is None:
+                    raise
+                has_other_nodes = scenario.node_names != self.node_names
+                if not (found := concession(scenario, error.key, has_other_nodes=has_other_nodes)):
+                    raise
+            key, value, words = found
+            draft = self.__class__.__new__(self.__class__)
+            vars(draft).update(start)
+            draft._change({key: value}, "")
+            start = draft.__getstate__() | {"given_keys": self.given_keys}
+            said.append(words)
+        if said:
+            warn_about_input(f"the preset gives way to your keys: {'; '.join(said)}")
+        return scenario
+
     def with_whole_tables(self, keys: Mapping[str, object]) -> dict[str, object]:
         """Return keys without dots: `nemesis.bounded` becomes a change of the table `nemesis`."""
         found: dict[str, object] = {}
@@ -539,7 +567,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 found[key] = value
         return found
 
-    def _is_set_by_preset(self, key: str) -> bool:
+    def is_set_by_preset(self, key: str) -> bool:
         field = self.fields.get(name := attribute_of(key, self.fields))
         return bool(field and key not in self.given_keys and getattr(self, name) != field.default)
 
@@ -557,8 +585,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 at for at, keys in reversed(changes) for one in keys if one.split(".")[0] == key
             )
             where = next(given, changes[-1][0].removeprefix("--set "))
-            origin = f"; the preset sets {key}" if self._is_set_by_preset(key) else ""
-            raise ScenarioError(where + str(error) + origin) from None
+            origin = f"; the preset sets {key}" if self.is_set_by_preset(key) else ""
+            refused = ScenarioError(where + str(error) + origin)
+            refused.key = key
+            raise refused from None
         if self.latency_matrix is not None:
             matrix = self.latency_matrix
             # A delay that the user has set wins over the diagonal. A saved scenario sets every key.

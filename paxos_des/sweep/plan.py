@@ -170,7 +170,11 @@ def read_plan(path: str | Path, *, further: Vary | None = None) -> dict[str, Any
         else:
             vary[column] = [resolve_paths({column: one}, folder)[column] for one in levels]
     settings = {key: value for key, value in found.items() if key in SETTINGS}
-    return {"vary": {**vary, **(further or {})}, "scenario": scenario.replace(**keys), **settings}
+    return {
+        "vary": {**vary, **(further or {})},
+        "scenario": scenario.with_users_keys(("", keys)),
+        **settings,
+    }
 
 
 def is_plan(keys: Mapping[str, object]) -> bool:

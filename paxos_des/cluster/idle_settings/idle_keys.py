@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.untested import UNDECIDED
 from paxos_des.errors import short_repr
-from paxos_des.names import NodeId
+from paxos_des.names import NodeId, is_of_package
 from paxos_des.node import Node
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime.messages import Request
@@ -34,6 +34,7 @@ _OF_MESSAGES = (
 )  # fmt: skip
 _OF_LINKS = ("delay", "drop", "duplicate", "bandwidth")
 NOTHING_STORED = "nothing was written to storage"
+_OF_CLASSES_TOO = {"name", "params", "operations", "stall_max"}
 
 
 class Doubt(NamedTuple):
@@ -87,6 +88,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
     yield from _doubts_about_files(it, asked)
+    yield from _doubts_about_attributes(it)
     yield from _doubts_about_nodes_needed(it)
     yield from _doubts_about_splits_sends(it)
     yield from _doubts_about_threads(it, asked)
@@ -112,6 +114,19 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield from _doubts_about_link_rule(it, place, rule)
     yield from _doubts_about_regions(it, asked)
     yield from _doubts_about_costs(it, asked)
+
+
+def _doubts_about_attributes(it: Scenario) -> Iterator[Doubt]:
+    """Yield the keys of a scenario that a user's class has as attributes, and does not use."""
+    keys = {name.removesuffix("_us") for name in it.fields} - _OF_CLASSES_TOO
+    for kind in it.definition.classes:
+        for base in (one for one in kind.__mro__[:-1] if not is_of_package(one)):
+            for key in sorted(keys & vars(base).keys()):
+                value = vars(base)[key]
+                is_used = type(value) is not int if key == "nodes" else uses_name(kind, key)
+                if not (is_used or value is None or hasattr(value, "__get__")):
+                    why = f"it is a key of the scenario (use --set {key}=...)"
+                    yield Doubt(f"{base.__name__}.{key}", why)
 
 
 def _doubts_about_costs(it: Scenario, asked: Asked) -> Iterator[Doubt]:

@@ -1,0 +1,58 @@
+"""What a preset leaves out or shortens, if it contradicts the keys that a user has set.
+
+Only a scenario that would be refused is changed, so all others keep their digests.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from paxos_des.scenario.keys import FIELDS, attribute_of
+from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.rules import unparse
+
+if TYPE_CHECKING:
+    from paxos_des.scenario.scenario import Scenario
+
+_LISTS = ("faults", "links", "clocks", "random_failures", "regions")
+_NODE = re.compile(r"'([a-z]\w*-\d+)'")
+
+
+def concession(
+    draft: "Scenario", key: str, *, has_other_nodes: bool
+) -> tuple[str, object, str] | None:
+    """Return a key of the preset, another value for it, and words for that; None if there is none.
+
+    `draft` is refused because of `key`.
+    """
+    if key in ("horizon", "pump") and draft.is_set_by_preset("liveness_deadline"):
+        return (
+            "liveness_deadline",
+            None,
+            "its liveness_deadline is left out",
+        )  # a shorter one may be unfair
+    if not draft.is_set_by_preset(key):
+        return None
+    value = getattr(draft, attribute := attribute_of(key, draft.fields))
+    if key == "nemesis" and value.until_us >= draft.horizon_us > 2 * value.from_us + 2:
+        until_us = draft.horizon_us // 2
+        return (
+            key,
+            replace(value, until_us=until_us),
+            f"its nemesis ends at {unparse_duration(until_us)}",
+        )
+    if key in _LISTS and (missing := dict.fromkeys(_missing(draft, value))):
+        kept = tuple(one for one in value if not any(_missing(draft, one)))
+        return key, kept, f"its {key} for {', '.join(missing)} are left out"
+    if has_other_nodes and (key == "first_contact" or attribute not in FIELDS):
+        return key, draft.fields[attribute].default, f"its key {key} is left out"
+    return None
+
+
+def _missing(draft: "Scenario", value: object) -> Iterator[str]:
+    """Yield the nodes that a value names, and that do not exist."""
+    return (
+        name for name in _NODE.findall(repr(unparse("", value))) if name not in draft.node_names
+    )
