@@ -93,6 +93,7 @@ class TimeoutMeter:
         for client, asked in self._asked.items():
             if any(one.ended_us == NEVER for one in asked.values()):
                 self._note_wait(client, end_us)
+        for asked in self._asked.values():
             for asking in asked.values():
                 self._note_stuck(asking, end_us)
         is_slow = self._longest_wait_us <= 2 * self._slowest_us  # answers take about as long
