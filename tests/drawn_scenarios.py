@@ -333,6 +333,7 @@ def _keys_with_names(draw: st.DrawFn, scenario: Scenario, scale: Scale) -> Keys:
     left_out |= {"leave"} if is_live else set()
     left_out |= set() if scenario.transport == "ordered" else {"reset"}
     kinds = tuple(kind for kind in RULES if kind not in left_out)
+    kinds += ("reset",) * 6 * ("reset" in kinds)  # few scenarios can have it
     faults = _faults(scenario.roles, model, kinds)
     keys["faults"] = draw(st.lists(faults, max_size=5)) if draw(_COIN) else []
     if keys["faults"] and not is_live and draw(_RARELY):
