@@ -7,7 +7,7 @@ from typing import Any
 import pandas as pd
 
 from paxos_des.scenario.parse import unparse_duration
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.delays import quantile_function
 from paxos_des.sim.describe import format_duration
 from paxos_des.sweep.client_timeouts import LATE_BY_TIMEOUT, TIMEOUT_WAIT
@@ -26,7 +26,7 @@ Means = dict[str, Any]
 
 
 def cautions(points: Sequence[Point], table: pd.DataFrame) -> Iterator[str]:
-    """Yield a sentence of each kind at most. The table has the runs of one point after another."""
+    """Yield the worst sentence of each kind. The table has the runs of one point after another."""
     if not is_measured(table, *_COLUMNS):
         return
     runs = table[_COLUMNS].astype(float).groupby(table.index // (len(table) // len(points)))
@@ -34,15 +34,19 @@ def cautions(points: Sequence[Point], table: pd.DataFrame) -> Iterator[str]:
     # By chance, the first random failure of some runs is late.
     means.loc[counts["late_fault_us"] < counts["simulated_us"], "late_fault_us"] = None
     measured = list(zip(points, means.to_dict("records"), strict=True))
-    order = means[LATE_BY_TIMEOUT].sort_values(ascending=False, kind="stable").index
-    worst_first = [measured[number] for number in order]
-    for candidates in (
-        (_late_fault(*one) for one in measured),
-        (_short_run(*one) for one in measured),
-        (find(*one) for find in (_late_by_timeout, _silent_clients) for one in worst_first),
+    for column, finders in (
+        ("late_fault_us", (_late_fault,)),
+        ("simulated_us", (_short_run,)),
+        (LATE_BY_TIMEOUT, (_late_by_timeout, _silent_clients)),
     ):
-        if sentence := next(filter(None, candidates), None):
-            yield sentence
+        worst_first = means[column].sort_values(ascending=False, kind="stable").index
+        said = (
+            next(filter(None, (find(*measured[at]) for find in finders)), None)
+            for at in worst_first
+        )
+        if found := list(filter(None, said)):
+            others = f"; likewise in {pluralize(len(found) - 1, 'other combination')}"
+            yield found[0] + others * (len(found) > 1)
 
 
 def has_clients_share(table: pd.DataFrame) -> bool:

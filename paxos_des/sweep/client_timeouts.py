@@ -11,7 +11,8 @@ have answered before the deadline. The run shows that in one of two ways:
 A user's protocol may serve only some requests, for example those for the shards that are up. So one
 request says nothing about another if its node leaves others unanswered.
 
-A request that waits in its client is as late as the one that it waits for.
+A request that waits in its client counts if the one that it waits for does, or if its queue would
+have been short enough without such waits.
 
 If clients send nothing while they wait, a run cannot show when the cluster works again.
 `timeout_wait_us` says for how long that is so.
@@ -19,8 +20,9 @@ If clients send nothing while they wait, a run cannot show when the cluster work
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Container, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, field
+from heapq import heapreplace
 from operator import attrgetter
 from typing import Any, NamedTuple
 
@@ -66,6 +68,7 @@ class _Served(NamedTuple):
     answered_us: int
     node: NodeId | None
     is_read: bool
+    tried_us: int
 
 
 class TimeoutMeter:
@@ -74,7 +77,9 @@ class TimeoutMeter:
     def __init__(self, cluster: Cluster, window: Window, quorum: QuorumTime) -> None:
         self._window, self._quorum = window, quorum
         self._are_alike = not cluster.scenario.definition.kinds  # requests, to the protocol
-        self._asked: defaultdict[NodeId, dict[int, _Asking]] = defaultdict(dict)  # open, or late
+        self._in_flight = cluster.scenario.max_in_flight
+        # Those that are open, or were late or sent again.
+        self._asked: defaultdict[NodeId, dict[int, _Asking]] = defaultdict(dict)
         self._served: defaultdict[NodeId, list[_Served]] = defaultdict(list)
         self._timeouts_us: dict[NodeId, int] = {}  # the last one of each client
         self._quickest_us, self._slowest_us = NEVER, 0  # from an attempt to its answer
@@ -99,8 +104,10 @@ class TimeoutMeter:
         is_slow = self._longest_wait_us <= 2 * self._slowest_us  # answers take about as long
         found: dict[str, Any] = {TIMEOUT_WAIT: 0 if is_slow else self._longest_wait_us}
         if requests:
+            queued = {id(one) for one in self._in_time_without_timeouts(requests, end_us)}
             late = (one for one in requests if one.latency_us >= self._window.deadline_us)
-            found[LATE_BY_TIMEOUT] = sum(map(self._is_late_by_timeout, late)) / len(requests)
+            count = sum(id(one) in queued or self._is_late_by_timeout(one) for one in late)
+            found[LATE_BY_TIMEOUT] = count / len(requests)
         return found
 
     def _note_stuck(self, asking: _Asking, end_us: int) -> None:
@@ -117,20 +124,63 @@ class TimeoutMeter:
         deadline_us, asked = self._window.deadline_us, self._asked[request.client]
         due_us = request.arrived_us + deadline_us
         asking = None if request.sent_as is None else asked.get(request.sent_as[1])
-        if asking is None or asking.sent_us >= due_us:
+        if asking is None or asking.sent_us >= due_us or asking.ended_us < due_us:
             waiting = (one for one in asked.values() if one.sent_us < due_us <= one.ended_us)
             if (asking := next(waiting, None)) is None:
                 return False
-        if asking.is_answered and asking.ended_us - asking.tried_us >= deadline_us:
+        return self._waits_for_timeout(request.client, asking, request.arrived_us, due_us)
+
+    def _waits_for_timeout(
+        self, client: NodeId, asking: _Asking, from_us: int, due_us: int
+    ) -> bool:
+        """Whether the cluster could have answered between these times."""
+        if asking.is_answered and asking.ended_us - asking.tried_us >= self._window.deadline_us:
             return False  # its last attempt alone took too long
         copies = (one for one in asking.copies if one.sent_us < due_us)
         lost = [(one.node, self._lost_us(one, due_us)) for one in copies]
-        since_us = max(request.arrived_us, asking.sent_us)
+        since_us = max(from_us, asking.sent_us)
         if holders := {node for node, lost_us in lost if lost_us >= due_us}:
             others_than = () if asking.is_answered else holders
-            return self._serves(request.client, asking, range(since_us, due_us), others_than)
+            return self._serves(client, asking, range(since_us, due_us), others_than)
         times = range(max(since_us, max((at_us for _, at_us in lost), default=due_us)), due_us)
-        return self._serves(request.client, asking, times, ()) or self._is_ready(times)
+        return self._serves(client, asking, times, ()) or self._is_ready(times)
+
+    def _in_time_without_timeouts(
+        self, requests: Sequence[MeasuredRequest], end_us: int
+    ) -> Iterator[MeasuredRequest]:
+        """Replay the queue of each client without its waits for timeouts, and yield the requests
+        that have waited in it, and would have been in time.
+        """
+        if self._in_flight == "all" or not any(one.client_wait_us for one in requests):
+            return
+        for client, asked in self._asked.items():
+            served = self._served[client]
+            usual_us = sum(one.answered_us - one.tried_us for one in served) // max(len(served), 1)
+            needed_us = {key: min(one.ended_us, end_us) - one.sent_us for key, one in asked.items()}
+            shorter_us = {
+                key: one.ended_us - one.tried_us if one.is_answered else usual_us
+                for key, one in asked.items()
+                if served and self._has_waited(client, one, end_us)
+            }
+            needed_us |= shorter_us
+            its = sorted((one for one in requests if one.client == client), key=_ARRIVED)
+            first = min((one.sent_as[1] for one in its if one.sent_as), default=NEVER)
+            before_us = sorted(asked[key].sent_us + needed_us[key] for key in asked if key < first)
+            free_us = ([0] * self._in_flight + before_us)[-self._in_flight :]  # a heap
+            for one in its if shorter_us else ():
+                own_us = usual_us
+                if one.sent_as is not None:
+                    own_us = needed_us.get(one.sent_as[1], one.latency_us - one.client_wait_us)
+                done_us = max(one.arrived_us, free_us[0]) + own_us
+                heapreplace(free_us, done_us)
+                if one.client_wait_us and done_us - one.arrived_us < self._window.deadline_us:
+                    yield one
+
+    def _has_waited(self, client: NodeId, asking: _Asking, end_us: int) -> bool:
+        """Whether a request, late or not, has waited for a timeout while the cluster worked."""
+        last_us = asking.tried_us if asking.tried_us > asking.sent_us else asking.ended_us
+        due_us = min(last_us, end_us, asking.sent_us + self._window.deadline_us)
+        return self._waits_for_timeout(client, asking, asking.sent_us, due_us)
 
     def _serves(
         self, client: NodeId, like: _Asking, times: range, others_than: Container[NodeId | None]
@@ -207,10 +257,11 @@ class TimeoutMeter:
         if not asking.is_read:
             self._quorum.note_write(asking.sent_us)
         if now_us - asking.sent_us < self._window.deadline_us:
-            del self._asked[client][sequence]
+            if asking.tried_us == asking.sent_us:
+                del self._asked[client][sequence]
             self._served[client].append(
-                _Served(asking.sent_us, now_us, asking.answered_by, asking.is_read)
+                _Served(asking.sent_us, now_us, asking.answered_by, asking.is_read, asking.tried_us)
             )
 
 
-_ANSWERED = attrgetter("answered_us")
+_ANSWERED, _ARRIVED = attrgetter("answered_us"), attrgetter("arrived_us")

@@ -13,7 +13,9 @@ class FaultTimes:
     def __init__(self, cluster: Cluster) -> None:
         scenario = cluster.scenario
         self._times_us: list[int] = []
-        self._planned_us = {scenario.failed_at_us, *(one.at_us for one in scenario.faults)}
+        timed = (one for one in scenario.faults if one.kind in _FAULTS and not one.trigger)
+        self._planned_us = {one.at_us for one in timed}  # the run may end before
+        self._planned_us |= {scenario.failed_at_us} if scenario.may_fail_nodes else set()
         repeats = any(one.rule.repeats for one in scenario.faults)
         self._go_on = bool(scenario.nemesis or scenario.random_failures or repeats)
         for kind in STOPS:
@@ -23,8 +25,8 @@ class FaultTimes:
     def first_after(self, time_us: int) -> int | None:
         """Return when the first later fault begins, unless it only continues earlier ones."""
         is_continued = self._go_on and any(one <= time_us for one in self._times_us)
-        later_us = (one for one in self._times_us if one > time_us)
-        return next((one for one in later_us if one in self._planned_us or not is_continued), None)
+        times_us = self._planned_us.union(() if is_continued else self._times_us)
+        return min((one for one in times_us if one > time_us), default=None)
 
     def _on_fault(self, entry: NemesisEvent) -> None:
         if entry.action in _FAULTS and entry.detail not in (0, ()):  # with these, a fault ends

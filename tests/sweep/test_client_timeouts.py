@@ -109,6 +109,7 @@ def row_of(keys, **settings):
         {"protocol": Echo, "failed_nodes": 2},  # no majority, but it answers
         {"protocol": Echo, "failed_nodes": 1, "horizon": "10s"},  # the retries are answered
         {"protocol": Echo, "failed_nodes": 1, "max_in_flight": 1},  # others wait in the client
+        {"protocol": Echo, "failed_nodes": 2, "max_in_flight": 1, "request_timeout": "200ms"},
         {"protocol": Echo, "failed_nodes": 1, "client_retries": "off"},
         {"protocol": Echo, "drop": 0.2},
         {"protocol": OnlyFirst},
@@ -127,6 +128,8 @@ def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
         {"protocol": Echo, "failed_nodes": 3},
         {"protocol": Echo, "delay": "600ms", "failed_nodes": 1},  # no node could be in time
         {"protocol": Echo, "drop": 1},
+        {"protocol": Echo, "delay": "200ms", "max_in_flight": 1},  # the client is overloaded
+        {"failed_acceptors": 3, "failed_at": "1s", "max_in_flight": 1},
         {"protocol": Echo, "faults": [{"at": "0s", "cut": ["client-0", "*"]}]},
         {"protocol": Slow, "nodes": 1, "horizon": "3s"},
         {"protocol": OnlyReads, "failed_nodes": 2},

@@ -94,6 +94,13 @@ def test_a_fault_after_the_last_request_is_reported_with_a_horizon_that_shows_it
     assert "after the last request" not in said(**keys, horizon="4500ms")
 
 
+def test_so_is_the_latest_of_several_also_beyond_the_horizon():
+    scenario = STEADY.replace(failed_acceptors=3)
+
+    with pytest.warns(UserWarning, match=r"failed_at=5s, a fault at 5 s .* 7s .*in 1 other comb"):
+        sweep({"failed_at": ["1s", "2500ms", "5s"]}, scenario, replications=1, warm_up="0s")
+
+
 def test_so_is_a_fault_of_a_users_process():
     def extend(cluster):
         cluster.env.call_at(2_500_000, lambda _: cluster.machines["acceptor-0"].fail(), None)
