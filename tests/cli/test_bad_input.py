@@ -44,7 +44,10 @@ ARGUMENTS: list[tuple[str, tuple[str, ...]]] = [
     ("No such file", ("run", "missing.toml")),
     ("--seed: expected an integer, got 'x'", ("run", "duel", "--seed", "x")),
     ("--seed: expected an integer, got '999", ("run", "duel", "--seed", "9" * 5_000)),
-    ("horizon: expected 11500ms or later", ("run", "crashes", "--set", "horizon=2s")),
+    (
+        "horizon: expected 6500ms or later",
+        ("run", "crashes", "--set", "horizon=2s", "--set", "liveness_deadline=5s"),
+    ),
 ]
 SETTINGS: list[tuple[str, str]] = [
     ("--set: expected KEY=VALUE", "drop"),
