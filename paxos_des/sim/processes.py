@@ -71,7 +71,8 @@ class Processes:
             waiting = inbox.callbacks
             try:
                 item = yield inbox
-            except Interrupt:
+            except Interrupt as interrupt:
+                interrupt.__traceback__ = None  # on Python 3.12, its frames would be a cycle
                 if not self._is_over:  # a user's process has called `interrupt`
                     machine.crash()
                 return
@@ -128,10 +129,12 @@ class Processes:
 
     def _run_loop(self, name: str, loop: Generator[object, None, None]) -> Steps:
         env, names = self._machine.env, self._machine.runtime.timer_names
-        with suppress(Interrupt):
+        try:
             for timer in loop:
                 self._loops[names.timer_of(timer)] = name
                 yield Event(env)
+        except Interrupt as interrupt:
+            interrupt.__traceback__ = None  # as in `_serve`
 
     # Processes that the node starts.
 
