@@ -5,6 +5,8 @@ from pathlib import Path
 from textwrap import wrap
 from typing import Any
 
+from paxos_des.cluster.narrator import Narrator
+from paxos_des.cluster.run import Run
 from paxos_des.errors import printable, raise_if_from_outside, short_repr
 from paxos_des.names import index_of
 from paxos_des.report.ascii_diagram import proves
@@ -32,17 +34,21 @@ _LINES_MAX = 6
 """Lines of a text, which a file may have of any length."""
 
 
-def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
-    """Return a description of a failure, mostly on one screen: lines with their newlines. The
-    commands on it name this file.
+def failure_page(
+    failure: Failure,
+    file_name: str = "failure.json",
+    *,
+    commands: bool = True,
+    run: Run | None = None,
+) -> str:
+    """Return a description of a failure's `run`, by default its replay: lines with their newlines.
+    The `commands` at the end name this file.
     """
-    cause, rounds = _explanation(failure)
-    violation = f"{failure.check} is violated at {format_duration(failure.time_us)}: "
+    run = failure.replay() if run is None else run
     overrides = pluralize(len(failure.schedule), "override")
     lines = [
-        *cause,
-        *_hanging("", violation + failure.message, 2 * _LINES_MAX),
-        *rounds,
+        *_hanging("", _verdict(failure, run), 2 * _LINES_MAX),
+        *_explanation(run),
         "",
         *labelled("scenario", variation(failure.scenario)),
         *labelled("", failure.scenario.summary),
@@ -55,7 +61,7 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     if "seed" in failure.found and not is_repeated:
         advice = "the file has only this one" if as_found(failure) is None else "use --as-found"
         lines += labelled("", f"`run --seed` may give another run; {advice}")
-    schedule, faults = failure.words()
+    faults = run.words.faults
     if faults:
         lines += ["", f"faults     {len(faults):,} of the scenario", *_first_of(faults)]
     if failure.scenario.may_break_timing:
@@ -65,7 +71,7 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
     lines += [
         "",
         f"schedule   {overrides}; all else by default: {times}, no loss, {other}",
-        *_first_of(schedule),
+        *_first_of(_overrides(run)),
     ]
     if failure.core is not None:
         events = pluralize(len(failure.core), "event")
@@ -75,8 +81,26 @@ def failure_page(failure: Failure, file_name: str = "failure.json") -> str:
             f"core       {events} {are} enough to violate the check",
             *_first_of([str(event.get("says", event)) for event in failure.core]),
         ]
-    lines += ["", *_commands(failure, file_name)]
+    if commands:
+        lines += ["", *_commands(failure, file_name)]
     return "".join(f"{printable(line)}\n" for line in lines)
+
+
+def _verdict(failure: Failure, run: Run) -> str:
+    if (found := run.first_violation) is not None:
+        return f"{found.check} is violated at {format_duration(found.time_us)}: {found.message}"
+    verdict = run.verdicts.get(failure.check, "not checked")
+    said = "not violated" if verdict == "ok" else verdict
+    end, why = format_duration(run.stats.simulated_us), run.gap or run.no_quorum
+    return f"{failure.check} is {said} in this run, which ends at {end}{f': {why}' if why else ''}"
+
+
+def _overrides(run: Run) -> list[str]:
+    unused = set(run.unused_overrides)
+    return [
+        f"unused: {Narrator(run.scenario).describe(one)}" if one in unused else says
+        for one, says in zip(run.overrides, run.words.overrides, strict=True)
+    ]
 
 
 def _commands(failure: Failure, file: str) -> Iterator[str]:
@@ -120,18 +144,13 @@ def _setting(key: str, value: Any) -> str:  # noqa: ANN401 - as a file writes it
     return f"these faults: {'; '.join(map(_fault, value))}" if value else "no faults"
 
 
-def _explanation(failure: Failure) -> tuple[list[str], list[str]]:
-    """Return the first broken rule, and the table of the slot that the violation is about; both are
-    empty if the failure no longer occurs.
-    """
-    run = failure.replay()
-    if run.first_violation is None:
-        return [], []
+def _explanation(run: Run) -> list[str]:
+    """Return the first broken rule, and the table of the slot that the violation is about."""
     try:
         story = tell(run)
     except Exception as error:  # noqa: BLE001 - the rest of the text is better than nothing
         raise_if_from_outside(error)
-        return [], []
+        return []
     cause: list[str] = []
     for step in story.steps:
         if step.kind == "first-broken":
@@ -139,7 +158,7 @@ def _explanation(failure: Failure) -> tuple[list[str], list[str]]:
             cause = _hanging("", f"First broken rule, at {at}: {''.join(step.text)}")
     chart = chart_of_violation(story.overview.exchanges, story.run.first_violation, run.scenario)
     operations = [] if chart is None else ["", *chart.lines()]
-    return cause, [*operations, *_rounds(story), *_threads(story)]
+    return [*cause, *operations, *_rounds(story), *_threads(story)]
 
 
 def _threads(story: Story) -> list[str]:

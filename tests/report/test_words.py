@@ -21,12 +21,15 @@ SMALL = replace(
 )
 
 
-def test_a_page_has_the_violation_its_schedule_and_the_next_commands() -> None:
+def test_a_page_has_the_verdict_of_its_run_its_schedule_and_the_next_commands() -> None:
     assert (
         failure_page(SMALL, "small.json")
         == """\
-agreement is violated at 22.54 ms: slot 0: leader-1 learned client-0's command 0
-["put","x",0], and leader-0 learned client-1's command 0 ["put","x",1]
+agreement is not violated in this run, which ends at 22 ms
+
+slot 0     acceptor-0    acceptor-1    acceptor-2
+(1, 0)     put x 0       put x 0       put x 0       chosen
+(1, 1)     put x 1       put x 1       put x 1       chosen
 
 scenario   duel, protocol accept-below-promise
            3 acceptors, 2 leaders, 2 clients, 2 requests; delay uniform 1ms 10ms, 10 %
@@ -51,13 +54,13 @@ page       paxos-des show small.json --html small.html
     )
 
 
-def test_a_page_begins_with_the_first_broken_rule_and_has_the_ballots_of_the_slot() -> None:
+def test_a_page_begins_with_the_violation_the_first_broken_rule_and_the_ballots() -> None:
     assert failure_page(Failure.load(schedule_path("volatile-vote"))).startswith(
         """\
-First broken rule, at 10.5 ms: check durability is violated: acceptor-2 restarted
-without its vote for client-1's put x 1 in slot 0, ballot (1, 1)
 agreement is violated at 45.05 ms: slot 0: leader-1 learned client-1's command 0
 ["put","x",1], and leader-0 learned client-0's command 0 ["put","x",0]
+First broken rule, at 10.5 ms: check durability is violated: acceptor-2 restarted
+without its vote for client-1's put x 1 in slot 0, ballot (1, 1)
 
 slot 0     acceptor-0    acceptor-1    acceptor-2
 (1, 0)     promise       promise       promise
@@ -66,6 +69,13 @@ slot 0     acceptor-0    acceptor-1    acceptor-2
 
 """
     )
+
+
+def test_a_page_marks_unused_overrides_and_can_end_without_commands() -> None:
+    never = Choice(ChoiceKey("drop", ("leader-0", "acceptor-0"), '{"type":"Nack"}', 1), True)
+    page = failure_page(replace(SMALL, schedule=(never,), core=None), commands=False)
+
+    assert page.endswith("  1  unused: lose the Nack from leader-0 to acceptor-0\n")
 
 
 @pytest.mark.lengthy
