@@ -1,11 +1,12 @@
 """The interface of a check: what it observes and what it reports; and what checks share."""
 
+import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, ClassVar, Literal, NamedTuple
 
 import msgspec
 
-from paxos_des.errors import GAP, refuse
+from paxos_des.errors import AT_END, GAP, RunawayError, refuse
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.sim.events import ErrorEvent
@@ -28,6 +29,14 @@ Observers = Mapping[type, Callable[[Any], None]]
 """
 
 
+class Line(msgspec.Struct, frozen=True):
+    """A line of a protocol's code."""
+
+    file: str  # without its folder
+    number: int
+    function: str
+
+
 @old_attributes(what="message", at_us="time_us", numbers="evidence")
 class Violation(msgspec.Struct, frozen=True):
     """How a check was violated."""
@@ -41,6 +50,49 @@ class Violation(msgspec.Struct, frozen=True):
     """Numbers of the trace entries that prove the violation."""
     entries: tuple[dict[str, Any], ...] = ()
     """The trace entries that `evidence` names."""
+    exception: str | None = None
+    """The class of the exception, if its name ends with Error or Exception. A failed assertion with
+    a message has none."""
+    line: Line | None = None
+    """Where a node or an invariant has raised it: `file`, `number` and `function`."""
+    runaway: str | None = None
+    """The limit that has ended the run: "handler_cpu_limit" or "event_limit"."""
+    is_at_end: bool = False
+    """Whether an invariant held after the last event, but not when the run ended."""
+
+    @property
+    def cause(self) -> tuple[str, ...]:
+        """What tells two bugs of one check apart, as long as the code is the same."""
+        if self.line is None:
+            return ()
+        return self.exception or "", self.line.file, str(self.line.number), self.line.function
+
+
+_EXCEPTION = re.compile(r"(?:[A-Z]\w*)?(?:Error|Exception)(?=: |$)")
+_LIMIT = re.compile(rf"{RunawayError.__name__}: .* set (\w+)=\w+")
+_CALL = re.compile(r"(.+), line (\d{1,9}), in (\S+)")
+_CALL_AT_END = re.compile(r"(.*) \(((?:[^()]|\([^()]*\))+, line \d+, in \S+)\)")
+
+
+def _with_error(violation: Violation, error: str, call: str) -> Violation:
+    """Add what an `ErrorEvent` says. The event has only texts, as digests depend on its form."""
+    exception, line = _EXCEPTION.match(error.removesuffix(AT_END)), _CALL.fullmatch(call)
+    limit = _LIMIT.fullmatch(error)
+    return msgspec.structs.replace(
+        violation,
+        exception=exception and exception[0],
+        line=line and Line(line[1], int(line[2]), line[3]),
+        runaway=limit and limit[1],
+        is_at_end=error.endswith(AT_END),
+    )
+
+
+def saved_violation(check: str, message: str, time_us: int) -> Violation:
+    """Return the violation of which a failure file has these three fields."""
+    text = message.partition(": ")[2] if check == NoErrors.name else message
+    found = _CALL_AT_END.fullmatch(text)
+    error, call = found.groups() if found else (text, "")
+    return _with_error(Violation(check, message, time_us, ()), error, call)
 
 
 class Check:
@@ -104,14 +156,16 @@ class NoErrors(Check):
     def _on_error(self, entry: ErrorEvent) -> None:
         if entry.check == GAP:
             self.gap = entry.error
-        elif entry.check == self.name or (
-            self._known is not None and entry.check not in self._known
+        elif self.violation is None and (
+            entry.check == self.name or (self._known is not None and entry.check not in self._known)
         ):
-            where = f" ({entry.traceback[-1]})" if entry.traceback else ""
-            message = f"{entry.error}{where}"
+            call = entry.traceback[-1] if entry.traceback else ""
+            message = f"{entry.error} ({call})" if call else entry.error
             if self.name == NoErrors.name:
                 message = f"{', '.join(filter(None, (entry.node, entry.handler)))}: {message}"
-            self.violate(entry.time_us, message, entry.index)
+            violation = Violation(self.name, message, entry.time_us, (entry.index,))
+            self.violation = _with_error(violation, entry.error, call)
+            self.on_violation()
 
 
 class VoterSet(NamedTuple):

@@ -6,12 +6,12 @@ from typing import Any
 
 import msgspec
 
-from paxos_des.checks.check import Check, CheckContext, NoErrors
+from paxos_des.checks.check import Check, CheckContext, NoErrors, Violation
 from paxos_des.checks.eventually import Eventually
 from paxos_des.checks.linearizability.own_model import sees_result
 from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
 from paxos_des.cluster.cluster import once_per_scenario
-from paxos_des.errors import InputError, is_at_end, mismatch, short_repr
+from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.node.values.encoding import encodable, to_json
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import protocol_named
@@ -127,13 +127,13 @@ def _model_for_trace(
     return show if sees_result(model) else apply
 
 
-def is_final_check(scenario: Scenario, check: str, message: str = "") -> bool:
+def is_final_check(scenario: Scenario, check: str, violation: Violation | None = None) -> bool:
     """Whether the verdict of a check depends on when the run ends. A violation of any other check
-    remains one in every longer run. Of an invariant, the message of the violation tells.
+    remains one in every longer run. Of an invariant, the violation tells.
     """
     own = (one for one in _protocol_checks(scenario) if type(one).finish is not Check.finish)
     names = (*FINAL_CHECKS, *deadline_checks(scenario), *(one.name for one in own))
-    return is_at_end(message) or check in names
+    return (violation is not None and violation.is_at_end) or check in names
 
 
 def deadline_checks(scenario: Scenario) -> tuple[str, ...]:

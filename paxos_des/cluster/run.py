@@ -35,7 +35,6 @@ from paxos_des.errors import (
     NotReproducibleError,
     NotSimulatedError,
     SimulatorError,
-    is_runaway,
     mismatch,
 )
 from paxos_des.names import did_you_mean, is_of_package
@@ -288,7 +287,7 @@ class Run:
         """What each override, and each fault of the scenario, does in this run. The simulation is
         repeated, unless that would call a function of yours again or has no end.
         """
-        is_endless = any(is_runaway(one.message) for one in self._violations)
+        is_endless = any(one.runaway for one in self._violations)
         repeat = partial(self._repeat, "nothing", "nothing")
         is_safe = not (is_endless or self._is_extended_by_user)
         return narrate(self.scenario, self.overrides, repeat if is_safe else None)

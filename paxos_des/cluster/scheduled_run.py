@@ -25,7 +25,7 @@ from paxos_des.cluster.run import simulate
 from paxos_des.cluster.search_hooks import search_hooks_of
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.errors import ScenarioError, is_at_end
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.rules import OperationMix
@@ -189,7 +189,7 @@ def run_scheduled(
     violation = next(iter(suite.violations), None)
     operations = tuple(choices.remembered)
     verdict, verdicts, ends_in_time = suite.verdict, suite.verdicts, False
-    if violation is not None and is_at_end(violation.message):
+    if violation is not None and violation.is_at_end:
         # The invariant may only have failed because the steps ran out, and events were left undone.
         ends_in_time = True
         schedule = _schedule_of(scenario, operations, env, ends_in_time=True)

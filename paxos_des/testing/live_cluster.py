@@ -7,7 +7,7 @@ from paxos_des.cluster.faults.fault_injector import NOTHING, injection
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.errors import InputError, is_at_end, mismatch, short_repr
+from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.node.runtime.logs import Logs, logs_of
@@ -100,7 +100,7 @@ class LiveCluster:
         """
         scenario, end_us = self.scenario, self.now_us + 1
         is_own = any(one.runtime.has_made_node for one in self.cluster.machines.values())
-        is_own &= not any(is_at_end(one.message) for one in self.violations)
+        is_own &= not any(one.is_at_end for one in self.violations)
         has_long_timer = self.cluster.roster.has_long_timer  # a short run would refuse it
         if is_own or has_long_timer or scenario.nemesis or scenario.liveness_deadline_us:
             end_us = max(end_us, scenario.horizon_us)

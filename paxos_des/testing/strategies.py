@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run
-from paxos_des.errors import InputError, SimulatorError, is_runaway, mismatch, short_repr
+from paxos_des.errors import InputError, SimulatorError, mismatch, short_repr
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.fairness import is_dead, is_stall
 from paxos_des.sim.choices import Choice
@@ -87,7 +87,7 @@ def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run
         tally.add_failure()
         raise
     for violation in run._violations:
-        if tally.failed_at_s is None and is_runaway(violation.message):
+        if tally.failed_at_s is None and violation.runaway:
             tally.has_run_away = True
         if violation.check == "no-exceptions" and not isinstance(run, SmallestRun):
             note(f"The run ended with an exception in {violation.message}")

@@ -65,7 +65,7 @@ def save_page(failure: Failure, file: Path) -> bool:
     """Write the page of a failure beside its file; return whether that was possible. A page that
     cannot be made is no reason to lose what was found.
     """
-    if "set event_limit=" in failure.message:  # drawing a storm takes longer than finding it
+    if failure.violation.runaway == "event_limit":  # drawing a storm takes longer than finding it
         return False
     try:
         command = replay_as_found(failure, file)
@@ -137,8 +137,7 @@ def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None =
         checks = ()  # it is known to pass them
     elif until_us is not None and violation is not None:
         checks = (violation.check,)
-    message = "" if violation is None else violation.message
-    is_final = any(is_final_check(run.scenario, check, message) for check in checks)
+    is_final = any(is_final_check(run.scenario, check, violation) for check in checks)
 
     def extend(cluster: Cluster) -> None:
         limit_trace(cluster)

@@ -1,12 +1,12 @@
 """Failures: their files and tokens, and what a replay says about today's code."""
 
-from paxos_des.search.failures.failure import Failure, exception_of, is_same_bug, replay
+from paxos_des.search.failures.failure import Failure, is_same_bug, replay
 from paxos_des.search.failures.similar_runs import shift_times
 from paxos_des.search.failures.size_limits import check_size, fault_of, limit_trace
 from paxos_des.support.first_release import old_names
 
 __all__ = [
-    "Failure", "check_size", "exception_of", "fault_of", "is_same_bug", "limit_trace", "replay",
+    "Failure", "check_size", "fault_of", "is_same_bug", "limit_trace", "replay",
     "shift_times",
 ]  # fmt: skip
 __getattr__ = old_names(

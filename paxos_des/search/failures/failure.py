@@ -16,7 +16,6 @@ Failure files may come from strangers. The only other file that is opened is the
 under the rule of `trust`, and the size of what they ask for is limited.
 """
 
-import re
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Mapping
@@ -28,14 +27,14 @@ from typing import Annotated, Any
 import msgspec
 from msgspec import Meta
 
-from paxos_des.checks.check import Violation
+from paxos_des.checks.check import NoErrors, Violation, saved_violation
 from paxos_des.cluster.check_selection import current_checks, is_final_check, known_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.narrator import Observe, Words, narrate
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.cluster.run import Run, require_simulated, simulate
-from paxos_des.errors import FailureError, ScenarioError, is_runaway, short_repr
+from paxos_des.errors import FailureError, ScenarioError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
@@ -137,6 +136,11 @@ class Failure:
         )
         return with_default_seed(failure) if is_final_check(scenario, check) else failure
 
+    @property
+    def violation(self) -> Violation:
+        """The violation as the file has it, without evidence."""
+        return saved_violation(self.check, self.message, self.time_us)
+
     def replay(self, record: Recording = "digest") -> Run:
         """Run the schedule again with the violated check.
 
@@ -223,9 +227,7 @@ class Failure:
             return not run.unused_overrides
 
         with quiet_nodes():
-            return narrate(
-                self.scenario, self.schedule, None if is_runaway(self.message) else repeat
-            )
+            return narrate(self.scenario, self.schedule, None if self.violation.runaway else repeat)
 
     def to_dict(self, *, has_words: bool = True) -> dict[str, Any]:
         """Return the content of the failure file. The words of its schedule take one replay."""
@@ -411,26 +413,11 @@ def is_same_bug(violation: Violation | None, failure: "Failure") -> bool:
     """
     if violation is None or violation.check != failure.check:
         return False
-    return exception_of(violation.message) == exception_of(failure.message)
-
-
-def exception_of(message: str) -> tuple[str, ...]:
-    """Return the kind of the exception in a violation's message, and the function that raised it;
-    empty if there is none.
-    """
-    found = _EXCEPTION.fullmatch(message)
-    return () if found is None else (found[1] or "", found[3])
-
-
-def cause_of(message: str) -> tuple[str, ...]:
-    """Return `exception_of` with the line, which tells bugs apart while the code is the same."""
-    found = _EXCEPTION.fullmatch(message)
-    return () if found is None else found.groups("")
-
-
-_EXCEPTION = re.compile(
-    r"(?:[\w-]+, \w+: (?:([A-Z]\w*(?:Error|Exception)): )?)?.*\(\S+, line (\d+), in (\w+)\)"
-)
+    saved = failure.violation
+    if violation.line is None or saved.line is None:
+        return violation.line == saved.line
+    is_same_kind = violation.exception == saved.exception or failure.check != NoErrors.name
+    return is_same_kind and violation.line.function == saved.line.function
 
 
 def replay(

@@ -53,13 +53,13 @@ _FREE_KEYS = (
 """Progress may rely on any other key. `Reductions.sizes` adds those of a protocol."""
 
 
-def is_stall(scenario: Scenario, violation: Violation | Failure) -> bool:
+def is_stall(scenario: Scenario, violation: Violation) -> bool:
     """Return whether a violation says that something has not happened in time.
 
     Besides checks with a deadline, that may be an invariant that reads a clock, unless it is
     violated while the nemesis is at work.
     """
-    if is_final_check(scenario, violation.check, violation.message):
+    if is_final_check(scenario, violation.check, violation):
         return True
     invariants = (one for kind in scenario.definition.classes for one in kind.invariants)
     return (scenario.nemesis is None or violation.time_us >= scenario.nemesis.until_us) and any(

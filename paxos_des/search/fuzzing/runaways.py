@@ -2,7 +2,6 @@
 
 from paxos_des.checks.check import NoErrors
 from paxos_des.cluster.attempt import Attempt
-from paxos_des.errors import is_runaway
 from paxos_des.search.failures import replay
 from paxos_des.sim.choices import Choice
 
@@ -17,9 +16,9 @@ def runaway_schedule(attempt: Attempt) -> tuple[Choice, ...]:
 
     def runs_away(schedule: tuple[Choice, ...]) -> bool:
         violation = replay(attempt.scenario, schedule, NoErrors.name, "nothing").first_violation
-        return violation is not None and is_runaway(violation.message)
+        return violation is not None and violation.runaway is not None
 
-    if attempt.violation is not None and "handler_cpu_limit" in attempt.violation.message:
+    if attempt.violation is not None and attempt.violation.runaway == "handler_cpu_limit":
         return tuple(attempt.schedule())  # any other run would take the whole limit again
     if runs_away(()):
         return ()

@@ -16,7 +16,7 @@ from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.overrides import read_schedule
-from paxos_des.errors import NotSimulatedError, is_runaway
+from paxos_des.errors import NotSimulatedError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of
 from paxos_des.search.failures import Failure
@@ -182,13 +182,13 @@ class Worker:
             if done := self.place_in_round(seed):
                 self._try(range(seed - done, seed))
             attempt = self._strategy.attempt(seed)
-            has_run_away = attempt.violation is not None and is_runaway(attempt.violation.message)
+            has_run_away = attempt.violation is not None and attempt.violation.runaway
             return attempt, runaway_schedule(attempt) if has_run_away else attempt.schedule()
 
     def is_run_of_seed(self, failure: Failure, seed: int) -> bool:
         """Return whether a seed gives the run of a failure without the strategy."""
         given, found = self._config.scenario.with_fault_kinds.to_dict(), failure.scenario.to_dict()
-        if all(found.get(key) == given[key] for key in given) and not is_runaway(failure.message):
+        if all(found.get(key) == given[key] for key in given) and not failure.violation.runaway:
             with suppress(AssertionError):  # of a mutant, in another run than that of the failure
                 return self._request(seed).run().digest == failure.digest
         return False
@@ -293,7 +293,7 @@ class Worker:
             unknown = (check for check, one in attempt.verdicts.items() if one == "unknown")
             return Finding(seed, undecided=tuple(unknown))
         check = attempt.violation.check
-        if is_runaway(attempt.violation.message):
+        if attempt.violation.runaway:
             schedule = [override.to_dict() for override in runaway_schedule(attempt)]
             return Finding(seed, check, (attempt.scenario.to_dict(), schedule), is_runaway=True)
         count = self._failures[check] = self._failures.get(check, 0) + 1
@@ -355,7 +355,7 @@ def _with_replay(seed: int, check: str | None, attempt: Attempt) -> Finding:
 
 def shrink_within_budget(failure: Failure, deadline_s: float = inf) -> tuple[ShrinkReport, Shrunk]:
     """Shrink a failure, for at most `SHRINK_S`, and until `time.monotonic` reaches a deadline."""
-    if is_runaway(failure.message):
+    if failure.violation.runaway:
         shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S, deadline_s=deadline_s)
     else:
         shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S, deadline_s=deadline_s)

@@ -19,11 +19,9 @@ from time import monotonic, process_time
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.scheduled_run import scheduled_choices, without_timed_faults
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.errors import is_at_end
 from paxos_des.names import NodeId, index_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import cause_of
 from paxos_des.search.shrinking.event_script import (
     EventName,
     ScriptedEnvironment,
@@ -95,7 +93,7 @@ class CausalCoreSearch:
         deadline_s: float = inf,
     ) -> None:
         self.scenario = scenario
-        self._check, self._cause = failure.check, cause_of(failure.message)
+        self._check, self._cause = failure.check, failure.violation.cause
         self._requests = tuple(
             one
             for one in failure.schedule
@@ -185,8 +183,8 @@ class CausalCoreSearch:
         violations = (
             one
             for one in simulation.suite.violations
-            if one.check == self._check and cause_of(one.message) == self._cause
-            if not is_at_end(one.message)  # a correct protocol may need the events that are cut
+            if one.check == self._check and one.cause == self._cause
+            if not one.is_at_end  # a correct protocol may need the events that are cut
         )
         violation = next(violations, None)
         return None if violation is None else (env, scheduler, violation)

@@ -24,14 +24,13 @@ from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import (
     InputError,
     NotSimulatedError,
-    is_at_end,
     raise_if_from_outside,
     short_repr,
 )
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure, is_same_bug
-from paxos_des.search.failures.failure import allows_any_timing, cause_of
+from paxos_des.search.failures.failure import allows_any_timing
 from paxos_des.search.failures.fairness import Continuation, Fairness, FaultWatch, continuations
 from paxos_des.search.failures.possible_runs import (
     BoundWatch,
@@ -136,7 +135,7 @@ class Oracle:
         self.failure = failure
         self.runs, self.events = 1, 0
         self.statistics: dict[str, PassStatistics] = {}
-        self.is_final = is_final_check(scenario, failure.check, failure.message)
+        self.is_final = is_final_check(scenario, failure.check, failure.violation)
         self._runs_max = inf if runs_max is None else runs_max
         self._all_events_max = inf if events_max is None else events_max
         self.deadline_s = inf  # on the clock `time.monotonic`
@@ -157,7 +156,7 @@ class Oracle:
         if violation is None or not is_same_bug(violation, failure):
             message = f"cannot shrink: the schedule does not violate {short_repr(failure.check)}"
             raise InputError(message)
-        self._cause, self._first = cause_of(violation.message), violation
+        self._cause, self._first = violation.cause, violation
         self._events_max = LONGER_FACTOR * events + LONGER_EVENTS
         # Whether only runs count that could occur in the scenario: see `possible_runs`.
         self.is_strict = not (allows_any_timing(scenario) or choices.is_mistimed)
@@ -377,7 +376,7 @@ class Oracle:
             return None
         if not _keeps_end(self.failure.scenario, self._first, scenario, violation):
             return None
-        return (violation.time_us, events) if cause_of(violation.message) == self._cause else None
+        return (violation.time_us, events) if violation.cause == self._cause else None
 
     def _require_time(self) -> None:
         if time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s:
@@ -440,8 +439,8 @@ def _keeps_end(before: Scenario, first: Violation, scenario: Scenario, found: Vi
     """Whether an invariant fails at the end of the run only if it did so before, and the nodes have
     no less time. Otherwise, a correct protocol could fail because the run is cut short.
     """
-    if not (is_at_end(first.message) and is_at_end(found.message)):
-        return is_at_end(first.message) == is_at_end(found.message)
+    if not (first.is_at_end and found.is_at_end):
+        return first.is_at_end == found.is_at_end
     if found.time_us == scenario.horizon_us:
         return found.time_us >= first.time_us
     endings = {

@@ -34,10 +34,10 @@ import msgspec
 from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.errors import InputError, is_runaway
+from paxos_des.errors import InputError
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.answers import with_unanswered_noted
-from paxos_des.search.failures.failure import cause_of, with_default_seed
+from paxos_des.search.failures.failure import with_default_seed
 from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.similar_runs import with_current_code
 from paxos_des.search.shrinking.oracle import (
@@ -77,13 +77,13 @@ def shrink(
     returned. If the schedule does not violate the check, it is an InputError.
     """
     found = failure.original or failure
-    if failure.scenario.default_seed is None and is_stall(found.scenario, found):
+    if failure.scenario.default_seed is None and is_stall(found.scenario, found.violation):
         failure = _with_random_times(failure)
     oracle = Oracle(failure, runs_max, seconds_max, events_max)
     oracle.deadline_s = deadline_s
     shrinker = Shrinker(oracle)
     is_minimal = was_interrupted = False
-    guesses = is_runaway(failure.message)
+    guesses = failure.violation.runaway
     guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
     try:
         with guessing():
@@ -138,7 +138,7 @@ def signature(failure: Failure, *, by_cause: bool = False) -> str:
     """
     parts: list[Any] = [failure.scenario.protocol, sorted(set(map(_label, failure.schedule)))]
     if by_cause or not is_named_when_shrunk(failure):
-        parts[1] = cause_of(failure.message)
+        parts[1] = failure.violation.cause
     elif failure.core is not None:
         parts = [failure.scenario.protocol, _core_labels(failure.core)]
     digest = blake2b(msgspec.json.encode(parts), digest_size=5).hexdigest()

@@ -8,7 +8,6 @@ from schedulers import InOrderScheduler, StepsScheduler
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.cluster.scheduled_run import run_scheduled
-from paxos_des.errors import is_at_end
 from paxos_des.report.page.page import page_of
 from paxos_des.search.failures import Failure
 from paxos_des.search.shrinking.shrink import shrink
@@ -151,7 +150,7 @@ def test_the_twin_passes_the_shrunk_failure(bug, twin, nodes, keys):
     small = shrink(Failure.of(scenario, run.schedule, run.first_violation.check, {})).failure
 
     assert small.scenario.requests == 1
-    assert is_at_end(small.replay().first_violation.message)
+    assert small.replay().first_violation.is_at_end
     assert replace(small, scenario=small.scenario.replace(protocol=twin)).replay().verdict == "ok"
 
 
@@ -165,7 +164,7 @@ def test_a_violation_at_an_event_does_not_shrink_to_one_at_the_end():
 
     scenario = quiet(Ticks, nodes=1)
     small = shrink(Failure.of(scenario, simulate(scenario).schedule, "is-clean", {})).failure
-    assert not is_at_end(small.message)
+    assert not small.violation.is_at_end
     twin = small.scenario.replace(protocol=CleansLate)
     assert simulate(twin, schedule=small.schedule).verdict == "ok"
 

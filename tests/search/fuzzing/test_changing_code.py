@@ -12,7 +12,6 @@ from failures import duel_failure
 from fuzzing import shrink_nothing
 from shell import ROOT, git, in_process
 
-from paxos_des.checks.check import Violation
 from paxos_des.search.failures import is_same_bug
 
 PROTOCOL = """
@@ -150,7 +149,7 @@ def test_another_exception_is_another_bug() -> None:
         ("node-0, on_request: TypeError: a (counter.py, line 3, in on_request)", False),
         ("node-0, on_start: KeyError: 'a' (counter.py, line 3, in on_start)", False),
     ):
-        assert is_same_bug(Violation("no-exceptions", message, 1, ()), known) == is_same, message
+        assert is_same_bug(replace(known, message=message).violation, known) == is_same, message
 
 
 def test_a_script_that_runs_its_own_protocol_is_only_imported(
