@@ -28,6 +28,7 @@ from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page, variation
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
+from paxos_des.report.run_diagram import diagram_of_run
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
@@ -38,8 +39,9 @@ from paxos_des.support.files import short_path
 from paxos_des.support.text import stream_lines, warn_about_input
 from paxos_des.workers.made_with import changes_since
 
-Shown = tuple[str, Violation | None, Iterable[dict[str, Any]], Scenario]
-"""What a file holds: the lines above the diagram, the violation, the trace, and the scenario."""
+Shown = tuple[str, Violation | None, Iterable[dict[str, Any]], Scenario, Run | None]
+"""What a file holds: the lines above the diagram, the violation, the trace, the scenario, and the
+run if it was repeated."""
 
 
 def show(
@@ -61,7 +63,7 @@ def show(
         else:
             print_text(*(f"Saved {path}: open it in a browser." for path in saved.values()))
         return 0
-    heading, violation, events, scenario = (_trace if _is_trace(file) else _failure)(
+    heading, violation, events, scenario, run = (_trace if _is_trace(file) else _failure)(
         file, trust=trust
     )
     wording = view_of(scenario).wording
@@ -73,7 +75,7 @@ def show(
         case "perfetto":
             picture = perfetto_of(events, wording)
         case None:
-            picture = diagram_of(events, violation, wording)
+            picture = diagram_of(events, violation, wording) if run is None else diagram_of_run(run)
     if as_json:
         text = picture if form else f"{heading}\n{picture}"
         print_json({"file": printable(str(file)), "violation": violation, form or "text": text})
@@ -149,7 +151,7 @@ def _failure(path: Path, *, trust: bool) -> Shown:
         heading = failure_page(failure, str(path))
     if run.first_violation is None:
         heading += f"\n{failure.check} is no longer violated. This is what happens now:\n"
-    return heading, run.first_violation, run.trace, run.scenario
+    return heading, run.first_violation, run.trace, run.scenario, run
 
 
 def _trace(path: Path, *, trust: bool) -> Shown:
@@ -170,7 +172,11 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     if violation is not None:
         heading += ["", f"{violation.check} is violated: {violation.message}"]
     entries: Iterable[dict[str, Any]] = read_known_entries(path)
-    if scenario.definition.declared.has_programs:  # the file has only the first bytes of each send
+    run = None
+    # The file has no attributes, and only the first bytes of what a program sends.
+    if violation is not None or scenario.definition.declared.has_programs:
         with suppress(InputError), limited_time(), quiet_nodes():
-            entries = _run_of_trace(path, trust=trust).trace
-    return "\n".join(map(printable, heading)) + "\n", violation, entries, scenario
+            again = _run_of_trace(path, trust=trust)
+            entries = again.trace
+            run = again if violation is not None and again.stop_at is None else None
+    return "\n".join(map(printable, heading)) + "\n", violation, entries, scenario, run

@@ -10,7 +10,8 @@ from paxos_des.cluster.run import Run
 from paxos_des.cluster.scheduled_run import without_timed_faults
 from paxos_des.compat.old_roles import Make, registered_spec
 from paxos_des.errors import ScenarioError
-from paxos_des.report.ascii_diagram import LINES_MAX, diagram_of
+from paxos_des.report.ascii_diagram import diagram_of
+from paxos_des.report.selection import LINES_MAX
 from paxos_des.report.view import view_of
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.scenario import Scenario

@@ -5,21 +5,20 @@ Clocks, and the Ordering of Events in a Distributed System* (CACM 1978), where s
 time to the right. A message is drawn where it arrives, with the time that it took.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from textwrap import wrap
 
 from paxos_des.checks.check import Violation
 from paxos_des.errors import printable
 from paxos_des.names import NodeId, group_of
+from paxos_des.report.selection import LINES_MAX, proves, select_events
+from paxos_des.report.story.changes import first_lines
 from paxos_des.report.timeline import TimelineEvent, signs_of, timeline
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import format_duration
 
-LINES_MAX = 60
-AFTER = 2
-"""Lines that follow the last one that proves a violation."""
-
-_COLUMN, _TIME, _TEXT_MAX, _FURTHER_MAX = 11, 12, 160, 8
+_COLUMN, _TIME, _TEXT_WIDTH, _WRAPS_MAX, _FURTHER_MAX = 11, 12, 100, 8, 8
 
 
 def diagram_of(
@@ -32,54 +31,25 @@ def diagram_of(
     """Return a trace as an ASCII diagram: see `select_events`. The events that prove the violation
     are marked.
     """
-    return draw(select_events(entries, violation, wording, lines_max), wording, violation)
+    events = list(timeline(entries, wording))
+    return draw(select_events(events, violation, lines_max), wording, violation)
 
 
 def draw(
-    selected: Sequence[TimelineEvent | int], wording: Wording, violation: Violation | None = None
+    selected: Sequence[TimelineEvent | str], wording: Wording, *violations: Violation | None
 ) -> str:
-    """Return a diagram of events. A number stands for so many events that are left out."""
-    events = [one for one in selected if not isinstance(one, int)]
+    """Return a diagram of events. A text stands for events that are left out."""
+    events = [one for one in selected if not isinstance(one, str)]
     nodes = nodes_of(events)
     lines = [" " * _TIME + "".join(f"{name[: _COLUMN - 1]:{_COLUMN}}" for name in nodes)]
     for one in selected:
-        if isinstance(one, int):
-            lines.append(f"{'':{_TIME}}… {one:,} left out")
+        if isinstance(one, str):
+            lines.append(f"{'':{_TIME}}{one}")
         else:
-            first, further = _with_further_changes(one)
-            lines.append(_line(first, nodes, violation))
-            lines += [f"{'':{_TIME}}{'|'.ljust(_COLUMN) * len(nodes)}{text}" for text in further]
-    signs = signs_of(events, wording) | ({">": "proves the violation"} if violation else {})
+            lines += _lines(one, nodes, [it.check for it in violations if it and proves(one, it)])
+    signs = signs_of(events, wording) | ({">": "proves the violation"} if any(violations) else {})
     lines += ["", "  ".join(f"{sign} {text}" for sign, text in signs.items())]
     return "".join(f"{printable(line.rstrip())}\n" for line in lines)
-
-
-def select_events(
-    entries: Iterable[Entry],
-    violation: Violation | None,
-    wording: Wording,
-    lines_max: int = LINES_MAX,
-) -> list[TimelineEvent | int]:
-    """Return the events to show. A number stands for so many events that are left out.
-
-    Shown are the events that prove the violation, those before the last of them, and a few more.
-    Without a violation, the first events are shown.
-    """
-    events = list(timeline(entries, wording))
-    proof = [number for number, one in enumerate(events) if proves(one, violation)]
-    end = min(proof[-1] + 1 + AFTER if proof else lines_max, len(events))
-    selected: list[TimelineEvent | int] = []
-    following = 0
-    for number in sorted({*proof, *range(max(0, end - lines_max), end), len(events)}):
-        if number > following:
-            selected.append(number - following)
-        selected += events[number : number + 1]
-        following = number + 1
-    return selected
-
-
-def proves(event: TimelineEvent, violation: Violation | None) -> bool:
-    return violation is not None and not set(violation.evidence).isdisjoint(event.numbers)
 
 
 def nodes_of(events: Iterable[TimelineEvent]) -> list[NodeId]:
@@ -98,25 +68,50 @@ def _with_further_changes(event: TimelineEvent) -> tuple[TimelineEvent, list[str
     kept = int(event.peer is None)  # else the message needs the first line
     if sum("says" in entry for entry in event.entries) <= kept:
         return event, []
-    further = ["".join(one)[:_TEXT_MAX] for one in event.details[kept:]]
+    further = ["".join(one) for one in event.details[kept:]]
     if (more := len(further) - _FURTHER_MAX) > 1:
         further[_FURTHER_MAX:] = [f"… and {more:,} more"]
     return replace(event, details=event.details[:kept]), further
 
 
-def _line(event: TimelineEvent, nodes: Sequence[NodeId], violation: Violation | None) -> str:
-    text = event.text
+def _lines(event: TimelineEvent, nodes: Sequence[NodeId], checks: Sequence[str]) -> Iterator[str]:
+    """Yield the lines of an event that proves the violation of these checks."""
+    event, further = _with_further_changes(event)
+    text, lanes = event.text, _lanes(event, nodes)
     if event.peer == event.node:  # there is no arrow for its type
         text = f"{event.label} to itself: {text}".removesuffix(": ")
-    elif " " in event.label and len(event.label) > _COLUMN - 4:  # the arrow has only its start
+    elif event.label not in lanes:  # the arrow has only its start
         text = f"{event.label}: {text}".removesuffix(": ")
-    if len(text) > _TEXT_MAX:
-        text = f"{text[:_TEXT_MAX]}…"
-    sign = " "
-    if violation is not None and proves(event, violation):
-        sign, text = ">", f"{text}  <== violates {violation.check}"
-    time = f"{sign}{format_duration(event.at_us):>{_TIME - 3}} "
-    return f"{time:{_TIME}}{_lanes(event, nodes)}{text}"
+    first, *rest = _wrapped("a duplicate: " * event.is_duplicate + text, "") or [""]
+    if checks:
+        first = f"{first}  <== violates {' and '.join(checks)}".lstrip()
+    time = f"{'>' if checks else ' '}{format_duration(event.at_us):>{_TIME - 3}} "
+    yield f"{time:{_TIME}}{lanes}{first}"
+    rest += [line for one in further for line in _wrapped(one, "")]
+    rest += [line for one in _packed(event.notes) for line in _wrapped(one, "  ")]
+    yield from (f"{'':{_TIME}}{'|'.ljust(_COLUMN) * len(nodes)}{line}" for line in rest)
+
+
+def _packed(notes: Iterable[str]) -> list[str]:
+    lines: list[str] = []
+    for note in notes:
+        if lines and len(f"  {lines[-1]}; {note}") <= _TEXT_WIDTH:
+            lines[-1] += f" {note}" if lines[-1].endswith(":") else f"; {note}"
+        else:
+            lines.append(note)
+    return first_lines(lines)
+
+
+def _wrapped(text: str, indent: str) -> list[str]:
+    return wrap(
+        printable(text),
+        _TEXT_WIDTH,
+        initial_indent=indent,
+        subsequent_indent="      ",
+        break_on_hyphens=False,
+        max_lines=_WRAPS_MAX,
+        placeholder=" …",
+    )
 
 
 def _lanes(event: TimelineEvent, nodes: Sequence[NodeId]) -> str:
@@ -130,8 +125,8 @@ def _lanes(event: TimelineEvent, nodes: Sequence[NodeId]) -> str:
     there = nodes.index(event.peer) * _COLUMN
     low, high = sorted((here, there))
     end = "x |" if event.is_lost else f">{event.mark}"
-    label = event.label[: _COLUMN - 1 - len(end)]
     room = high - low - 1 - len(end)
+    label = event.label[:room]
     if (here < there) == event.is_lost:
         arrow = f"o-{label.ljust(room, '-')}{end}"
     else:

@@ -1,4 +1,4 @@
-"""Describes a failure on one screen: the violation, its schedule, and what to do next."""
+"""Describes a failure: the verdict of its run, its schedule, and what to do next."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -7,12 +7,13 @@ from typing import Any
 
 from paxos_des.cluster.narrator import Narrator
 from paxos_des.cluster.run import Run
-from paxos_des.errors import printable, raise_if_from_outside, short_repr
+from paxos_des.errors import printable, short_repr
 from paxos_des.names import index_of
-from paxos_des.report.ascii_diagram import proves
 from paxos_des.report.charts.operations_chart import chart_of_violation
-from paxos_des.report.page.page import round_order, tell, value_names
-from paxos_des.report.story.story import Story
+from paxos_des.report.page.page import round_order, try_to_tell, value_names
+from paxos_des.report.selection import proves
+from paxos_des.report.story.changes import first_lines
+from paxos_des.report.story.story import NO_FAULTS, Story
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures import Failure
@@ -23,11 +24,15 @@ from paxos_des.search.failures.shell_commands import (
     path_word,
     replay_as_found,
 )
+from paxos_des.search.shrinking.causal_core import core_in_run
+from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import MOVED_TIMERS, describe_fault, describe_moment, format_duration
 
 WIDTH = 88
 ITEMS_MAX = 9
-"""Overrides of the schedule, and events of the causal core, that are shown."""
+"""Items of a long list that are shown, apart from faults."""
+_OVERRIDES_MAX, _CORE_MAX = 20, 12
+"""The longest schedule that is shown whole, and the longest causal core that is shown at all."""
 _LABEL = 11
 _CELL_MAX, _ROUNDS_MAX = 14, 8
 _LINES_MAX = 6
@@ -63,7 +68,7 @@ def failure_page(
         lines += labelled("", f"`run --seed` may give another run; {advice}")
     faults = run.words.faults
     if faults:
-        lines += ["", f"faults     {len(faults):,} of the scenario", *_first_of(faults)]
+        lines += ["", f"faults     {len(faults):,} of the scenario", *_numbered(faults)]
     if failure.scenario.may_break_timing:
         lines += labelled("", MOVED_TIMERS)
     other = "no other faults" if faults else "no faults"
@@ -71,15 +76,15 @@ def failure_page(
     lines += [
         "",
         f"schedule   {overrides}; all else by default: {times}, no loss, {other}",
-        *_first_of(_overrides(run)),
+        *_overrides(run),
     ]
-    if failure.core is not None:
-        events = pluralize(len(failure.core), "event")
-        are = "is" if len(failure.core) == 1 else "in this order are"
+    if 0 < len(failure.core or ()) <= _CORE_MAX and (core := core_in_run(failure, run)):
+        events = pluralize(len(core), "event")
+        are = "is" if len(core) == 1 else "in this order are"
         lines += [
             "",
             f"core       {events} {are} enough to violate the check",
-            *_first_of([str(event.get("says", event)) for event in failure.core]),
+            *_numbered([event.description for event in core]),
         ]
     if commands:
         lines += ["", *_commands(failure, file_name)]
@@ -95,12 +100,20 @@ def _verdict(failure: Failure, run: Run) -> str:
     return f"{failure.check} is {said} in this run, which ends at {end}{f': {why}' if why else ''}"
 
 
-def _overrides(run: Run) -> list[str]:
-    unused = set(run.unused_overrides)
-    return [
-        f"unused: {Narrator(run.scenario).describe(one)}" if one in unused else says
-        for one, says in zip(run.overrides, run.words.overrides, strict=True)
-    ]
+def _overrides(run: Run) -> Iterator[str]:
+    """Yield the lines of the overrides; of many, those of the first ones and of all faults."""
+    unused, more = set(run.unused_overrides), list[Choice]()
+    listed = _OVERRIDES_MAX if len(run.overrides) <= _OVERRIDES_MAX else ITEMS_MAX
+    for number, (one, says) in enumerate(zip(run.overrides, run.words.overrides, strict=True), 1):
+        if number > listed and one.key.kind in NO_FAULTS:
+            more.append(one)
+        else:
+            text = f"unused: {Narrator(run.scenario).describe(one)}" if one in unused else says
+            yield from _numbered([text], number)
+    if more:
+        count = len(unused.intersection(more))
+        note = f"; {count:,} unused" if count else ""
+        yield f"  … and {len(more):,} more, none of them a fault{note}"
 
 
 def _commands(failure: Failure, file: str) -> Iterator[str]:
@@ -117,10 +130,14 @@ def _fault(table: dict[str, Any]) -> str:
     return f"{describe_moment(table)}, {describe_fault(table)}"
 
 
+def _numbered(items: Sequence[str], start: int = 1) -> Iterator[str]:
+    for number, item in enumerate(items, start):
+        yield from _hanging(f"{number:3}  ", item)
+
+
 def _first_of(items: Sequence[str]) -> Iterator[str]:
     """Yield the lines of the first items, and how many more there are."""
-    for number, item in enumerate(items[:ITEMS_MAX], start=1):
-        yield from _hanging(f"  {number}  ", item)
+    yield from _numbered(items[:ITEMS_MAX])
     if len(items) > ITEMS_MAX:
         yield f"  … and {len(items) - ITEMS_MAX:,} more"
 
@@ -146,10 +163,8 @@ def _setting(key: str, value: Any) -> str:  # noqa: ANN401 - as a file writes it
 
 def _explanation(run: Run) -> list[str]:
     """Return the first broken rule, and the table of the slot that the violation is about."""
-    try:
-        story = tell(run)
-    except Exception as error:  # noqa: BLE001 - the rest of the text is better than nothing
-        raise_if_from_outside(error)
+    story = try_to_tell(run)
+    if story is None:
         return []
     cause: list[str] = []
     for step in story.steps:
@@ -158,6 +173,9 @@ def _explanation(run: Run) -> list[str]:
             cause = _hanging("", f"First broken rule, at {at}: {''.join(step.text)}")
     chart = chart_of_violation(story.overview.exchanges, story.run.first_violation, run.scenario)
     operations = [] if chart is None else ["", *chart.lines()]
+    if run.first_violation is not None:
+        waiting = ["".join(step.text) for step in story.steps if step.kind == "waiting"]
+        cause += [line for text in first_lines(waiting) for line in _hanging("  ", text)]
     return [*cause, *operations, *_rounds(story), *_threads(story)]
 
 

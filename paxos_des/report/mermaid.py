@@ -9,23 +9,24 @@ from collections.abc import Iterable
 
 from paxos_des.checks.check import Violation
 from paxos_des.names import NodeId
-from paxos_des.report.ascii_diagram import nodes_of, proves, select_events
-from paxos_des.report.timeline import TimelineEvent
+from paxos_des.report.ascii_diagram import nodes_of
+from paxos_des.report.selection import proves, select_events
+from paxos_des.report.timeline import TimelineEvent, timeline
 from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import format_duration
 
 
 def mermaid_of(entries: Iterable[Entry], violation: Violation | None, wording: Wording) -> str:
     """Return the diagram, with the same events as `diagram_of` shows."""
-    selected = select_events(entries, violation, wording)
-    nodes = nodes_of(one for one in selected if not isinstance(one, int))
+    selected = select_events(list(timeline(entries, wording)), violation)
+    nodes = nodes_of(one for one in selected if not isinstance(one, str))
     names = {name: f"n{place}" for place, name in enumerate(nodes)}
     all_nodes = ",".join(dict.fromkeys(("n0", f"n{len(nodes) - 1}")))
     lines = ["sequenceDiagram"]
     lines += [f"    participant {names[name]} as {_plain(name)}" for name in nodes]
     for one in selected:
-        if isinstance(one, int):
-            lines.append(f"    Note over {all_nodes}: … {one:,} left out")
+        if isinstance(one, str):
+            lines.append(f"    Note over {all_nodes}: {_plain(one)}")
             continue
         lines.append(_line(one, names))
         if violation is not None and proves(one, violation):

@@ -3,7 +3,7 @@
 Each is a delivery, a loss, a timer or a fault, together with what the node did because of it.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 
@@ -76,6 +76,12 @@ class TimelineEvent:
     """How long the message took."""
     outcome: str = ""
     """Why a message was not handled."""
+    notes: Sequence[str] = ()
+    """Further lines: how the node has changed, and what it has sent."""
+
+    @property
+    def is_duplicate(self) -> bool:
+        return "is_duplicate" in self.entries[0]
 
     @property
     def at_us(self) -> int:
@@ -178,7 +184,7 @@ def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
 
     A trace has such an event only if a message is not handled when its `send` says so. The events
     `deliver` and `drop` have three more fields here: `peer`, the sender; `message`; and `sent_us`.
-    On a link with a bandwidth, they also have `size` and `wire_us`.
+    On a link with a bandwidth, they also have `size` and `wire_us`; of a copy, `is_duplicate`.
     """
     entries = list(entries._for_reports() if isinstance(entries, RunTrace) else entries)
     exceptions = {(one["message_id"], one["node"]) for one in entries if "message_id" in one}
@@ -211,6 +217,8 @@ def _with_message(entry: Entry, sent: Mapping[int, Entry]) -> Entry:
     sending = sent.get(entry["message_id"], entry)  # a damaged trace may have no such message
     message, sent_us = sending.get("message"), sending["time_us"]
     found = {**entry, "peer": sending["node"], "message": message, "sent_us": sent_us}
+    if sending["event"] == "duplicate":
+        found["is_duplicate"] = True
     if isinstance(times_us := sending.get("wire_us"), dict) and entry["node"] in times_us:
         found |= {"size": sending.get("size"), "wire_us": times_us[entry["node"]]}
     return found

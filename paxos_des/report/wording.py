@@ -60,4 +60,4 @@ class Wording:
         item = truncate(stored_item({key: entry[key] for key in ("item", "key") if key in entry}))
         if entry.get("deleted"):
             return "", (f"deletes {item}",)
-        return "", (f"stores {item} = {describe_data(entry.get('value'))}",)
+        return "", (f"stores {item}", f" = {describe_data(entry.get('value'))}")

@@ -10,10 +10,10 @@ from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact
 from paxos_des.errors import InputError, NotSimulatedError, SimulatorError, mismatch, short_repr
-from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.failure_text import failure_page
 from paxos_des.report.page.page import save_page
-from paxos_des.report.view import view_of
+from paxos_des.report.run_diagram import diagram_of_run
+from paxos_des.report.selection import LINES_MAX
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
@@ -74,7 +74,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         is_saved = save_page(failure, file)
         more = f"\nTo follow it step by step, open {page} in a browser.\n" if is_saved else ""
         run = failure.replay("trace")
-        diagram = diagram_of(run.trace, run.first_violation, view_of(run.scenario).wording)
+        diagram = diagram_of_run(run, LINES_MAX)
         request = RunRequest.of(run.scenario, schedule=run.overrides, checks=run.checks)
         with closing(FreshProcess(run.scenario.protocol)) as process:
             difference = why_not_reproducible(request, process)

@@ -41,8 +41,8 @@ LINES = """
 > 22.54 ms  |          |          L<---------------------------------Accepted-o          (1, 1)
 """
 WORDS = (
-    "slot 0 after 1.712 ms; promises", "slot 0 lost", "slot 0 lost",
-    "slot 0 after 2.04 ms; completes phase 1 of (1, 0)",
+    "slot 0 after 1.712 ms; promises", "slot 0 lost", "slot 0 with no vote lost",
+    "slot 0 with no vote after 2.04 ms; completes phase 1 of (1, 0)",
     "slot 0 after 1.56 ms; votes for client-0's put x 0",
     "slot 0 after 1.349 ms; learns client-1's put x 1 in slot 0  <== violates agreement",
 )  # fmt: skip
@@ -78,14 +78,17 @@ def test_a_wrong_message_is_marked_where_it_is_sent() -> None:
     assert "considers leader-0 the primary  <== violates ballots" in marked
 
 
-def test_a_diagram_without_a_violation_shows_the_first_events(
+def test_a_diagram_without_a_violation_shows_the_first_events_and_all_faults(
     everything: Run,
 ) -> None:
     short, whole = (
         diagram_of(everything.trace, None, PaxosWording(), lines_max=lines) for lines in (30, 10**6)
     )
 
-    assert len(short.splitlines()) == 34
+    start, rest = short.split("left out", 1)
+    assert len(re.findall(r"^ *[\d.]+ [µm]?s ", start, re.MULTILINE)) == 30
+    assert all("!" in line for line in re.findall(r"^ *[\d.]+ [µm]?s .*", rest, re.MULTILINE))
+    assert short.count("!") == whole.count("!")
     assert re.search(r"… [\d,]+ left out", short)
     assert "nemesis" in whole.splitlines()[0]
     assert re.search(r"^ *[\d.]+ m?s .*!.*(crashes|is paused)", whole, re.MULTILINE)

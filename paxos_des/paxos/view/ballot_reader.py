@@ -10,14 +10,13 @@ from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.paxos.checks.votes import QuorumsBySlot
-from paxos_des.paxos.view.paxos_wording import format_ballot
+from paxos_des.paxos.view.paxos_wording import VOTES_SHOWN, format_ballot
 from paxos_des.report.story.reader import Reader, as_value
 from paxos_des.report.value_text import format_value
 from paxos_des.report.wording import Entry
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.link_words import join_names
 
-VOTES_SHOWN = 3
 _ELECTION = ("Prepare", "Promise", "Nack")
 
 

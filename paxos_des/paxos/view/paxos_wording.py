@@ -9,6 +9,8 @@ from paxos_des.paxos.messages import KINDS
 from paxos_des.report.value_text import Text, format_value, message_type
 from paxos_des.report.wording import Caption, Entry, Wording
 
+VOTES_SHOWN = 3
+
 
 class PaxosWording(Wording):
     """`Wording` explains the methods."""
@@ -21,9 +23,9 @@ class PaxosWording(Wording):
         if not isinstance(message, dict) or not is_of_paxos(message):
             return super().fields(message)
         ballot = format_ballot(message["ballot"]) if "ballot" in message else ""
-        places = {"slot": "slot", "from_slot": "from slot"}
+        places = {"slot": "slot", "from_slot": "from slot", "below": "below slot"}
         named = (f"{words} {message[key]}" for key, words in places.items() if key in message)
-        return " ".join(filter(None, (ballot, *named)))
+        return " ".join(filter(None, (ballot, *named, _votes(message))))
 
     def field(self, name: str, value: object) -> str:
         if name == "ballot":
@@ -33,7 +35,9 @@ class PaxosWording(Wording):
     def caption(self, message: Mapping[str, Any]) -> Caption:
         if not (message.keys() & {"ballot", "slot"} and is_of_paxos(message)):
             return super().caption(message)
-        return Caption(format_ballot(message.get("ballot", "")), "", message.get("slot"))
+        return Caption(
+            format_ballot(message.get("ballot", "")), _votes(message), message.get("slot")
+        )
 
     def proposed(self, data: object) -> tuple[object, ...]:
         if isinstance(data, dict) and "ballot" in data and "value" in data:
@@ -55,8 +59,24 @@ class PaxosWording(Wording):
             case {"type": "Promised"}:
                 return "P", ("promises",)
             case dict() | list():  # a learned value or a snapshot: other events tell of it
-                return "", (super().effect(entry)[1][0].partition(" = ")[0],)
+                return "", (super().effect(entry)[1][0],)
         return super().effect(entry)
+
+
+def _votes(message: Mapping[str, Any]) -> str:
+    """Return which votes a Promise reports; nothing for other messages."""
+    votes = message.get("votes")
+    if not isinstance(votes, list):
+        return ""
+    said = [f"{len(votes) - VOTES_SHOWN:,} earlier votes"] * (len(votes) > VOTES_SHOWN + 1)
+    for vote in votes[-VOTES_SHOWN:] if said else votes:
+        match vote:
+            case [slot, ballot, value]:
+                where = "" if slot == message.get("slot") else f" in slot {slot}"
+                said.append(f"vote {format_ballot(ballot)} for {format_value(value)}{where}")
+            case _:  # of a changed role
+                said.append(format_value(vote))
+    return f"with {', '.join(said) or 'no vote'}"
 
 
 def format_ballot(ballot: object) -> str:

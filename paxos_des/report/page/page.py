@@ -23,6 +23,7 @@ import msgspec
 
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.names import NodeId
@@ -160,6 +161,17 @@ def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None =
         extend=extend,
     )
     return Story(again, recorder, view.wording, view.reader, until_us)
+
+
+def try_to_tell(run: Run) -> Story | None:
+    """Return the story of a run; None if it cannot be told, or is that of another run."""
+    try:
+        with quiet_nodes():
+            story = tell(run)
+    except Exception as error:  # noqa: BLE001 - a text without it is better than nothing
+        raise_if_from_outside(error)
+        return None
+    return story if _outcome(story.run)[0] == _outcome(run)[0] else None
 
 
 class _Encoder:
@@ -333,7 +345,7 @@ def _charts(story: Story, width: int) -> Iterator[str]:
         yield drawing.svg()
 
 
-def _outcome(run: Run) -> object:
+def _outcome(run: Run) -> tuple[object, object]:
     violation = run.first_violation
     return violation and (violation.check, violation.message, violation.time_us), run.stats
 

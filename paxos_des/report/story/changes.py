@@ -1,7 +1,7 @@
 """Steps for any protocol: what a node got, what changed, and what it sent."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from paxos_des.names import group_of
 from paxos_des.report.story.reader import Step
@@ -18,16 +18,12 @@ _CAUSES = ("deliver", "timer", "restart", "recover", "resume", "heal", "durable"
 
 def steps_of_changes(
     rows: Sequence[TimelineEvent],
-    entries: Sequence[Entry],
-    differences: Iterable[AttributeChange],
-    row_of: Callable[[int], int],
+    changed: Mapping[int, AttributeChange],
+    outputs: Mapping[int, list[Entry]],
 ) -> Iterator[Step]:
     """Yield a step for each event in which a node changes, raises an error, deals with a client, or
-    sends what has waited for its disk. `row_of` returns the row of a trace entry.
+    sends what has waited for its disk. The mappings are by row.
     """
-    last = rows[-1].entries[-1]["index"] if rows else -1
-    changed = {row_of(one.event): one for one in differences if one.event <= last}
-    outputs = _outputs(entries, row_of)
     for number, row in enumerate(rows):
         if group_of(row.node) == "client":
             yield from (Step(number, "event", (text,)) for text in _of_client(row))
@@ -39,22 +35,22 @@ def steps_of_changes(
         is_telling = is_for_client or has_waited or not all("to" in one for one in output)
         if difference is None and not is_telling:
             continue
-        lines = [_cause(row, entries)]
+        lines = [_cause(row)]
         if difference is not None:
             if difference.is_restart:
                 how = "Changed since its crash:" if difference.texts else "No attribute is lost."
                 lines = [f"{difference.node} is up again. {how}"]
-            lines += _first_lines(difference.texts)
-        lines += _first_lines([_output(one, row) for one in output])
+            lines += first_lines(difference.texts)
+        lines += first_lines([_output(one, row) for one in output])
         yield Step(number, "change", tuple(part for line in lines for part in ("\n", line))[1:])
 
 
-def _first_lines(lines: list[str]) -> list[str]:
+def first_lines(lines: list[str]) -> list[str]:
     more = len(lines) - LINES_MAX
     return [*lines[:LINES_MAX], f"… and {more:,} more"] if more > 1 else lines
 
 
-def _outputs(entries: Iterable[Entry], row_of: Callable[[int], int]) -> dict[int, list[Entry]]:
+def outputs_of(entries: Iterable[Entry], row_of: Callable[[int], int]) -> dict[int, list[Entry]]:
     """Return the messages and errors that each row causes at once."""
     found: defaultdict[int, list[Entry]] = defaultdict(list)
     cause: Entry = {}
@@ -68,7 +64,7 @@ def _outputs(entries: Iterable[Entry], row_of: Callable[[int], int]) -> dict[int
     return found
 
 
-def _cause(row: TimelineEvent, entries: Sequence[Entry]) -> str:
+def _cause(row: TimelineEvent) -> str:
     if row.entries[0]["event"] == "durable":
         stored = ("".join(one) for one in row.details[:LINES_MAX])
         is_file = "says" in row.entries[0]  # that is durable only after an fsync
@@ -76,14 +72,13 @@ def _cause(row: TimelineEvent, entries: Sequence[Entry]) -> str:
         return f"{row.node}, when {when}: {'; '.join(stored)}"
     if row.peer is None:
         return f"{row.node}: {''.join(row.details[0])}"
-    is_copy = entries[row.entries[0]["message_id"]]["event"] == "duplicate"
     sender = "itself" if row.peer == row.node else row.peer
     age = f", sent {format_duration(row.took_us)} earlier" if row.took_us else ""
-    message = "a duplicate of " * is_copy + _message(row.message, row)
+    message = "a duplicate of " * row.is_duplicate + whole_message(row.message, row)
     return f"{row.node} gets {message} from {sender}{age}"
 
 
-def _message(message: object, row: TimelineEvent) -> str:
+def whole_message(message: object, row: TimelineEvent) -> str:
     kind, fields = message_type(message), row.wording.fields(message)
     return f"{kind} ({fields})".removesuffix(" ()") if " " in kind else f"{kind}({fields})"
 
@@ -91,7 +86,7 @@ def _message(message: object, row: TimelineEvent) -> str:
 def _output(entry: Entry, row: TimelineEvent) -> str:
     if entry["event"] == "error":
         return "; ".join((describe_data(entry["error"]), *entry.get("traceback", ())[-3:]))
-    return f"sends {_message(entry['message'], row)} to {join_names(entry['to'])}"
+    return f"sends {whole_message(entry['message'], row)} to {join_names(entry['to'])}"
 
 
 def _of_client(row: TimelineEvent) -> Iterator[str]:

@@ -1,0 +1,155 @@
+"""What `show` prints of a failure: all faults and causes, and little else."""
+
+import re
+from dataclasses import dataclass, replace
+
+import pytest
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.paxos import Acceptor, Prepare
+from paxos_des.paxos.mutants.mutant import schedule_path
+from paxos_des.paxos.view.paxos_wording import PaxosWording
+from paxos_des.report.failure_text import failure_page
+from paxos_des.report.page.page import tell
+from paxos_des.report.run_diagram import diagram_of_run
+from paxos_des.search.failures import Failure
+from paxos_des.sim.choices import Choice, ChoiceKey
+
+
+@dataclass(frozen=True)
+class StillAliveHere:
+    words: str
+
+
+def is_awake(nodes):
+    assert not any(node.is_asleep for node in nodes), "somebody sleeps"
+
+
+class Beats(Node):
+    """node-0 counts its beats, starts again at 500 ms, and breaks the invariant at 1 s."""
+
+    invariants = (is_awake,)
+
+    def on_start(self):
+        self.count, self.is_asleep = 0, False
+        if self.name == "node-0":
+            self.set_timer("beat", 0.01)
+            self.set_timer("sleep", 1.005)
+
+    def on_timer(self, name):
+        self.is_asleep = name == "sleep"
+        self.count = 0 if round(self.now, 3) == 0.5 else self.count + 1
+        self.send("node-1", StillAliveHere("very " * 40 + "much"))
+        self.set_timer("beat", 0.01)
+
+    def on_message(self, *_):
+        pass
+
+
+class Repeats(Beats):
+    def on_start(self):
+        self.is_asleep = False
+        for _ in range(4 if self.name == "node-0" else 0):
+            self.send("node-1", StillAliveHere("again"))
+
+
+class DeletesVotes(Acceptor):
+    def on_message(self, sender, message):
+        super().on_message(sender, message)
+        if isinstance(message, Prepare) and 0 in self.votes:
+            del self.votes[0]
+
+
+def beats(**keys):
+    return Scenario(protocol=Beats, nodes=3, delay="1ms", horizon="2s", **keys)
+
+
+def saved(name):
+    return Failure.load(schedule_path(name))
+
+
+@pytest.fixture(scope="module")
+def diagram():
+    return diagram_of_run(simulate(beats(), schedule=[]))
+
+
+def test_counted_heartbeats_are_folded_but_a_counter_that_falls_is_not(diagram):
+    assert re.search(r"… \d\d left out, like earlier ones: .*timer beat", diagram)
+    assert diagram.count("timer beat\n") < 10
+    assert "count: 49 → 0; sends StillAliveHere to node-1\n" in diagram
+
+
+def test_a_message_that_changes_nothing_is_folded_after_its_first_time():
+    diagram = diagram_of_run(simulate(beats().replace(protocol=Repeats), schedule=[]))
+
+    assert diagram.count("words again") == 1
+    assert "… 3 left out, like earlier ones: StillAliveHere\n" in diagram
+
+
+def test_the_type_and_the_fields_of_a_message_are_whole(diagram):
+    assert "StillAliveHere: words very" in diagram
+    assert "much after 1 ms" in diagram
+
+
+def test_the_diagram_has_the_change_that_breaks_a_rule_and_does_not_repeat_the_violation(diagram):
+    assert "is_asleep: False → True" in diagram
+    assert "<== violates is-awake" in diagram
+    assert "somebody sleeps" not in diagram
+
+
+def test_no_fault_of_a_scenario_is_left_out():
+    faults = [{"at": f"{at}ms", "pause": "node-2", "duration": "1ms"} for at in range(5, 65, 5)]
+    failure = Failure.of(beats(faults=faults), (), "is-awake")
+    diagram = diagram_of_run(failure.replay(), lines_max=0)
+
+    assert " 12  at 60 ms, pause node-2" in failure_page(failure)
+    assert diagram.count("is paused") == 12
+    assert "timer sleep" in diagram
+
+
+def test_no_lost_message_of_a_long_schedule_is_left_out():
+    scenario = beats(drop=0.3).replace(delay="uniform 1ms 2ms")
+    failure = Failure.of(scenario, simulate(scenario, seed=1).schedule, "is-awake")
+    lost = [str(at) for at, one in enumerate(failure.schedule, 1) if one.key.kind == "drop"]
+    page = failure_page(failure)
+
+    assert len(lost) > 20
+    assert re.findall(r"(\d+)  lose the", page) == lost
+    assert "more, none of them a fault" in page
+    assert diagram_of_run(failure.replay(), lines_max=0).count("much lost") == len(lost)
+
+
+def test_the_first_broken_rule_is_in_the_shortest_diagram():
+    diagram = diagram_of_run(saved("volatile-vote").replay(), lines_max=0)
+
+    assert re.search(r"votes for .*<== violates durability", diagram)
+
+
+def test_a_core_is_printed_only_if_it_is_short_of_this_run_and_enough():
+    failure = saved("learns-from-one-vote")
+    core, (*_, accepted) = failure.core, failure.core
+    of_other_run = (*core[:-1], accepted | {"copy": 2})
+
+    assert f"  7  {accepted['says']}\n" in failure_page(failure)
+    for other in (of_other_run, core[1:]):
+        assert "\ncore " not in failure_page(replace(failure, core=other))
+    assert "\ncore " not in failure_page(saved("accept-below-promise"))
+
+
+def test_a_page_shows_what_a_node_does_after_its_answer_is_lost():
+    def lose(sender, target, what):
+        return Choice(ChoiceKey("drop", (sender, target), what, 1), True)
+
+    promise = '{"type":"Promise","ballot":[2,0],"slot":0}'
+    schedule = [
+        lose("leader-1", "acceptor-0", '{"type":"Accept","slot":0,"ballot":[1,1]}'),
+        lose("acceptor-1", "leader-0", '{"type":"Accepted","slot":0,"ballot":[1,1]}'),
+        *(lose(f"acceptor-{number}", "leader-0", promise) for number in (1, 2)),
+    ]
+    scenario = Scenario.named("duel").replace(protocol=DeletesVotes)
+    story = tell(simulate(scenario, schedule=schedule, checks=["agreement"]))
+    rows = [story.rows[at] for at in story.led]
+    captions = {PaxosWording().caption(row.message).beside for row in rows if row.message}
+
+    assert [row.node for row in rows if "deletes votes" in row.text] == ["acceptor-1", "acceptor-2"]
+    assert captions >= {"with no vote", "with vote (1, 1) for client-1's put x 1"}
