@@ -11,6 +11,7 @@ import os
 import posixpath
 import queue
 import random
+import shutil
 import sys
 import time
 import weakref
@@ -286,6 +287,16 @@ if is_windows():
             ("asyncio.base_events", "os"),
             ("fnmatch", "os"),  # it would ignore case
             ("shutil", "_winapi"),
+            ("shutil", "os"),
         )
+    ]
+    # The `rmtree` of Windows removes files in another order.
+    CLASSES += [
+        (vars(shutil), name, of_linux)
+        for name, of_linux in (
+            ("_use_fd_functions", True),
+            ("_rmtree_impl", vars(shutil)["_rmtree_safe_fd"]),
+        )
+        if hasattr(shutil, name)
     ]
 FUNCTIONS = Functions(SIMULATED, _in_imports(), CLASSES)
