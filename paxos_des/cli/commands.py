@@ -216,12 +216,29 @@ EXPLORE = LazyCommand(
     example="paxos-des explore duel --protocol accept-below-promise --out explored",
 )
 
+_WHAT_IF = (
+    Option(
+        ["--exact"],
+        is_flag=True,
+        help="Run the scenario and schedule of the file, and nothing else.",
+    ),
+    Option(
+        ["--without"],
+        type=options.count,
+        multiple=True,
+        metavar="N",
+        help="The same, without override number N, as `show` lists it. May be repeated.",
+    ),
+    PROTOCOL,
+    SETTINGS,
+)
 REPLAY = LazyCommand(
     "replay",
     "Run a failure again. The exit code is 1 if the same check is violated again, and 0 if the "
     "failure no longer occurs.",
     [
         options.file("Failure file, name of a mutant, or token that starts with px1-."),
+        *_WHAT_IF,
         Option(["--as-found"], is_flag=True, help="Repeat the run as it was before shrinking."),
         Option(
             ["--compare"], is_flag=True, help="Show where the nearest passing run goes another way."
@@ -255,6 +272,7 @@ SHOW = LazyCommand(
     "Show a failure or a trace as a diagram, or as a page that explains it.",
     [
         options.file("Failure file, name of a mutant, token, or saved trace."),
+        *_WHAT_IF,
         Option(["--mermaid", "form"], flag_value="mermaid", help="Print a Mermaid diagram."),
         Option(["--shiviz", "form"], flag_value="shiviz", help="Print a log for ShiViz."),
         Option(["--perfetto", "form"], flag_value="perfetto", help="Print a trace for Perfetto."),

@@ -7,7 +7,7 @@ import re
 import signal
 import threading
 from _thread import interrupt_main
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from importlib import import_module
 from itertools import count
@@ -144,16 +144,16 @@ def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite
 
 
 @telling_imports()
-def load_failure(given: Path, *, trust: bool) -> Failure:
+def load_failure(given: Path, *, trust: bool, code: Mapping[str, object] | None = None) -> Failure:
     """Return the failure in a file, in a token, or of a mutant if no file has its name."""
     name = str(given)
     if is_token(name):
-        return failure_of(name, trust=trust)
+        return failure_of(name, trust=trust, code=code)
     if os.path.lexists(given):
-        return Failure.load(given, trust=trust)
+        return Failure.load(given, trust=trust, code=code)
     name = _current_name(name)
     if name in _mutants().MUTANTS:
-        return Failure.load(_mutants().mutant.saved_schedule(name))
+        return Failure.load(_mutants().mutant.saved_schedule(name), trust=trust, code=code)
     if hint := did_you_mean(name, _mutants().MUTANTS):
         message = f"no file and no mutant {short_repr(name)}{hint}"
         raise InputError(message)

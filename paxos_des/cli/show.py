@@ -15,25 +15,25 @@ from paxos_des.cli.console import print_diagram, print_json, print_page, print_t
 from paxos_des.cli.files import (
     choices_of,
     limited_time,
-    load_failure,
     scenario_of_trace,
     suite_with_code,
     suite_without_code,
 )
+from paxos_des.cli.what_if import WhatIf, moved_overrides
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, require_simulated, simulate
 from paxos_des.cluster.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
-from paxos_des.errors import InputError, NotSimulatedError, printable
+from paxos_des.errors import InputError, NotSimulatedError, mismatch, printable
 from paxos_des.report.ascii_diagram import diagram_of
-from paxos_des.report.failure_text import failure_page, variation
+from paxos_des.report.failure_text import failure_page, labelled, variation
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.run_diagram import diagram_of_run
 from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.failures import limit_trace
-from paxos_des.search.failures.shell_commands import replay_as_found
+from paxos_des.search.failures import Failure, limit_trace
+from paxos_des.search.failures.shell_commands import file_command, replay_as_found
 from paxos_des.sim.trace import TRACE_FORMAT
 from paxos_des.support.files import short_path
 from paxos_des.support.text import stream_lines, warn_about_input
@@ -52,19 +52,24 @@ def show(
     svg: Path | None,
     trust: bool,
     as_json: bool,
+    **options: Any,  # noqa: ANN401 - those of WhatIf
 ) -> int:
+    what_if = WhatIf(**options)
+    _refuse_changed_trace(file, what_if)
     if html is not None or svg is not None:
         if form is not None:
             warn_about_input(f"--{form} has no effect: --html and --svg save a file in its place")
-        _save(file, html, svg, trust=trust)
+        _save(file, html, svg, what_if, trust=trust)
         saved = {key: str(path) for key, path in (("html", html), ("svg", svg)) if path}
         if as_json:
             print_json({key: printable(one) for key, one in {"file": str(file), **saved}.items()})
         else:
             print_text(*(f"Saved {path}: open it in a browser." for path in saved.values()))
         return 0
-    heading, violation, events, scenario, run = (_trace if _is_trace(file) else _failure)(
-        file, trust=trust
+    heading, violation, events, scenario, run = (
+        _trace(file, trust=trust)
+        if _is_trace(file)
+        else _failure(file, what_if, trust=trust, has_text=not form)
     )
     wording = view_of(scenario).wording
     match form:
@@ -88,14 +93,25 @@ def show(
     return 0
 
 
-def _save(file: Path, html: Path | None, svg: Path | None, *, trust: bool) -> None:
+def _save(file: Path, html: Path | None, svg: Path | None, what_if: WhatIf, *, trust: bool) -> None:
     with limited_time():
-        failure = None if _is_trace(file) else load_failure(file, trust=trust)
-        run = _run_of_trace(file, trust=trust) if failure is None else failure.replay()
+        if _is_trace(file):
+            run, command = _run_of_trace(file, trust=trust), ""
+        else:
+            failure, *_ = what_if.apply(what_if.load(file, trust=trust))
+            _warn_of_moves(failure, run := failure.replay())
+            command = replay_as_found(failure, file)
+            if what_if.words:
+                command = file_command("replay", file, failure.scenario.protocol, *what_if.words)
         if html is not None:
-            run.timeline(html, command="" if failure is None else replay_as_found(failure, file))
+            run.timeline(html, command=command)
         if svg is not None:
             run.picture(svg)
+
+
+def _refuse_changed_trace(file: Path, what_if: WhatIf) -> None:
+    if what_if.changes and _is_trace(file):
+        raise InputError(mismatch(what_if.changes[0], "a failure", f"the trace {short_path(file)}"))
 
 
 def _is_trace(path: Path) -> bool:
@@ -143,15 +159,26 @@ def _unordered_digest(entries: Iterable[object]) -> bytes:
     return digest.digest()
 
 
-def _failure(path: Path, *, trust: bool) -> Shown:
-    failure = load_failure(path, trust=trust)
+def _failure(path: Path, what_if: WhatIf, *, trust: bool, has_text: bool) -> Shown:
+    failure = what_if.load(path, trust=trust)
     with limited_time():
+        failure, notes, numbers = what_if.apply(failure)
         run = failure.replay("trace")
+    if not has_text:
+        _warn_of_moves(failure, run)
+        return "", run.first_violation, run.trace, run.scenario, run
     with quiet_nodes():  # they have printed it all in the first replay
-        heading = failure_page(failure, str(path))
-    if run.first_violation is None:
-        heading += f"\n{failure.check} is no longer violated. This is what happens now:\n"
+        heading = failure_page(
+            failure, str(path), run=run, numbers=numbers, commands=not what_if.words
+        )
+    lines = [line for one in (*notes, *moved_overrides(failure, run)) for line in labelled(*one)]
+    heading += "".join(f"\n{printable(line)}" for line in lines) + "\n" * bool(lines)
     return heading, run.first_violation, run.trace, run.scenario, run
+
+
+def _warn_of_moves(failure: Failure, run: Run) -> None:
+    for _, sentence in moved_overrides(failure, run):
+        warn_about_input(sentence)
 
 
 def _trace(path: Path, *, trust: bool) -> Shown:
@@ -168,9 +195,10 @@ def _trace(path: Path, *, trust: bool) -> Shown:
     if suite.gap is not None and not suite.violations:
         raise NotSimulatedError(suite.gap)
     violation = suite.violations[0] if suite.violations else None
-    heading = [f"{path}: {named}, {choices_of(header)}"]
+    verdict = "no check is violated in this run"
     if violation is not None:
-        heading += ["", f"{violation.check} is violated: {violation.message}"]
+        verdict = f"{violation.check} is violated: {violation.message}"
+    heading = [verdict, "", f"{path}: {named}, {choices_of(header)}"]
     entries: Iterable[dict[str, Any]] = read_known_entries(path)
     run = None
     # The file has no attributes, and only the first bytes of what a program sends.

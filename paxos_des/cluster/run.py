@@ -254,7 +254,7 @@ class Run:
         self.reached: dict[str, int] = roster.reached
         self.unused_overrides: tuple[Choice, ...] = choices.unused_overrides
         self.override_numbers = tuple(choices.number_of(one.key) for one in schedule)
-        self._is_mistimed = choices.is_mistimed
+        self._is_mistimed, self._renamed = choices.is_mistimed, choices.renamed
         self.finished = cluster.stop_condition.is_met
         self.stats: Stats = collector.stats(cluster)
         self.nemesis: NemesisRecord | None = nemesis_record(cluster)

@@ -45,9 +45,11 @@ def failure_page(
     *,
     commands: bool = True,
     run: Run | None = None,
+    numbers: Sequence[int] = (),
 ) -> str:
     """Return a description of a failure's `run`, by default its replay: lines with their newlines.
-    The `commands` at the end name this file.
+    The `commands` at the end name this file. If the file has further overrides, `numbers` are those
+    that the remaining ones have there.
     """
     run = failure.replay() if run is None else run
     overrides = pluralize(len(failure.schedule), "override")
@@ -76,7 +78,7 @@ def failure_page(
     lines += [
         "",
         f"schedule   {overrides}; all else by default: {times}, no loss, {other}",
-        *_overrides(run),
+        *_overrides(run, numbers or range(1, len(run.overrides) + 1)),
     ]
     if 0 < len(failure.core or ()) <= _CORE_MAX and (core := core_in_run(failure, run)):
         events = pluralize(len(core), "event")
@@ -100,12 +102,12 @@ def _verdict(failure: Failure, run: Run) -> str:
     return f"{failure.check} is {said} in this run, which ends at {end}{f': {why}' if why else ''}"
 
 
-def _overrides(run: Run) -> Iterator[str]:
+def _overrides(run: Run, numbers: Sequence[int]) -> Iterator[str]:
     """Yield the lines of the overrides; of many, those of the first ones and of all faults."""
     unused, more = set(run.unused_overrides), list[Choice]()
-    listed = _OVERRIDES_MAX if len(run.overrides) <= _OVERRIDES_MAX else ITEMS_MAX
-    for number, (one, says) in enumerate(zip(run.overrides, run.words.overrides, strict=True), 1):
-        if number > listed and one.key.kind in NO_FAULTS:
+    listed = numbers if len(numbers) <= _OVERRIDES_MAX else numbers[:ITEMS_MAX]
+    for number, one, says in zip(numbers, run.overrides, run.words.overrides, strict=True):
+        if number not in listed and one.key.kind in NO_FAULTS:
             more.append(one)
         else:
             text = f"unused: {Narrator(run.scenario).describe(one)}" if one in unused else says

@@ -17,7 +17,7 @@ from paxos_des.errors import FailureError, InputError, raise_if_from_outside, sh
 from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
-FAILURE_VERSION = 3
+FAILURE_VERSION = 4
 """Version 2 adds `original`. A failure without it is written as version 1."""
 
 BYTES_MAX = 32_000_000

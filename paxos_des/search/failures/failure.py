@@ -1,7 +1,7 @@
 """Failures: small files that contain a bug's scenario and schedule, and replay it on any machine.
 
-    {"format": "paxos-des-failure", "version": 2, "scenario": {…}, "protocol": "own-value",
-     "violation": {"check": "agreement", "what": "…", "at_us": 11000},
+    {"format": "paxos-des-failure", "version": 4, "checksum": "…", "scenario": {…},
+     "protocol": "own-value", "violation": {"check": "agreement", "what": "…", "at_us": 11000},
      "schedule": [{"key": {…}, "answer": …, "number": 1, "says": "lose the Accept of …"}, …],
      "digest": "…", "found": {"seed": 4711, "strategy": "pct"}, "core": […], "original": "…"}
 
@@ -39,6 +39,7 @@ from paxos_des.names import did_you_mean
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hosting_record
+from paxos_des.search.failures.edits import checksum_of, with_code
 from paxos_des.search.failures.saved_scenario import scenario_with_code
 from paxos_des.search.failures.size_limits import check_lists, check_size, limit_trace
 from paxos_des.sim.choices import ANSWER_MAX, Choice
@@ -77,6 +78,9 @@ class Failure:
         The events that are enough to cause the violation, in order; None if it was not computed.
     original
         The failure as it was found, if this one was shrunk from it. It may have another cause.
+    is_edited
+        Whether somebody has changed the scenario, check or schedule of its file: see `exactly`.
+        None if the file is too old to tell.
     """
 
     scenario: Scenario  # the scenario in which it happens
@@ -89,6 +93,7 @@ class Failure:
     core: tuple[dict[str, Any], ...] | None = None
     numbers: tuple[int, ...] = ()
     original: "Failure | None" = field(default=None, repr=False)
+    is_edited: bool | None = field(default=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "scenario", self.scenario.with_fault_kinds)
@@ -141,24 +146,34 @@ class Failure:
         """The violation as the file has it, without evidence."""
         return saved_violation(self.check, self.message, self.time_us)
 
+    def exactly(self) -> "Failure":
+        """Return a failure that is run as it reads. It has no `original`, no override is applied
+        to another choice, and `replay_failure` tries no similar runs.
+        """
+        return replace(self, original=None, numbers=(), is_edited=True)
+
     def replay(self, record: Recording = "digest") -> Run:
         """Run the schedule again with the violated check.
 
         If the protocol has changed, some overrides may fit no choice any more. Then they are used
-        for the choices with the same numbers: see `ChoiceKey`. No override moves a timer out of the
-        range that the node asks for now, unless one did so when the failure was found.
+        for the choices with the same numbers, whose keys they have in `Run.overrides`. No override
+        moves a timer out of the range that the node asks for now, unless one did so when the
+        failure was found.
         """
         run = self.simulate(self.scenario, self.schedule, record=record)
         unused = set(run.unused_overrides)
-        if run.first_violation is not None or not unused:
+        if run.first_violation is not None or not (unused and any(self.numbers)):
             return run
         schedule = tuple(
             _numbered(one, number) if one in unused and number else one
             for one, number in zip(self.schedule, self.numbers, strict=True)
         )
-        numbered = self.simulate(self.scenario, schedule, record=record)
-        is_better = len(numbered.unused_overrides) < len(unused)
-        return numbered if is_better or numbered.first_violation is not None else run
+        numbered = self.simulate(self.scenario, schedule, record="nothing")
+        if len(numbered.unused_overrides) >= len(unused) and numbered.first_violation is None:
+            return run
+        keys = {one: one for one in numbered.unused_overrides} | numbered._renamed
+        renamed = tuple(map(keys.get, schedule, self.schedule))
+        return self.simulate(self.scenario, renamed, record=record)
 
     def simulate(
         self,
@@ -236,9 +251,9 @@ class Failure:
         original = None if self.original is None else _packed(self.original)
         is_new = self.scenario.default_seed is not None
         is_new |= any(one.key.kind == "system" for one in self.schedule)
-        return {
+        document = {
             "format": FAILURE_FORMAT,
-            "version": FAILURE_VERSION if is_new else 1 if original is None else 2,
+            "version": 3 if is_new else 1 if original is None else 2,
             "scenario": self.scenario.to_dict(),
             "protocol": self.scenario.protocol,
             "violation": {"check": self.check, "what": self.message, "at_us": self.time_us},
@@ -251,16 +266,22 @@ class Failure:
             **core,
             **({} if original is None else {"original": original}),
         }
+        if self.is_edited is None:
+            return document
+        return document | {"version": FAILURE_VERSION, "checksum": checksum_of(document)}
 
     @classmethod
-    def load(cls, path: str | Path, *, trust: bool = False) -> "Failure":
+    def load(
+        cls, path: str | Path, *, trust: bool = False, code: Mapping[str, object] | None = None
+    ) -> "Failure":
         """Read a failure from a file. An InputError says what is wrong with it.
 
         Its protocol is imported if it is part of your project, or installed. With `trust`, any code
-        that the file names is imported, also from the file's folder and those above.
+        that the file names is imported, also from the file's folder and those above. `code` may
+        have a `protocol` and `params`, which replace those of the file.
         """
         path = Path(path)
-        document = read_document(path)
+        document = with_code(read_document(path), code or {})
         return cls.from_dict(document, short_path(path), folder=path.resolve().parent, trust=trust)
 
     @classmethod
@@ -285,7 +306,7 @@ class Failure:
             hint = did_you_mean(violation.check[:100], known)
             unknown = f"unknown check {short_repr(violation.check)}{hint}"
             reject_file(f"{where}, violation", f"{unknown}; expected one of {', '.join(known)}")
-        return cls(
+        failure = cls(
             scenario=scenario,
             check=violation.check,
             message=violation.what,
@@ -295,8 +316,15 @@ class Failure:
             found=found.found,
             core=found.core,
             numbers=tuple(item.get("number", 0) for item in found.schedule),
-            original=_unpacked(found.original, scenario, f"{where}, original"),
         )
+        if found.checksum is not None and found.checksum != checksum_of(document):
+            return failure.exactly()
+        original = _unpacked(found.original, scenario, f"{where}, original")
+        if found.checksum is not None:
+            return replace(failure, original=original)
+        if original is not None and len(scenario.node_names) > len(original.scenario.node_names):
+            return failure.exactly()  # shrinking adds no node
+        return replace(failure, original=original, is_edited=None)
 
 
 _ANY_TIMES = {"timers": "at any time"}
@@ -368,6 +396,7 @@ class _Document(msgspec.Struct):
     found: dict[str, Any]
     core: tuple[dict[str, Any], ...] | None = None
     original: str | None = None
+    checksum: str | None = None
 
 
 def _packed(failure: Failure) -> str | None:
@@ -376,7 +405,7 @@ def _packed(failure: Failure) -> str | None:
         check_size(failure.scenario, "original", failure.schedule)
     except FailureError:
         return None
-    document = replace(failure, original=None).to_dict(has_words=False)
+    document = replace(failure, original=None, is_edited=None).to_dict(has_words=False)
     del document["protocol"], document["scenario"]["protocol"]
     for override in document["schedule"]:
         del override["says"]

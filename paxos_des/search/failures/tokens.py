@@ -6,6 +6,7 @@ dictionary of the compression must never change: no token could be read any more
 
 import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,6 +14,7 @@ import msgspec
 
 from paxos_des.errors import FailureError
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.edits import with_code
 from paxos_des.search.failures.failure import NOTES, Failure
 from paxos_des.support.shell_words import is_windows
 
@@ -34,7 +36,7 @@ def token_of(failure: Failure, length_max: int | None = None) -> str | None:
     """Return the token of a failure; None if it would be too long."""
     notes = {key: note for key, note in failure.found.items() if key in NOTES}
     bare = replace(failure, message="", time_us=0, found=notes, core=None, original=None)
-    document = bare.to_dict(has_words=False)
+    document = replace(bare, is_edited=None).to_dict(has_words=False)  # nobody edits a token
     for override in document["schedule"]:
         del override["says"]
     _remove_new_defaults(document["scenario"])
@@ -53,9 +55,11 @@ def _remove_new_defaults(keys: dict[str, object]) -> None:
             del keys[key]
 
 
-def failure_of(token: str, *, trust: bool = False) -> Failure:
+def failure_of(
+    token: str, *, trust: bool = False, code: Mapping[str, object] | None = None
+) -> Failure:
     """Return the failure that a token stands for. An InputError says that it is damaged, or that
-    another version has made it. For `trust`, see `Failure.load`.
+    another version has made it. For `trust` and `code`, see `Failure.load`.
     """
     text = token.removeprefix(PREFIX)
     try:
@@ -67,7 +71,7 @@ def failure_of(token: str, *, trust: bool = False) -> Failure:
     except (zlib.error, ValueError, TypeError, KeyError, AttributeError):
         message = f"{PREFIX}…: the token is damaged, or made by another version of paxos-des"
         raise FailureError(message) from None
-    failure = Failure.from_dict(document, f"{PREFIX}…", trust=trust)
+    failure = Failure.from_dict(with_code(document, code or {}), f"{PREFIX}…", trust=trust)
     violation = failure.replay("nothing").first_violation
     if violation is None:
         return failure

@@ -83,8 +83,12 @@ def replay_failure(failure: Failure) -> Replayed:
     After a change, the same schedule may no longer lead to the bug, although it is still there. So
     if the check passes, the run goes on for longer, and similar runs are tried. Shrinking may have
     ended at another bug, so the schedule that was found has to pass as well.
+
+    A failure that `is_edited` gets the verdict of its check in its own run.
     """
     try:
+        if failure.is_edited:
+            return _replay_exactly(failure)
         return _replay_old_stall(failure) or _replay(failure)
     except NotSimulatedError as error:
         return Replayed(failure, "unknown", str(error), None)
@@ -94,6 +98,30 @@ def replay_failure(failure: Failure) -> Replayed:
         raise_if_from_outside(error)
         reason = f"the run raised {type(error).__name__}: {short_repr(str(error))}"
         return Replayed(failure, "unknown", reason, None)
+
+
+def _replay_exactly(failure: Failure) -> Replayed:
+    run, check = failure.replay(), failure.check
+    violation = run.first_violation
+    if violation is not None and violation.check == check:
+        return Replayed(failure, "violated", f"{check} is {_what(violation)}", run)
+    if other := _other_violation(failure, run):
+        return Replayed(failure, "unknown", other, run)
+    if run.verdicts[check] != "ok":
+        reason = f"{check} is not violated, but {run.no_quorum or 'it could not decide'}"
+        return Replayed(failure, "unknown", reason, run)
+    reason = f"{check} is not violated in this run"
+    if not run.finished:
+        reason += f", up to its horizon of {format_duration(run.scenario.horizon_us)}"
+    return Replayed(failure, "ok", reason, run)
+
+
+def _may_be_edited(failure: Failure) -> bool:
+    """Return whether an old file, whose own run passes, shows no sign of a change of the code."""
+    if failure.is_edited is not None or (found := failure.original) is None:
+        return False
+    violation = found.exactly().replay("nothing").first_violation
+    return violation is not None and violation.time_us == found.time_us
 
 
 def _replay_old_stall(failure: Failure) -> Replayed | None:
@@ -123,6 +151,12 @@ def _replay(failure: Failure) -> Replayed:
     violation = run.first_violation
     if violation is not None and is_same_bug(violation, failure):
         return Replayed(failure, "violated", f"{failure.check} is again {_what(violation)}", run)
+    if _may_be_edited(failure):
+        reason = (
+            "this run does not have the bug, but the one before shrinking fails as it did. Either "
+            "the file was edited (add --exact), or that is a second bug (add --as-found)"
+        )
+        return Replayed(failure, "unknown", reason, run)
     for where, similar in _other_failures(failure, run):
         if similar is not None and is_possible(similar):
             reason = f"{failure.check} is violated {where}: {similar.message}"

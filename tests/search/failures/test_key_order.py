@@ -10,6 +10,7 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search.failures import Failure, tokens
+from paxos_des.search.failures.edits import checksum_of
 from paxos_des.sim.choices import Random
 
 
@@ -95,6 +96,7 @@ def test_overrides_fit_by_their_numbers_in_any_order():
     for override in document["schedule"]:
         if "type" in override["key"]["what"]:
             override["key"]["what"]["a_removed_field"] = 1
+    document["checksum"] = checksum_of(document)  # as if earlier code had saved it
     document = json.loads(json.dumps(document, sort_keys=True))
 
     assert Failure.from_dict(document, "file").replay().digest == duel.digest

@@ -1,0 +1,126 @@
+"""The options with which `replay` and `show` change a failure for one call."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from paxos_des.cli.files import load_failure
+from paxos_des.cluster.narrator import Narrator
+from paxos_des.cluster.overrides import check_choice
+from paxos_des.cluster.run import Run
+from paxos_des.errors import InputError, ScheduleError, mismatch
+from paxos_des.report.failure_text import ITEMS_MAX
+from paxos_des.scenario.keys import parse_setting
+from paxos_des.scenario.own_protocol import protocol_name
+from paxos_des.scenario.protocols import protocol_named
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.edits import CODE_KEYS
+from paxos_des.search.failures.possible_runs import could_be_drawn
+from paxos_des.search.failures.size_limits import check_size
+from paxos_des.sim.choices import Choice
+
+Notes = list[tuple[str, str]]
+"""Rows that say how a run differs from the one that was saved."""
+
+
+@dataclass(frozen=True, slots=True)
+class WhatIf:
+    """The values of `--exact`, `--without`, `--protocol` and `--set`."""
+
+    exact: bool = False
+    without: Sequence[int] = ()
+    protocol: str | None = None
+    settings: Sequence[str] = ()
+
+    @property
+    def changes(self) -> list[str]:
+        """The arguments that change the run."""
+        words = [word for one in self.without for word in ("--without", str(one))]
+        words += [] if self.protocol is None else ["--protocol", self.protocol]
+        return words + [word for one in self.settings for word in ("--set", one)]
+
+    @property
+    def words(self) -> list[str]:
+        """The arguments with which another command makes the same run."""
+        return ["--exact"] * self.exact + self.changes
+
+    def load(self, file: Path, *, trust: bool) -> Failure:
+        """Read a failure with the code that the options name. Its own code need not exist."""
+        code = {} if self.protocol is None else dict[str, object](protocol=self.protocol)
+        code |= {key: one for key, one in map(parse_setting, self.settings) if key in CODE_KEYS}
+        if "protocol" in code:
+            code["protocol"] = name = protocol_name(code["protocol"], "--protocol")
+            protocol_named(name)  # so that an error is not blamed on the file
+        return load_failure(file, trust=trust or "protocol" in code, code=code)
+
+    def apply(self, failure: Failure) -> tuple[Failure, Notes, Sequence[int]]:
+        """Return a failure with the other options applied, notes for the user, and the numbers
+        that its overrides have in the file.
+        """
+        notes = [("edited", "the file was changed after it was saved, so it is run as it reads")]
+        notes *= bool(failure.is_edited)
+        if (last := max(self.without, default=0)) > (size := len(failure.schedule)):
+            expected = f"at most {size}, the number of overrides"
+            raise InputError(mismatch("--without", expected, str(last)))
+        if self.exact or self.without:
+            failure = failure.exactly()
+        if not (self.without or self.settings):
+            return failure, notes, range(1, size + 1)
+        if failure.is_edited is None and failure.replay().digest == failure.digest:
+            failure = replace(failure, is_edited=False)
+        changed, kept = self._changed(failure)
+        if removed := sorted({*range(1, size + 1)}.difference(kept)):
+            says, why = failure.words().overrides, ", which --set has made impossible"
+            said = [
+                f"override {one}{why * (one not in self.without)}: {says[one - 1]}"
+                for one in removed
+            ]
+            notes += _rows("without", said)
+        try:
+            original = failure.original and self._changed(failure.original)[0]
+        except InputError as error:
+            notes.append(("without", f"the run before shrinking, whose scenario refuses {error}"))
+            original = None
+        return replace(changed, original=original), notes, kept
+
+    def _changed(self, failure: Failure) -> tuple[Failure, list[int]]:
+        """Return a failure with the settings, and the numbers of the overrides that it keeps."""
+        scenario = failure.scenario.with_settings(self.settings)
+        check_size(scenario, "--set")
+        kept = [
+            number
+            for number, one in enumerate(failure.schedule, start=1)
+            if number not in self.without and _fits(one, failure.scenario, scenario)
+        ]
+        schedule = tuple(failure.schedule[one - 1] for one in kept)
+        numbers = tuple(failure.numbers[one - 1] for one in kept)
+        return replace(failure, scenario=scenario, schedule=schedule, numbers=numbers), kept
+
+
+def moved_overrides(failure: Failure, run: Run) -> Notes:
+    """Say which overrides a replay has applied to other choices than those that they name."""
+    if run.scenario.default_seed != failure.scenario.default_seed:
+        return []  # an old failure of progress is judged by its original
+    describe, unused = Narrator(failure.scenario).describe, set(run.unused_overrides)
+    applied = (run._renamed.get(one, one) for one in run.overrides)
+    moved = [
+        f'"{describe(old)}" matches nothing, and was applied as "{describe(new)}"'
+        for old, new in zip(failure.schedule, applied, strict=True)
+        if old != new and new not in unused
+    ]
+    return _rows("moved", moved)
+
+
+def _rows(label: str, texts: list[str]) -> Notes:
+    more = [f"… and {len(texts) - ITEMS_MAX:,} more"] if len(texts) > ITEMS_MAX else []
+    return [(label, text) for text in (*texts[:ITEMS_MAX], *more)]
+
+
+def _fits(override: Choice, old: Scenario, new: Scenario) -> bool:
+    """Return whether an override is as possible in a new scenario as it was in the old one."""
+    try:
+        check_choice(override, new)
+    except ScheduleError:
+        return False
+    return could_be_drawn(new, (override,)) or not could_be_drawn(old, (override,))
