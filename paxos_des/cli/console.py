@@ -38,6 +38,7 @@ _UNLIMITED = 1_000_000
 TELL_EVERY_S = 30
 _EVENT_MAX = 200
 """Characters of an event that are printed; the trace has all."""
+_CALLS_AT_EACH_END = 10
 _COLOURS = {
     r"\bok\b": "green",
     r"(?<!\b0 )\bviolated\b": "bold red",
@@ -177,8 +178,18 @@ def print_violations(violations: Iterable[Violation]) -> None:
     for one in violations:
         print_text("", f"{one.check} is violated at {format_duration(one.time_us)}: {one.message}")
         for entry in one.entries:
+            if entry["event"] == "error":  # the message has all of it but the outer calls
+                print_text(*(f"  {call}" for call in _some_calls(entry.get("traceback", ()))))
+                continue
             text = msgspec.json.encode(entry).decode()
             print_text(f"  {text[:_EVENT_MAX]}{'…' * (len(text) > _EVENT_MAX)}")
+
+
+def _some_calls(calls: Sequence[str]) -> Sequence[str]:
+    """Return the calls of a traceback; of a deep recursion, the first and the last ones."""
+    if (more := len(calls) - 2 * _CALLS_AT_EACH_END) > 1:
+        return *calls[:_CALLS_AT_EACH_END], f"… {more:,} more calls", *calls[-_CALLS_AT_EACH_END:]
+    return calls
 
 
 def rate(number: float, seconds: float) -> str:

@@ -182,7 +182,7 @@ class EventuallyWatch:
         except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
             raise_unless_users(error)
             if self._env.now == self._due_us:
-                _, text, calls = describe_exception(error)
+                _, text, calls = describe_exception(error, map(type, nodes))
                 names = [node.name for node in nodes]
                 if left_out := [one for one in self._cluster.roster.names if one not in names]:
                     text += f", without {', '.join(left_out)}"

@@ -51,6 +51,22 @@ def user_modules(protocol: str) -> dict[str, ModuleType]:
     return found
 
 
+def is_library_file(name: str, protocol: str) -> bool:
+    """Whether a file name without its folder is that of code which a protocol only calls: of Python
+    or of an imported package, unless that is hosted or defines the protocol.
+    """
+    own = {"paxos_des", *protocol_named(protocol).declared.hosted_packages}
+    own.update(home.partition(".")[0] for home in homes_of(protocol))
+    files = (
+        str(getattr(module, "__file__", ""))
+        for one, module in tuple(sys.modules.items())
+        if one.partition(".")[0] not in own
+    )
+    return name.startswith(("<frozen ", "<string>")) or any(
+        file.endswith(os.sep + name) and is_installed(file) for file in files
+    )
+
+
 def hashes_of(protocol: str) -> Hashes:
     """Return the hashes of a user's modules, and of data files beside them."""
     files = {Path(file) for file in user_modules(protocol)}

@@ -108,7 +108,8 @@ class Processes:
         raise_unless_users(error)
         if isinstance(error, InputError | RunawayError):
             raise error  # it is for the caller: a run is too long, for example
-        self._machine.record(ErrorEvent, ("no-exceptions", *describe_exception(error)))
+        described = describe_exception(error, (type(self._machine.node),))
+        self._machine.record(ErrorEvent, ("no-exceptions", *described))
 
     def _add(self, name: str, steps: Steps) -> None:
         self.others[name] = NodeProcess(self._machine.env, steps, f"{self._machine.name}/{name}")

@@ -8,7 +8,7 @@ from types import CodeType, FrameType
 from typing import Literal, NamedTuple
 
 from paxos_des.cluster.guard.frames import loop_line, users_frames
-from paxos_des.errors import describe_call
+from paxos_des.errors import describe_calls
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.signals import package_of
 
@@ -112,11 +112,9 @@ class HandlerTimer:
         if not (only_known and self._recognition == "anywhere"):
             _known_loops.setdefault(places[depth], []).append(occasion)
         code, line = places[depth]
-        callers = [describe_call(frame.f_code, frame.f_lineno) for frame in frames[:depth]]
-        return frames[0].f_code.co_name, (
-            *callers,
-            describe_call(code, line or code.co_firstlineno),
-        )
+        stack = [(frame, frame.f_lineno) for frame in frames[:depth]]
+        stack.append((frames[depth], line or code.co_firstlineno))
+        return describe_calls(stack, self._scenario.definition.classes)
 
 
 def _is_excused(stack: Sequence[FrameType]) -> bool:

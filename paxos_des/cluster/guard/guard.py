@@ -23,7 +23,7 @@ from paxos_des.cluster.guard.frames import (
 from paxos_des.cluster.guard.node_output import NodeOutput
 from paxos_des.cluster.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.cluster.guard.watchdog import WATCHDOG, raise_in
-from paxos_des.errors import RunawayError, describe_call
+from paxos_des.errors import RunawayError, describe_calls
 from paxos_des.names import NodeId
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent
@@ -122,8 +122,9 @@ class Guard:
         node, frames = active_node(cluster.env), users_frames(handler_stack(sys._getframe()))
         more = 10 * cluster.scenario.event_limit
         text = f"{storm}; if that is intended, set event_limit={more}"
-        calls = tuple(describe_call(frame.f_code, frame.f_lineno) for frame in frames)
-        self._finding = node, frames[0].f_code.co_name if frames else "", text, calls
+        stack = ((frame, frame.f_lineno) for frame in frames)
+        handler, calls = describe_calls(stack, cluster.scenario.definition.classes)
+        self._finding = node, handler, text, calls
         raise _UncatchableError
 
     def _occasion(self) -> Occasion:

@@ -124,7 +124,7 @@ class Roster:
                 raise
             except BaseException as error:  # noqa: BLE001 - whatever says that it does not hold
                 raise_unless_users(error)
-                _, text, calls = describe_exception(error)
+                _, text, calls = describe_exception(error, map(type, nodes))
                 platform.record(
                     ErrorEvent, (invariant_name(function), function.__name__, text + when, calls)
                 )

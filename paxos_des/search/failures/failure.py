@@ -38,7 +38,7 @@ from paxos_des.errors import FailureError, ScenarioError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.user_code import hosting_record
+from paxos_des.scenario.user_code import hosting_record, is_library_file
 from paxos_des.search.failures.edits import checksum_of, with_code
 from paxos_des.search.failures.saved_scenario import scenario_with_code
 from paxos_des.search.failures.size_limits import check_lists, check_size, limit_trace
@@ -443,10 +443,15 @@ def is_same_bug(violation: Violation | None, failure: "Failure") -> bool:
     if violation is None or violation.check != failure.check:
         return False
     saved = failure.violation
-    if violation.line is None or saved.line is None:
-        return violation.line == saved.line
-    is_same_kind = violation.exception == saved.exception or failure.check != NoErrors.name
-    return is_same_kind and violation.line.function == saved.line.function
+    old, new = saved.line, violation.line
+    if old is None:
+        return new is None
+    if violation.exception != saved.exception and failure.check == NoErrors.name:
+        return False
+    if new is not None and (new.function == old.function or new.file == old.file):
+        return new.function == old.function
+    # Earlier releases have saved the innermost line, also if it was not of the protocol.
+    return is_library_file(old.file, failure.scenario.protocol)
 
 
 def replay(

@@ -224,7 +224,7 @@ def _check_arguments(scenario: Scenario, seeds: range, checks: Collection[str], 
 
 
 class ShrinkThrottle:
-    """Decides which failures of one check are shrunk.
+    """Decides which failures of one check and cause are shrunk.
 
     Shrinking takes up to a minute, and a bug may show under every second seed. So all failures are
     shrunk until several in a row have a known signature; then fewer and fewer are.
@@ -263,7 +263,7 @@ class _Fuzzer:
     max_failures: int | None
     deadline_s: float  # on the clock `time.monotonic`
     bugs: dict[str, Bug] = field(default_factory=dict)
-    throttles: defaultdict[str, ShrinkThrottle] = field(
+    throttles: defaultdict[tuple[str, ...], ShrinkThrottle] = field(
         default_factory=lambda: defaultdict(ShrinkThrottle)
     )
     chunks: list[Chunk] = field(default_factory=list)  # those that count, without schedules
@@ -352,8 +352,12 @@ class _Fuzzer:
                 self.last_seed, self.report.ended = finding.seed, "gap"
             if finding.check is None:
                 continue
-            if self.throttles[finding.check].is_next() or finding.is_runaway:
+            throttle = self.throttles[finding.check, *finding.cause]
+            if throttle.is_next() or finding.is_runaway:
+                bugs, repeated = len(self.bugs), self.repeated.total()
                 self._process_failure(finding, finding.check)
+                if self.repeated.total() > repeated:
+                    throttle.on_signature(is_new=len(self.bugs) > bugs)
             if finding.is_runaway:
                 self.last_seed, self.report.ended = finding.seed, "runaway"
                 self.tell(f"seed {finding.seed}: the search ends here: each such run takes seconds")
@@ -368,13 +372,14 @@ class _Fuzzer:
             if failure is not None or not self._is_new(report):
                 self._add(report, failure)
                 return
-        if self._is_late and self._has_bug(check):
+        if self._is_late and self._has_bug(check, finding.cause):
             self.report.ended = "max-seconds"
         elif (whole := self.worker.with_schedule(finding)).replay is not None:
             self._repeat(whole, check)
 
-    def _has_bug(self, check: str) -> bool:
-        return any(bug.report.check == check for bug in self.bugs.values())
+    def _has_bug(self, check: str, cause: tuple[str, ...]) -> bool:
+        known = (bug.failure.violation for bug in self.bugs.values())
+        return any((one.check, one.cause) == (check, cause) for one in known)
 
     def _note(self, report: ShrinkReport, failure: Failure | None = None) -> None:
         """Do what `_add` does, for a result of this run."""
@@ -385,7 +390,6 @@ class _Fuzzer:
 
     def _add(self, report: ShrinkReport, failure: Failure | None) -> None:
         """Count a failure that was shrunk. `failure` is required if the signature is new."""
-        self.throttles[report.check].on_signature(is_new=self._is_new(report))
         self.repeated[report.check] += 1
         if report.signature is None:
             self.report.not_reproduced[report.seed] = report.reason
@@ -425,7 +429,9 @@ class _Fuzzer:
             self.tell(f"seed {seed}: {check} is violated: {message}{note}{at}")
             self._shrink(failure, found)
         except KeyboardInterrupt:
-            if self._is_new(found) and not (needs_shrinking and self._has_bug(check)):
+            if self._is_new(found) and not (
+                needs_shrinking and self._has_bug(check, finding.cause)
+            ):
                 if self.folder is not None:
                     found = _with_free_file(found, self.folder)
                     failure.save(self.folder / found.file)
@@ -442,8 +448,8 @@ class _Fuzzer:
         elif report.is_unfinished:
             self.report.ended = "max-seconds"
         # Until they are shrunk, two failures of one bug may have different signatures.
-        is_doubtful = self.shrinks and report.is_unfinished and self._has_bug(report.check)
-        if is_doubtful and is_named_when_shrunk(failure):
+        is_doubtful = self.shrinks and report.is_unfinished and is_named_when_shrunk(failure)
+        if is_doubtful and self._has_bug(report.check, failure.violation.cause):
             self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
         else:
             if self.folder is not None and self._is_new(report):

@@ -2,6 +2,7 @@
 
 import sys
 import time
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, fields
@@ -30,9 +31,9 @@ from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
 from paxos_des.sim.choices import Choice
 
 SCHEDULES_SAVED = 64
-"""Number of schedules per check that a worker saves.
+"""Number of schedules per check and cause that a worker saves.
 
-After the first 64 failures of a check, one in 64 is saved: the others are most likely the same bug.
+After the first 64 such failures, one in 64 is saved: the others are most likely the same bug.
 """
 SAVED_IN_LATER_ROUNDS = 4
 FIRST_ROUND = 128
@@ -72,6 +73,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     is_runaway: bool = False  # then the search ends, and so does the chunk
     undecided: tuple[str, ...] = ()  # the checks whose verdict is unknown
     gap: str | None = None  # see `Run`; it ends the search and the chunk, too
+    cause: tuple[str, ...] = ()  # see `Violation`
 
 
 class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="chunk"):
@@ -137,7 +139,7 @@ class Worker:
     def __init__(self, config: FuzzConfig, ends_at: float = inf) -> None:
         self._config, self.ends_at = config, ends_at
         self._strategy = make_strategy(config.strategy, config.scenario, config.checks)
-        self._failures: dict[str, int] = {}
+        self._failures: Counter[tuple[str, ...]] = Counter()
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
         is_scheduled = strategy_class(config.strategy).scheduled_runs(config.scenario) == "all"
@@ -292,22 +294,23 @@ class Worker:
         if attempt.violation is None:
             unknown = (check for check, one in attempt.verdicts.items() if one == "unknown")
             return Finding(seed, undecided=tuple(unknown))
-        check = attempt.violation.check
-        if attempt.violation.runaway:
-            schedule = [override.to_dict() for override in runaway_schedule(attempt)]
-            return Finding(seed, check, (attempt.scenario.to_dict(), schedule), is_runaway=True)
-        count = self._failures[check] = self._failures.get(check, 0) + 1
+        check, cause = attempt.violation.check, attempt.violation.cause
+        finding = Finding(seed, check, is_runaway=bool(attempt.violation.runaway), cause=cause)
+        if finding.is_runaway:
+            return _with_replay(finding, attempt)
+        self._failures[check, *cause] += 1
+        count = self._failures[check, *cause]
         is_later = self._learner is not None and self._config.first_seed not in self.round_of(seed)
         saved = SAVED_IN_LATER_ROUNDS if is_later else SCHEDULES_SAVED
         if count > saved and count % SCHEDULES_SAVED:
-            return Finding(seed, check)
-        return _with_replay(seed, check, attempt)
+            return finding
+        return _with_replay(finding, attempt)
 
     def with_schedule(self, finding: Finding) -> Finding:
         """Return a finding with its schedule, if that was saved or depends on its seed alone."""
         if finding.replay is not None or self._learner is not None:
             return finding
-        return _with_replay(finding.seed, finding.check, self._strategy.attempt(finding.seed))
+        return _with_replay(finding, self._strategy.attempt(finding.seed))
 
     def repeat(self, finding: Finding) -> Failure | str:
         """Repeat the run of a finding, and return its failure; or the reason if the check is not
@@ -348,9 +351,10 @@ def _digits(found: set[int], seeds: range) -> str:
     return "".join("01"[seed in found] for seed in seeds)
 
 
-def _with_replay(seed: int, check: str | None, attempt: Attempt) -> Finding:
-    schedule = [override.to_dict() for override in attempt.schedule()]
-    return Finding(seed, check, (attempt.scenario.to_dict(), schedule))
+def _with_replay(finding: Finding, attempt: Attempt) -> Finding:
+    schedule = runaway_schedule(attempt) if finding.is_runaway else attempt.schedule()
+    replay = attempt.scenario.to_dict(), [override.to_dict() for override in schedule]
+    return msgspec.structs.replace(finding, replay=replay)
 
 
 def shrink_within_budget(failure: Failure, deadline_s: float = inf) -> tuple[ShrinkReport, Shrunk]:

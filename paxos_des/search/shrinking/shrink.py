@@ -31,6 +31,7 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.checks.check import NoErrors
 from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
@@ -134,22 +135,23 @@ def signature(failure: Failure, *, by_cause: bool = False) -> str:
 
     Failures with the same signature count as one bug. This is a heuristic: two bugs may have the
     same signature, and one bug may have several. `by_cause` is for failures that are not shrunk: it
-    uses only their message.
+    uses only the `cause` of their violation.
     """
-    parts: list[Any] = [failure.scenario.protocol, sorted(set(map(_label, failure.schedule)))]
-    if by_cause or not is_named_when_shrunk(failure):
-        parts[1] = failure.violation.cause
-    elif failure.core is not None:
-        parts = [failure.scenario.protocol, _core_labels(failure.core)]
+    cause = failure.violation.cause
+    labels: list[str] = []
+    if not by_cause and is_named_when_shrunk(failure):
+        core = failure.core
+        labels = sorted(set(map(_label, failure.schedule))) if core is None else _core_labels(core)
+    parts = [failure.scenario.protocol, [*cause, *labels]]
     digest = blake2b(msgspec.json.encode(parts), digest_size=5).hexdigest()
     return f"{failure.check}-{digest}"
 
 
 def is_named_when_shrunk(failure: Failure) -> bool:
     """Return whether the `signature` of a failure is known only after shrinking. If timing matters
-    to a protocol, one bug shrinks to many forms, so its message names it.
+    to a protocol, one bug shrinks to many forms, so its cause names it, as for any exception.
     """
-    return failure.scenario.definition.is_asynchronous
+    return failure.scenario.definition.is_asynchronous and failure.check != NoErrors.name
 
 
 def _label(override: Choice) -> str:
