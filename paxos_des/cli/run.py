@@ -3,7 +3,7 @@
 import os
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager, nullcontext
+from contextlib import ExitStack, closing, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
@@ -40,6 +40,7 @@ from paxos_des.search.failures.shell_commands import file_command, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import MOVED_TIMERS, format_duration
+from paxos_des.support.files import reject_file, reject_os_errors, replacing
 
 _LOGS_MAX = 10
 
@@ -362,43 +363,19 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
 
 @contextmanager
 def _writable(option: str, path: Path | None) -> Iterator[Path | None]:
-    """Make sure, before a run, that a file can be saved after it.
-
-    It is written to a new file beside `path`, which replaces `path` when it is complete. So an old
-    file is never replaced by a part of a new one.
-    """
+    """Make sure, before a run, that a file can be saved after it: see `replacing`."""
     if path is None:
         yield None
         return
-    part = _part_of(option, path)
+    what = f"{option}: cannot write {short_repr(str(path))}"
     try:
-        yield part
-        if part != path:
-            part.replace(path)
+        with ExitStack() as stack:
+            with reject_os_errors(what):  # not around the run, whose ValueError is of no file
+                if path.is_dir():
+                    reject_file(what, "it is a directory")
+                if path.exists() and not os.access(path, os.W_OK):
+                    reject_file(what, "permission denied")
+                part = stack.enter_context(replacing(path))
+            yield part
     except OSError as error:
-        raise _not_writable(option, path, error.strerror) from None
-    finally:
-        if part != path:
-            part.unlink(missing_ok=True)
-
-
-def _part_of(option: str, path: Path) -> Path:
-    """Return the file to write to before it replaces `path`."""
-    try:
-        if path.is_dir():
-            reason = "it is a directory"
-        elif path.exists() and not os.access(path, os.W_OK):
-            reason = "permission denied"
-        elif path.exists() and not path.is_file():
-            return path  # a pipe or a device holds nothing that could be lost
-        else:
-            part = path.with_name(f".{path.name}.{os.getpid()}.part")
-            part.touch()
-            return part
-    except (OSError, ValueError) as error:  # a ValueError for a null byte in the path
-        reason = str(error.strerror if isinstance(error, OSError) else error)
-    raise _not_writable(option, path, reason)
-
-
-def _not_writable(option: str, path: Path, reason: object) -> InputError:
-    return InputError(f"{option}: cannot write {short_repr(str(path))}: {reason}")
+        reject_file(what, str(error.strerror))

@@ -7,7 +7,7 @@ import re
 import stat
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -122,20 +122,34 @@ def write_text(path: Path, text: str) -> None:
 
 def write_bytes(path: Path, content: bytes) -> None:
     """Write a file completely or not at all. Until then, an existing file keeps its content."""
-    part = path.with_name(f".{path.name[:100]}.{os.getpid()}.part") if path.name else path
-    with reject_os_errors(f"{short_path(path)}: cannot write file"):
-        if path.exists() and not path.is_file():
-            path.write_bytes(content)  # a pipe or a device, which cannot be replaced
-            return
-        try:
-            with part.open("wb") as file:
-                file.write(content)
-                file.flush()
-                os.fsync(file.fileno())
-            part.replace(path)
-        finally:
-            part.unlink(missing_ok=True)
-        fsync_directory(path.parent)
+    with reject_os_errors(f"{short_path(path)}: cannot write file"), replacing(path) as part:
+        part.write_bytes(content)
+
+
+@contextmanager
+def replacing(path: Path) -> Iterator[Path]:
+    """Provide a new file beside `path`, which replaces it if the block ends without an error."""
+    if path.exists() and not path.is_file():
+        yield path  # a pipe or a device, which cannot be replaced
+        return
+    part = path.with_name(f".{path.name[:100]}.{os.getpid()}.part")
+    try:
+        part.touch()
+        yield part
+        with part.open("ab") as file:
+            os.fsync(file.fileno())
+        part.replace(path)
+    finally:
+        part.unlink(missing_ok=True)
+    fsync_directory(path.parent)
+
+
+def remove_parts(folder: Path, mark: str) -> None:
+    """Delete what `replacing` has left in a killed process, of files with a mark in their names."""
+    for part in folder.glob(".*.part"):
+        if re.fullmatch(rf".*{re.escape(mark)}.*\.\d+\.part", part.name):
+            with suppress(OSError):
+                part.unlink()
 
 
 def read_bytes(path: Path, where: str, bytes_max: int = BYTES_MAX) -> bytes:
