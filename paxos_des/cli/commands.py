@@ -174,6 +174,7 @@ FUZZ = LazyCommand(
             help="Stop after K distinct failures.",
         ),
         Option(["--no-shrink"], is_flag=True, help="Save failures as they are found."),
+        Option(["--token"], is_flag=True, help="Also print each failure as one word, to share it."),
         PLUGIN,
     ],
     example="paxos-des fuzz duel --protocol accept-below-promise --seeds 0:1000 --out found",

@@ -15,6 +15,7 @@ from paxos_des.cli.console import (
     caveat_rows,
     print_command,
     print_json,
+    print_page,
     print_table,
     print_text,
     progress,
@@ -23,6 +24,7 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import (
     changed_rows,
+    new_folder,
     rows_of_changes,
     save_with_test,
     scenario_of,
@@ -31,15 +33,16 @@ from paxos_des.cli.files import (
 from paxos_des.cluster.contact import NO_CONTACT
 from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.untested import mark_hint, why_skipped, why_unknown
-from paxos_des.errors import InputError
+from paxos_des.errors import InputError, printable
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures.shell_commands import file_command, shell_command
-from paxos_des.search.failures.tokens import token_of
+from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
 from paxos_des.search.fuzzing.fuzz import results_folder
 from paxos_des.search.fuzzing.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
-from paxos_des.sim.describe import MOVED_TIMERS, format_duration
+from paxos_des.search.fuzzing.strategies import DEFAULT
+from paxos_des.sim.describe import MOVED_TIMERS
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
 OVERRIDES_SHOWN = 12
@@ -68,6 +71,7 @@ def fuzz(  # noqa: PLR0913 - one for each option
     max_seconds: float | None,
     no_shrink: bool,
     as_json: bool,
+    token: bool = False,
 ) -> int:
     if seeds is None and max_seconds is None:
         message = "missing option --seeds. Try 'paxos-des fuzz --help', or add --max-seconds S"
@@ -101,7 +105,8 @@ def fuzz(  # noqa: PLR0913 - one for each option
             if as_json:
                 print_json(_document(one, out, words))
             else:
-                _write(one, out, words)
+                _write(one, out, words, has_tokens=token)
+                _print_next_step(one, out, [*words, *["--no-shrink"] * no_shrink])
     return EXIT_CODES[report.verdict]
 
 
@@ -110,31 +115,46 @@ def _show_progress(line: Progress, total: int | None, now: FuzzProgress) -> None
     line.show(now.schedules, total, f"{pluralize(now.failures, 'failure')}{shrinking}")
 
 
-def _write(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> None:
+def _write(
+    report: FuzzReport, folder: Path | None, words: Sequence[str], *, has_tokens: bool
+) -> None:
     scenario, seeds = report.scenario, f"seeds {report.seeds.start}:{report.seeds.stop}"
     tried = f"{short_name(scenario.protocol)} · {report.strategy}, {seeds}"
     print_text(f"{scenario.name} · {tried} · {report.verdict}", "")
     print_table(_counts(report))
     for bug in report.bugs:
         print_text("", f"{bug.failure.check} is violated: {bug.failure.message}")
-        print_table(_bug(bug, report))
-        print_command("To repeat it as it was found", _command(bug, report, words))
-        if folder is not None:
-            file = folder / bug.report.file
-            page = file.with_suffix(".html")
-            if page.is_file():
-                print_text(f"To see how it happens, open {page} in a browser.")
-            print_command("To see it here", file_command("show", file, scenario.protocol))
-        token = token_of(bug.failure)
-        if token is not None:
-            print_command("To share it in one line", f"paxos-des replay {token}")
-    if report.bugs and folder is None:
-        print_text("", "The failures are not saved. To save them, add --out DIR.")
+        print_table([*_schedule(bug), *_origin(bug, report, folder)])
+        print_page(printable(f"as found  {_command(bug, report, words)}"))
+        if has_tokens:
+            token = token_of(bug.failure, ARGUMENT_MAX)
+            command = token and f"paxos-des replay {token}"
+            print_page(f"token     {command or 'it would be too long: share the file'}")
     if report.no_contact:
         print_text("", f"This says nothing about a cluster, because {NO_CONTACT}.")
     elif report.schedules and not report.violated:
         print_text("", "What this says about other schedules:")
         print_table([("-", sentence) for sentence in _confidence(report)])
+
+
+def _print_next_step(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> None:
+    """Print the command that explains the first failure, or else the one that saves them all."""
+    if not report.bugs:
+        return
+    is_one = len(report.bugs) == 1
+    if folder is None:
+        title = f"To save {'it' if is_one else 'each'} with an explanation and a regression test"
+        options = [word for check in report.named_checks for word in ("--check", check)]
+        options += ["--strategy", report.strategy] * (report.strategy != DEFAULT)
+        first = report.seeds.start if report.learns else report.bugs[0].report.seed
+        options += ["--seeds", f"{first}:{report.bugs[-1].report.seed + 1}", "--out", new_folder()]
+        command = shell_command("fuzz", *words, *options)
+    else:
+        title = f"To see how {'it' if is_one else 'the first one'} happens"
+        file = folder / report.bugs[0].report.file
+        command = file_command("show", file, report.scenario.protocol)
+    print_text("")
+    print_command(title, command)
 
 
 def _command(bug: Bug, report: FuzzReport, words: Sequence[str]) -> str:
@@ -223,23 +243,9 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
         yield "unanswered", f"requests in {pluralize(report.unanswered, 'schedule')}"
 
 
-def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
-    """Yield how often a failure occurred, and the schedule that reproduces it."""
-    failure, seed = bug.failure, bug.report.seed
-    note = "" if bug.is_run_of_seed else report.about_seed(seed)
-    yield "found", f"{pluralize(bug.count, 'time')}, first with seed {seed}{note}"
-    if (first := failure.original) is not None:
-        yield "as found", f"at {format_duration(first.time_us)}: {first.message}"
-    why = (
-        "links are ordered"
-        if failure.scenario.transport == "ordered"
-        else "it may be long, or need a clock"
-    )
-    core = f"; no causal core: {why}" if bug.report.is_minimal else ""
-    if failure.core is not None:
-        core = f"; causal core: {pluralize(len(failure.core), 'event')}"
-    more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"
-    overrides = pluralize(len(failure.schedule), "override")
+def _origin(bug: Bug, report: FuzzReport, folder: Path | None) -> Iterator[Row]:
+    """Yield the scenario of a failure, its files, and how often it occurred."""
+    failure = bug.failure
     given, found = report.scenario.to_dict(), (failure.original or failure).scenario.to_dict()
     varied = {key: (given[key], found[key]) for key in report.varied if given[key] != found[key]}
     if "nemesis" in varied and found["nemesis"] != "none":
@@ -247,6 +253,17 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
         varied |= {f"nemesis.{key}": (old[key], new[key]) for key in old if old[key] != new[key]}
     yield from rows_of_changes("variant", varied)
     yield from changed_rows(failure)
+    if folder is not None:
+        file = folder / bug.report.file
+        yield "saved", str(file)
+        if (page := file.with_suffix(".html")).is_file():
+            yield "page", str(page)
+    yield "found", f"{pluralize(bug.count, 'time')}, first with seed {bug.report.seed}"
+
+
+def _schedule(bug: Bug) -> Iterator[Row]:
+    """Yield the faults and overrides that cause a failure."""
+    failure = bug.failure
     schedule, faults = failure.words()
     if faults:
         yield "faults", f"{len(faults):,} of the scenario"
@@ -255,7 +272,8 @@ def _bug(bug: Bug, report: FuzzReport) -> Iterator[Row]:
         yield "", MOVED_TIMERS
     is_as_found = bug.report.is_unfinished and failure.original is None
     before = "as found" if is_as_found else f"{bug.report.before:,} before shrinking"
-    yield "schedule", f"{overrides}, {before}{core}{more}"
+    more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"
+    yield "schedule", f"{pluralize(len(failure.schedule), 'override')}, {before}{more}"
     yield from (("", f"- {override}") for override in schedule[:OVERRIDES_SHOWN])
     if len(failure.schedule) > OVERRIDES_SHOWN:
         yield "", f"- and {len(failure.schedule) - OVERRIDES_SHOWN:,} more"

@@ -8,10 +8,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fuzzing import NAME, FakeStrategy, use
+from fuzzing import NAME, FakeStrategy, shrink_nothing, use
 from shell import assert_refuses, in_process, interrupted_at_a_terminal
 
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.tokens import failure_of
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 
 BROKEN = ("fuzz", "duel", "--protocol", "accept-below-promise", "--strategy", "random-delays")
@@ -67,7 +68,7 @@ def test_it_prints_one_json_document(tmp_path: Path) -> None:
 
     document: dict[str, Any] = json.loads(printed)
     assert code == 1
-    assert complaint.startswith("seed 0: promises is violated: slot 0")
+    assert complaint.startswith("seed 0: promises is violated (")
     assert set(document) >= KEYS
     assert document["schedules"] == document["ok"] + document["violated"] + document["unknown"]
     (failure,) = document["failures"][:1]
@@ -96,6 +97,24 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
     assert list(folder.rglob("test_*.py"))
 
 
+def test_it_says_each_violation_once_and_ends_with_the_next_step(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.shrink", shrink_nothing)
+    search = (*BROKEN[:4], "--check", "agreement", "--seeds", "3:7", "--max-failures", "1")
+
+    _, printed, told = in_process(*search)
+    _, saved, _ = in_process(*shlex.split(printed.splitlines()[-1])[1:], "--token")
+
+    (file,) = Path("found").glob("*.json")
+    failure = Failure.load(file)
+    assert (told + printed).count(failure.message) == 1
+    assert "px1-" not in printed
+    assert saved.endswith(f"  paxos-des show {file}\n")
+    assert failure_of(*re.findall(r"px1-\S+", saved)).digest == failure.digest
+
+
 def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -113,7 +132,7 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
     assert code == 130
     assert "1 distinct" in printed
     found, smaller, end = complaint.splitlines()
-    assert found.startswith("seed 0: agreement is violated: slot 0")
+    assert found.startswith("seed 0: agreement is violated (")
     assert smaller.startswith("seed 0: shrunk to ")
     assert end == "paxos-des: interrupted"
     for line in (found, smaller):

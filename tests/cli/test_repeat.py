@@ -94,9 +94,9 @@ def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
     note = "`run --seed 5` may differ without --strategy coverage-guided --first-seed 3"
 
     assert in_process("run", *DUEL, "--seed", "5")[0] == 0
-    assert f"first with seed 5; {note}\n" in printed
+    assert "first with seed 5\nas found  paxos-des run " in printed
     assert note in told.splitlines()[0]
-    assert_repeats(command_after("To repeat it as it was found", printed), first_found())
+    assert_repeats(command_after("as found", printed), first_found())
 
 
 @pytest.mark.usefixtures("_without_shrinking")
@@ -105,7 +105,7 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
         arguments = (*DUEL, "--set", "drop=0.1", "--set", "duplicate=0.1", "--strategy", strategy)
         _, printed, _ = in_process("fuzz", *arguments, "--seeds", "0:1")
 
-        assert command_after("To repeat it as it was found", printed).endswith("--seed 0")
+        assert command_after("as found", printed).endswith("--seed 0")
         assert "may differ" not in printed
 
 
@@ -178,7 +178,7 @@ def test_every_place_has_a_command_that_a_shell_understands(name):
         assert_fixed(file)
 
     commands = {
-        command_after("To repeat it as it was found", printed),
+        command_after("as found", printed),
         command_after("To repeat it as it was found", in_process("replay", file)[1]),
         json.loads(in_process("replay", file, "--json")[1])["command"],
         command_after("as found", in_process("show", file)[1]),
@@ -199,7 +199,7 @@ def test_after_the_fix_the_commands_end_with_0():
     as_found = command_after("as found", in_process("show", str(file))[1])
     Path("counter.py").write_text(re.sub(".*# BUG\n", "", COUNTER.format(base="Node")))
 
-    assert in_a_shell(command_after("To repeat it as it was found", printed))[0] == 0
+    assert in_a_shell(command_after("as found", printed))[0] == 0
     code, printed, _ = in_a_shell(as_found)
     assert (code, "that run no longer has this bug" in printed) == (0, True)
 

@@ -45,6 +45,7 @@ from paxos_des.search.fuzzing.worker import (
 )
 from paxos_des.search.shrinking.shrink import is_named_when_shrunk, signature
 from paxos_des.sim.trace import Trace
+from paxos_des.support.files import remove_parts
 from paxos_des.support.first_release import compat
 from paxos_des.workers.pool import usable_cores
 
@@ -419,14 +420,17 @@ class _Fuzzer:
         if not (needs_shrinking or self._is_new(found)):  # see `signature`
             self._note(ShrinkReport(seed, check, found.signature, is_unfinished=not self.shrinks))
             return
-        at, message = "", failure.message.removesuffix(".") if note else failure.message
+        at = ""
         if self.folder is not None:
             file = self.folder / NOT_SHRUNK / f"{check}-seed-{seed}.json"
             file.parent.mkdir(exist_ok=True)
+            remove_parts(file.parent, file.name)
             failure.save(file)
             at = f" ({file})"
+        if self.journal is not None:
+            self.journal.remove_draft(seed)
         try:
-            self.tell(f"seed {seed}: {check} is violated: {message}{note}{at}")
+            self.tell(f"seed {seed}: {check} is violated{'' if self.bugs else note}{at}")
             self._shrink(failure, found)
         except KeyboardInterrupt:
             if self._is_new(found) and not (
@@ -434,7 +438,7 @@ class _Fuzzer:
             ):
                 if self.folder is not None:
                     found = _with_free_file(found, self.folder)
-                    failure.save(self.folder / found.file)
+                    self._save(found, failure, self.folder, Failure.save)
                 self._add(found, failure)
             raise
 
@@ -465,10 +469,27 @@ class _Fuzzer:
             done = "shrunk to" if self.shrinks else "not shrunk, with"
             after = f"{done} {pluralize(len(failure.schedule), 'override')}"
             if self.folder is not None:
-                file = self.folder / report.file
-                self.save(failure, file)
-                after += f" ({file})"
+                self._save(report, failure, self.folder, self.save)
+                after += f" ({self.folder / report.file})"
         self.tell(f"seed {report.seed}: {after}")
+
+    def _save(
+        self,
+        report: ShrinkReport,
+        failure: Failure,
+        folder: Path,
+        save: Callable[[Failure, Path], object],
+    ) -> None:
+        """Save the failure of a new bug; as a draft, if shrinking was cut short."""
+        mark = str(report.signature).rpartition("-")[2]  # the page and the test have it, too
+        remove_parts(folder, mark)
+        if self.journal is None or not (self.shrinks and report.is_unfinished):
+            save(failure, folder / report.file)
+            return
+        # The failure first: who has pressed Ctrl-C may kill the process while it draws the page.
+        for write in dict.fromkeys((Failure.save, save)):
+            with self.journal.drafting(report.seed, mark):
+                write(failure, folder / report.file)
 
     def _is_new(self, report: ShrinkReport) -> bool:
         return report.signature is not None and report.signature not in self.bugs

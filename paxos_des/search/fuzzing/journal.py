@@ -1,8 +1,8 @@
 """The journal of a fuzzing run: lets an interrupted run continue where it stopped.
 
 The file has JSON lines, and only grows. The first line says what is fuzzed. Every other line is the
-result of a chunk of seeds, in the order of the seeds, or of shrinking one failure. Results depend
-on the first line alone, so a run that continues can use them
+result of a chunk of seeds, in the order of the seeds, or of shrinking one failure; or it lists the
+files of a `Draft`. Results depend on the first line alone, so a run that continues can use them
 instead of computing them again.
 
 If the process is killed, at most the last line is incomplete; the next run removes it. Lines reach
@@ -11,6 +11,8 @@ the disk within a second. A line about a failure reaches it before the failure i
 
 import os
 import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, NoReturn
@@ -29,7 +31,17 @@ from paxos_des.workers.shipment import hashes_in_memory
 JOURNAL = "journal.jsonl"
 SYNC_EVERY_S = 0.5
 
-Line = Chunk | ShrinkReport
+
+class Draft(msgspec.Struct, frozen=True, tag_field="line", tag="draft"):
+    """The files that were created for a failure whose shrinking was cut short, with their hashes.
+    Once it is shrunk, its files may have other names.
+    """
+
+    seed: int
+    files: dict[str, str]
+
+
+Line = Chunk | ShrinkReport | Draft
 
 
 def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
@@ -72,6 +84,7 @@ class Journal:
         self._fields = config.scenario.fields
         self.chunks: list[Chunk] = []
         self.shrunk: dict[int, ShrinkReport] = {}
+        self._drafts: dict[int, dict[str, str]] = {}
         self.has_other_code = False
         self._synced_s = time.monotonic()
         with reject_os_errors(f"cannot write {short_path(self._path)}"):
@@ -98,6 +111,34 @@ class Journal:
                 text = text[os.write(self._file.fileno(), text) :]
         if time.monotonic() - self._synced_s > SYNC_EVERY_S:
             self.sync()
+
+    @contextmanager
+    def drafting(self, seed: int, mark: str) -> Iterator[None]:
+        """Add to the draft of a seed the files that a block creates with a mark in their names."""
+        others = self._hashes(lambda name: mark in name).keys() - self._drafts.get(seed, {}).keys()
+        try:
+            yield
+        finally:
+            new = self._hashes(lambda name: mark in name and name not in others)
+            self._drafts[seed] = self._drafts.get(seed, {}) | new
+            self.add(Draft(seed, self._drafts[seed]))
+
+    def remove_draft(self, seed: int) -> None:
+        """Delete the files of a seed's draft, unless somebody has changed one of them."""
+        if not (written := self._drafts.pop(seed, {})):
+            return
+        present = self._hashes(written.__contains__)
+        if present.items() <= written.items():
+            for file in map(self._path.with_name, present):
+                with reject_os_errors(f"cannot delete {short_path(file)}"):
+                    file.unlink()
+        self.add(Draft(seed, {}))
+
+    def _hashes(self, is_wanted: Callable[[str], bool]) -> dict[str, str]:
+        folder = self._path.parent
+        with reject_os_errors(f"cannot read {short_path(folder)}"):
+            files = (one for one in folder.iterdir() if is_wanted(one.name) and one.is_file())
+            return {one.name: sha256(one.read_bytes()).hexdigest() for one in files}
 
     def sync(self) -> None:
         """Write all lines to the disk."""
@@ -127,7 +168,7 @@ class Journal:
                     self._reject(f", line {number}: the journal is damaged ({error})")
                 if self.has_other_code:
                     size = 0
-                    self.chunks, self.shrunk = [], {}
+                    self.chunks, self.shrunk, self._drafts = [], {}, {}
                     break
                 size += len(text)
             # Do not truncate a file of the user that happens to have this name.
@@ -142,6 +183,9 @@ class Journal:
             self._check_header(msgspec.json.decode(text, type=dict[str, Any]))
             return
         line: Line = msgspec.json.decode(text, type=Line)
+        if isinstance(line, Draft):
+            self._drafts[line.seed] = line.files
+            return
         if isinstance(line, ShrinkReport):
             self.shrunk[line.seed] = line
             return

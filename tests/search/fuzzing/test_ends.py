@@ -105,6 +105,51 @@ def test_a_failure_is_reported_if_ctrl_c_comes_before_it_is_shrunk(monkeypatch, 
     assert Failure.load(report["failures"][0]["file"]).replay().verdict == "violated"
 
 
+def files_after(folder, interrupted_in=None):
+    """Search, perhaps with Ctrl-C in a function; return the folder's files."""
+
+    def interrupt(*_, **__):
+        raise KeyboardInterrupt
+
+    with pytest.MonkeyPatch.context() as patch:
+        for function in interrupted_in or ():
+            patch.setattr(f"paxos_des.{function}", interrupt)
+        code = in_process(*BUG[:4], "--seeds", "0:1", "--jobs", "1", "--out", str(folder))[0]
+    assert code == (130 if interrupted_in else 1)
+    return {str(file.relative_to(folder)) for file in folder.rglob("*")}
+
+
+BEFORE, DURING = "search.fuzzing.worker.shrink", "search.shrinking.oracle.Oracle.still_fails"
+
+
+@pytest.mark.lengthy
+def test_a_continued_search_leaves_the_files_of_an_uninterrupted_one(tmp_path):
+    whole, folder = files_after(tmp_path / "whole"), tmp_path / "cut"
+    for functions in [BEFORE], [DURING, "report.page.page.save_page"], [DURING]:
+        assert files_after(folder, functions) - whole
+    for file in (folder / name for name in whole if name.endswith((".json", ".html", ".py"))):
+        file.with_name(f".{file.name}.123.part").touch()  # as after a kill
+
+    assert files_after(folder) == whole
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("change", ["edit the test", "copy the test", "start anew"])
+def test_a_continued_search_deletes_only_what_it_has_written(tmp_path, change):
+    kept = files_after(tmp_path, [DURING])
+    (test,) = tmp_path.glob("test_*.py")
+    if change == "edit the test":
+        test.write_text(test.read_text() + "# mine")
+    elif change == "copy the test":
+        test.with_suffix(".bak").write_text(test.read_text())
+        kept = {f"{test.stem}.bak"}
+    else:
+        (tmp_path / "journal.jsonl").unlink()
+        files_after(tmp_path, [DURING])
+
+    assert files_after(tmp_path) > kept
+
+
 def test_a_wrong_limit_is_refused():
     for wrong in ("0", "-1", "nan", "inf", "1m"):
         assert_refuses("seconds above 0", in_process("fuzz", "duel", "--max-seconds", wrong))
