@@ -129,10 +129,12 @@ def write_bytes(path: Path, content: bytes) -> None:
 @contextmanager
 def replacing(path: Path) -> Iterator[Path]:
     """Provide a new file beside `path`, which replaces it if the block ends without an error."""
+    with suppress(FileNotFoundError):
+        path.lstat()  # a name that is too long fails now, not after the block
     if path.exists() and not path.is_file():
         yield path  # a pipe or a device, which cannot be replaced
         return
-    part = path.with_name(f".{path.name[:100]}.{os.getpid()}.part")
+    part = path.with_name(f".{path.name[-100:]}.{os.getpid()}.part")
     try:
         part.touch()
         yield part
