@@ -15,6 +15,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.node import Write
 from paxos_des.node.values.classes import FunctionsByClass
@@ -174,7 +175,11 @@ class Trace:
         elif self.conversion != "none":
             convert = _ALL if self.conversion == "all" else _ADDED
             self.block[:] = [convert[type(event)](event) for event in self.block]
-        lines = self._encoder.encode_lines(self.block)
+        try:
+            lines = self._encoder.encode_lines(self.block)
+        except UnicodeEncodeError as error:
+            expected, got = "text without a lone surrogate: use bytes", short_repr(error.object)
+            raise InputError(mismatch("a message or value of a node", expected, got)) from None
         self.block.clear()
         self._hash.update(lines)
         if self.recording == "trace":

@@ -8,7 +8,7 @@ from importlib import import_module
 import pytest
 from fuzzing import shrink_nothing
 from programs import scenario_of
-from shell import in_process
+from shell import assert_refuses, in_process
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.checks.check import Line
@@ -118,6 +118,17 @@ def test_run_prints_the_outermost_and_the_innermost_call_whatever_the_text():
     assert (code, len(calls)) == (1, 20)
     assert calls[0].endswith("in on_start")
     assert calls[-1] == f"  {HERE}, line {Wordy.descend.__code__.co_firstlineno + 3}, in descend"
+
+
+class Garbles(Node):
+    def on_request(self, request):
+        self.reply(request, "a\udc80")
+
+
+def test_a_message_that_no_trace_can_hold_is_refused():
+    said = in_process("run", "--protocol", f"{__file__}:Garbles")
+
+    assert_refuses(r"lone surrogate, got 'a\udc80'", said)
 
 
 class OftenAndRarely(Node):

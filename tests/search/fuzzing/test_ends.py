@@ -105,14 +105,14 @@ def test_a_failure_is_reported_if_ctrl_c_comes_before_it_is_shrunk(monkeypatch, 
     assert Failure.load(report["failures"][0]["file"]).replay().verdict == "violated"
 
 
-def files_after(folder, interrupted_in=None):
+def files_after(folder, interrupted_in=()):
     """Search, perhaps with Ctrl-C in a function; return the folder's files."""
 
     def interrupt(*_, **__):
         raise KeyboardInterrupt
 
     with pytest.MonkeyPatch.context() as patch:
-        for function in interrupted_in or ():
+        for function in interrupted_in:
             patch.setattr(f"paxos_des.{function}", interrupt)
         code = in_process(*BUG[:4], "--seeds", "0:1", "--jobs", "1", "--out", str(folder))[0]
     assert code == (130 if interrupted_in else 1)
