@@ -65,7 +65,10 @@ def _explains(left: tuple[ClientOperation, ...], machine: Machine) -> bool:
         is_known = one.completed is not None and one.is_result_known
         if is_known and answer != _text(one.result):
             continue
-        if _explains(left[:place] + left[place + 1 :], after):
+        others = left[:place] + left[place + 1 :]
+        # What was given up before this one began cannot follow it.
+        later = tuple(it for it in others if it.given_up is None or it.given_up >= one.invoked)
+        if _explains(later, after):
             return True
     return False
 

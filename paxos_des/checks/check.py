@@ -195,6 +195,7 @@ class CheckContext(msgspec.Struct, frozen=True, kw_only=True):
     """None turns the `liveness` check off."""
     replica: Any = "none"
     """What results are compared with: a `Model`, or "none"."""
+    timed_out: str = "pending"  # the key of the scenario
     may_recover: bool = True
     """Whether nodes can restart from disk. Without it, no vote can be lost."""
     may_apply: bool = True

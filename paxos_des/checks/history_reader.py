@@ -62,6 +62,7 @@ class ClientHistory:
     sorted_by: str | None
     """The field by which the events were sorted, if the file has them in another order."""
     reconfigurations: int
+    timed_out: str = field(default="pending", kw_only=True)
     failed: int = 0
     operations: list[ClientOperation] = field(default_factory=list)
     keys: list[str] = field(default_factory=list)
@@ -78,10 +79,18 @@ class ClientHistory:
         operation, key, action, result = self.semantics.meaning_of(call)
         name = pair.invoke.client
         client = f"process {name}" if name.isdecimal() else name
-        outcome = (None, pair.end is None) if result is ABSENT else (result, True)
+        result, is_known = (None, pair.end is None) if result is ABSENT else (result, True)
+        given_up = pair.given_up if self.timed_out == "ended" else None
         self.operations.append(
             ClientOperation(
-                client, pair.sequence, operation, pair.invoked, pair.completed, *outcome
+                client,
+                pair.sequence,
+                operation,
+                pair.invoked,
+                pair.completed,
+                result,
+                is_known,
+                given_up,
             )
         )
         self.keys.append(key)
@@ -105,7 +114,10 @@ class ClientHistory:
         # The order of events with the same time is not known. A violation must not depend on it.
         overlapping = [
             msgspec.structs.replace(
-                one, invoked=call.pair.invoke.time, completed=call.pair.end and call.pair.end.time
+                one,
+                invoked=call.pair.invoke.time,
+                completed=call.pair.end and call.pair.end.time,
+                given_up=None if one.given_up is None else call.pair.info and call.pair.info.time,
             )
             for one, call in zip(self.operations, self.calls, strict=True)
         ]
@@ -140,7 +152,11 @@ def is_history(path: Path) -> bool:
 
 
 def read_history(
-    path: Path | str, model: ModelChoice = None, initial: str | None = None
+    path: Path | str,
+    model: ModelChoice = None,
+    initial: str | None = None,
+    *,
+    timed_out: str = "pending",
 ) -> ClientHistory:
     """Read a client history. A file that cannot be read or judged is an InputError.
 
@@ -154,7 +170,11 @@ def read_history(
         The name of a built-in model, or a function. By default, the operations tell the model.
     initial
         The first value, in JSON or EDN.
+    timed_out
+        With "ended", an operation takes effect before its `info`, or never.
     """
+    if timed_out not in ("pending", "ended"):
+        raise InputError(mismatch("--timed-out", "pending or ended", short_repr(timed_out)))
     if isinstance(model, str) and model not in MODELS:
         function = "the function itself" if ":" in model else "file.py:function"
         expected, hint = f"{', '.join(MODELS)} or {function}", did_you_mean(model, MODELS)
@@ -168,7 +188,7 @@ def read_history(
         read_bytes(path, where, DATA_BYTES_MAX), where, InputError, any_code_page=True
     )
     try:
-        return _history_of(text, model, first)
+        return _history_of(text, model, first, timed_out)
     except InputError as error:
         message = f"{where}, {error}"
         raise InputError(message) from None
@@ -190,7 +210,7 @@ def _parse_initial(text: str) -> object:
     raise InputError(mismatch("--initial", "one value in JSON or EDN", short_repr(text)))
 
 
-def _history_of(text: str, model: ModelChoice, initial: object) -> ClientHistory:
+def _history_of(text: str, model: ModelChoice, initial: object, timed_out: str) -> ClientHistory:
     events, unused = read_events(text)
     initial = to_data(initial, convert_values(events))
     sorted_by = sort_events(events)
@@ -204,7 +224,9 @@ def _history_of(text: str, model: ModelChoice, initial: object) -> ClientHistory
         calls = [call for call in calls if not is_reconfiguration(call)]
         name = model or guess_model(calls, is_keyed=is_keyed)
         semantics = BuiltInModel(name, calls, initial, is_keyed=is_keyed)
-    history = ClientHistory(name, semantics, sorted(unused), sorted_by, len(pairs) - len(calls))
+    history = ClientHistory(
+        name, semantics, sorted(unused), sorted_by, len(pairs) - len(calls), timed_out=timed_out
+    )
     for call in calls:
         history.add(call)
     return history

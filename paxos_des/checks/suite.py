@@ -106,7 +106,7 @@ class Suite:
         if context.may_apply:
             checks += [ExactlyOnce(watermark, evidence), InOrderApply(learned, watermark)]
         if context.replica != "none":
-            checks.append(Linearizability(context.replica))
+            checks.append(Linearizability(context.replica, timed_out=context.timed_out))
         if context.liveness_deadline_us is not None:
             waiting = self._make_wait_graph(context)
             if context.settings and "liveness" in self._names:

@@ -31,18 +31,21 @@ def check(
     file: Path,
     model: str | None,
     initial: str | None,
+    timed_out: str | None,
     tla: Path | None,
     svg: Path | None,
     trust: bool,
     as_json: bool,
 ) -> int:
     if tla is None and is_history(file):
-        return check_history(file, model, initial, svg, as_json=as_json)
+        return check_history(
+            file, model, initial, svg, timed_out=timed_out or "pending", as_json=as_json
+        )
     if model is not None or initial is not None:
         read_trace(file)
         message = f"{file}: --model and --initial are for client histories, and this is a trace"
         raise InputError(message)
-    return _check_trace(file, tla, svg, trust=trust, as_json=as_json)
+    return _check_trace(file, tla, svg, timed_out, trust=trust, as_json=as_json)
 
 
 def _chart(
@@ -60,9 +63,22 @@ def _chart(
 
 
 def _check_trace(
-    trace: Path, tla: Path | None, svg: Path | None, *, trust: bool, as_json: bool
+    trace: Path,
+    tla: Path | None,
+    svg: Path | None,
+    timed_out: str | None,
+    *,
+    trust: bool,
+    as_json: bool,
 ) -> int:
     header, lines = read_trace(trace)
+    if timed_out not in (None, header.scenario.get("timed_out", "pending")):
+        # The saved verdict of a user's model holds only for the rule of the run.
+        keys, own_model = (
+            {**header.scenario, "timed_out": timed_out},
+            header.own_model and "unknown",
+        )
+        header = msgspec.structs.replace(header, scenario=keys, own_model=own_model)
     if trust:
         scenario, suite = suite_with_code(trace, header, trust=True)
     else:

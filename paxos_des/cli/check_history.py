@@ -16,9 +16,15 @@ _LISTED_MAX = 10
 
 
 def check_history(
-    file: Path, model: str | None, initial: str | None, svg: Path | None, *, as_json: bool
+    file: Path,
+    model: str | None,
+    initial: str | None,
+    svg: Path | None,
+    *,
+    timed_out: str,
+    as_json: bool,
 ) -> int:
-    history = read_history(file, _model_named(model), initial)
+    history = read_history(file, _model_named(model), initial, timed_out=timed_out)
     result = history.check()
     name = model or history.model
     unknown = sum(one.completed is None for one in history.operations)
@@ -36,6 +42,7 @@ def check_history(
                 "initial": recorded(history.semantics.initial),
                 "operations": len(history.operations),
                 "unknown_outcomes": unknown,
+                "timed_out": timed_out,
                 "failed": history.failed,
                 "reconfigurations": history.reconfigurations,
                 "sorted_by": history.sorted_by,

@@ -291,6 +291,10 @@ _MODEL = (
     "By default, its operations tell."
 )
 _INITIAL = "First value of the register, of each key, or of your model's state, in JSON or EDN."
+_TIMED_OUT = (
+    "With `ended`, an operation takes no effect after its client gave up. By default `pending`, or "
+    "what the scenario of the trace says."
+)
 CHECK = LazyCommand(
     "check",
     "Check a saved trace, or whether a client history is linearizable.",
@@ -298,6 +302,7 @@ CHECK = LazyCommand(
         options.file("Trace that `run --trace` saved, or a history: Jepsen's log, EDN or JSON."),
         Option(["--model"], metavar="NAME", help=_MODEL),
         Option(["--initial"], metavar="VALUE", help=_INITIAL),
+        Option(["--timed-out"], type=click.Choice(["pending", "ended"]), help=_TIMED_OUT),
         Option(["--tla"], type=options.folder, metavar="DIR", help=_TLA),
         Option(
             ["--svg"],

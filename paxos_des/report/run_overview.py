@@ -54,6 +54,7 @@ class Exchange:
 
     request: Entry
     answer: Entry | None = None
+    given_up: int | None = None  # the index of the entry in which the client gave up
 
 
 class Overview:
@@ -94,8 +95,11 @@ class Overview:
                 self._asked[node, entry["command"][1]] = self.exchanges[-1]
             case "complete":
                 asked = self._asked.pop((node, entry["command"][1]), None)
-                if asked is not None and entry["outcome"] == "ok":
-                    asked.answer = entry
+                if asked is not None:
+                    is_ok = entry["outcome"] == "ok"
+                    asked.answer, asked.given_up = (
+                        (entry, None) if is_ok else (None, entry["index"])
+                    )
             case "primary":
                 self._set(node, LEADS, at_us, is_on=entry["primary"] == node)
             case "drop" if entry["reason"] == "loss":

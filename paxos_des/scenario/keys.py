@@ -126,6 +126,10 @@ class CommonKeys:
     """`off`: a client sends a request once. After `request_timeout` its outcome is unknown, and the
     client goes on.
     """
+    timed_out: Literal["pending", "ended"] = "pending"
+    """When `linearizability` lets an operation take effect that its client has given up: at any
+    time (`pending`), or only before that (`ended`). It may also have no effect.
+    """
     request_timeout_us: Duration = 2_000_000
     """A client sends an unanswered request to the next leader after one to two of these times: by
     default, after 2 to 4 s.

@@ -66,6 +66,7 @@ _WRITTEN_IF_SET = (
     "check_quorum",
     "bandwidth",
     "stall_max_us",
+    "timed_out",
 )
 """Keys that earlier versions cannot read."""
 KeyChanges = tuple[str, Mapping[str, object]]

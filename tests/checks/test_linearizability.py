@@ -62,6 +62,8 @@ def entries_of(
         if it.completed is not None:
             complete = CompleteEvent(it.completed, 0, it.client, command, "ok", None, it.result)
             best.append((it.completed, complete))
+        elif it.given_up is not None:
+            best.append((it.given_up, CompleteEvent(it.given_up, 0, it.client, command, "info")))
     return [entry for _, entry in sorted(best, key=lambda one: one[0])]
 
 
@@ -109,7 +111,9 @@ def assert_is_counterexample(
 
     def with_only(known: Collection[int]) -> list[ClientOperation]:
         return [
-            it if place in known else msgspec.structs.replace(it, completed=None, result=None)
+            it
+            if place in known
+            else msgspec.structs.replace(it, completed=None, result=None, given_up=None)
             for place, it in enumerate(history)
         ]
 
@@ -130,6 +134,56 @@ def test_search_counterexamples_and_witness_agree_with_brute_force(seeds: range)
 @pytest.mark.deep
 def test_they_agree_with_brute_force_on_100_000_histories() -> None:
     assert_agrees_with_brute_force(range(900, 100_900))
+
+
+def with_timeouts(history: list[ClientOperation], chance: random.Random) -> list[ClientOperation]:
+    """Let clients give up some operations, often before these have taken effect."""
+    found, scale = [], 2 * len(history) + 1
+    for place, it in enumerate(history, start=1):
+        times = {"invoked": scale * it.invoked, "completed": it.completed and scale * it.completed}
+        if chance.random() < 0.4:
+            times["invoked"] = scale * chance.randint(0, it.invoked) + 2 * place - 1
+            given_up = times["invoked"] + 1 + scale * chance.choice([0, 0, 1, 4])
+            times |= {"completed": None, "result": None, "given_up": given_up}
+        found.append(msgspec.structs.replace(it, **times))
+    return found
+
+
+@pytest.mark.parametrize(
+    "seeds", [range(300), pytest.param(range(300, 20_000), marks=pytest.mark.deep)]
+)
+@pytest.mark.lengthy
+def test_they_agree_with_brute_force_if_operations_end_at_their_timeout(seeds: range) -> None:
+    decisive = 0
+    for seed in seeds:
+        chance = random.Random(seed)  # noqa: S311 - histories, no secrets
+        model = MODELS[seed % len(MODELS)]
+        history = with_timeouts(random_history(chance, model, chance.randrange(4, 9)), chance)
+        verdict = "ok" if is_linearizable(history, model) else "violated"
+
+        result = check_linearizability(history, model)
+        assert result.verdict == verdict, (seed, history)
+        assert check_linearizability(history, own_model(model)).verdict == verdict, (seed, history)
+        if verdict == "violated":
+            assert_is_counterexample(history, set(result.counterexample), model, seed)
+        entries = entries_of(history, chance, model, 3)
+        assert observe(Linearizability(model, timed_out="ended"), entries).verdict == verdict, seed
+        decisive += observe(Linearizability(model), entries).verdict != verdict
+    assert decisive > len(seeds) / 100
+
+
+def test_each_operation_of_a_counterexample_has_its_result() -> None:
+    history = [did(0, ("cas", None, 1), 0, 2, False), did(1, ("cas", None, 2), 1, 3, False)]  # noqa: FBT003
+    reads = [
+        did(0, ("write", 1), 0, None, None),
+        did(1, ("read",), 1, 2, 1),
+        did(2, ("write", None), 0, None, None),
+        did(1, ("read",), 3, 4, None),
+        did(1, ("read",), 5, 6, 1),
+    ]
+
+    assert check_linearizability(history, "register").message.endswith("null,1] returned false")
+    assert '3 ["read"], which returned null,' in check_linearizability(reads, "register").message
 
 
 # Long histories.

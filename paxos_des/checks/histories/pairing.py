@@ -18,6 +18,9 @@ class EventPair(msgspec.Struct, gc=False):
     invoked: int
     end: HistoryEvent | None = None
     completed: int | None = None
+    info: HistoryEvent | None = None
+    """The event in which the client gave up, unless it has asked again or got an answer since."""
+    given_up: int | None = None
 
     @property
     def answer(self) -> HistoryEvent | None:
@@ -58,6 +61,7 @@ def pair_events(events: Sequence[HistoryEvent]) -> list[EventPair]:
             pairs.append(waiting[name])
             continue
         _require_same_operation(pair.invoke, event)
+        pair.info, pair.given_up = (event, position) if event.type == "info" else (None, None)
         if event.type in ("ok", "fail"):
             pair.end, pair.completed = event, position
         # With a sequence number, an operation can be sent again, and be answered after `info`.

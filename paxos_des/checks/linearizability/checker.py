@@ -3,7 +3,8 @@
 A history is linearizable if each operation can be given a point in time between its invocation and
 its completion such that every result is right if the operations are executed in the order of these
 points (Herlihy and Wing, "Linearizability", 1990). An operation whose outcome is unknown may be
-executed at any time after its invocation, or never.
+executed at any time after its invocation, or never. With `timed_out = "ended"`, that time is before
+its client gave up.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -97,6 +98,7 @@ class _Operation:
 
     invoke: InvokeEvent
     complete: CompleteEvent | None = None
+    """Its outcome is `info` only if operations end when they time out."""
 
 
 class Linearizability(Check):
@@ -112,7 +114,10 @@ class Linearizability(Check):
 
     name: ClassVar[str] = "linearizability"
 
-    def __init__(self, model: Model, *, history_max: int = HISTORY_MAX) -> None:
+    def __init__(
+        self, model: Model, *, history_max: int = HISTORY_MAX, timed_out: str = "pending"
+    ) -> None:
+        self._ends_at_timeout = timed_out == "ended"
         self._model = model
         self._witness = LinearizationWitness(model)
         self._history: list[_Operation] | None = []
@@ -156,6 +161,7 @@ class Linearizability(Check):
     def _on_invoke(self, entry: InvokeEvent) -> None:
         command_id = (entry.command.client, entry.command.sequence)
         if command_id in self._open:
+            self._resume(self._open[command_id])
             return  # a retry: the first invocation counts
         self._witness.on_invoke(entry)
         if self._history is None:
@@ -171,16 +177,31 @@ class Linearizability(Check):
         self._witness.on_complete(entry)
         if self.violation is None:
             self._result = None  # that of an earlier search says nothing about this answer
+        command_id = (entry.command.client, entry.command.sequence)
         if entry.outcome in ("ok", "fail"):
-            operation = self._open.pop((entry.command.client, entry.command.sequence), None)
-            if operation is not None:
-                operation.complete = entry
+            operation = self._open.pop(command_id, None)
+        elif self._ends_at_timeout:
+            self._witness.on_given_up(command_id)
+            operation = self._open.get(command_id)
+        else:
+            return
+        if operation is not None:
+            self._resume(operation)
+            operation.complete = entry
+
+    def _resume(self, operation: _Operation) -> None:
+        """Undo a timeout: a client that asks again, or takes an answer, has not given up."""
+        if operation.complete is not None:
+            operation.complete = None
+            self._witness.holds = False
 
 
 def _client_operation(operation: _Operation) -> ClientOperation:
     invoke, complete = operation.invoke, operation.complete
     command = invoke.command
-    outcome = () if complete is None else (complete.index, complete.result)
-    return ClientOperation(
-        command.client, command.sequence, command.operation, invoke.index, *outcome
-    )
+    asked = command.client, command.sequence, command.operation, invoke.index
+    if complete is None:
+        return ClientOperation(*asked)
+    if complete.outcome == "ok":
+        return ClientOperation(*asked, complete.index, complete.result)
+    return ClientOperation(*asked, given_up=complete.index)

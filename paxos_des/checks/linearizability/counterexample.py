@@ -2,7 +2,8 @@
 
 A *counterexample* is a set of completed operations on one object whose results contradict each
 other: no order explains all of them, even if the outcomes of all other operations are taken as
-unknown. It is minimal if any one outcome less removes the contradiction.
+unknown. It is minimal if any one outcome less removes the contradiction. That an operation had no
+effect after it was given up counts as an outcome.
 
 Only the outcomes are dropped, not the operations. So an effect that others saw stays explained. And
 as an operation with unknown outcome may also never have taken effect, the operations of the
@@ -48,10 +49,8 @@ def find_counterexample(
     search that found no order, and its result.
     """
     left, is_minimal = STEPS_MAX, True
-    completed = sorted(
-        (it.completed, index) for index, it in enumerate(operations) if it.completed is not None
-    )
-    order = [index for _, index in completed]
+    ends = sorted((it.ended, index) for index, it in enumerate(operations) if it.ended is not None)
+    order = [index for _, index in ends]
 
     def contradicts(known: Collection[int]) -> bool:
         nonlocal left, is_minimal
@@ -60,7 +59,7 @@ def find_counterexample(
         history = [
             operations[index]
             if index in known
-            else msgspec.structs.replace(operations[index], completed=None)
+            else msgspec.structs.replace(operations[index], completed=None, given_up=None)
             for index in indices
         ]
         hidden = {
@@ -81,6 +80,8 @@ def find_counterexample(
             range(len(order)), x=True, lo=size, key=lambda size: contradicts(set(order[:size]))
         )
     *others, last = order[:size]
+    while operations[last].completed is None:  # no result depends on it
+        last = others.pop()
     needed = [last]
     while others and left > 0 and not contradicts(set(needed)):
         # Without the next one that is needed, the later ones do not contradict each other.
@@ -102,22 +103,37 @@ def describe_counterexample(
 ) -> str:
     """Return a sentence that says which result is wrong, and which operations contradict it."""
     *others, last = (operations[index] for index in counterexample.indices)
-    claim = f"{_describe(last)} returned {_json(last.result)}"
+    claim = _with_outcome(last)
     if not others:
         return f"{claim}, which no operation that had been invoked by then explains"
     before = [one for one in others if one.completed is not None and one.completed < last.invoked]
-    if before and counterexample.is_minimal:
+    if before and counterexample.is_minimal and all(one.completed is not None for one in others):
         one = before[-1]
-        result = "" if one.result is None else f", which returned {_json(one.result)},"
+        result = f", which returned {_json(one.result)}," if _is_telling(one) else ""
         return f"{claim}, although {_describe(one)}{result} had completed before it began"
-    listed = ", ".join(map(_describe, others[-_LISTED_MAX:]))
+    listed = ", ".join(map(_with_outcome, others[-_LISTED_MAX:]))
     more = len(others) - _LISTED_MAX
     rest = f" and {more} more" if more > 0 else ""
     return f"{claim}, but no order of it and these operations explains all results: {listed}{rest}"
 
 
+def _with_outcome(operation: ClientOperation) -> str:
+    if operation.completed is None:
+        return f"{_describe(operation)} timed out and may take no effect after that"
+    outcome = f"returned {_json(operation.result)}" if operation.has_result else "completed"
+    return f"{_describe(operation)} {outcome}"
+
+
 def _describe(operation: ClientOperation) -> str:
     return f"{operation.client}'s command {operation.sequence} {_json(operation.operation)}"
+
+
+def _is_telling(operation: ClientOperation) -> bool:
+    """Whether there is a result, and it is not the null that a plain write always returns."""
+    match operation.operation, operation.result:
+        case ("write" | "put", *_), None:
+            return False
+    return operation.has_result
 
 
 def _json(value: object) -> str:

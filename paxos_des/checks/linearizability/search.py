@@ -15,6 +15,8 @@ next states, each is a choice. These rules make the search faster, and lose no s
 - A configuration fails if one failed that was the same but had used fewer operations with unknown
   outcome.
 
+An operation that was given up counts as one that completes then, with any result or without effect.
+
 A user's model may have too many states to tell which operations change nothing. So a shorter search
 comes first, which guesses that. A wrong guess only loses solutions: an order that this search finds
 is right, and nothing else of it counts.
@@ -54,7 +56,8 @@ class ClientOperation(msgspec.Struct, frozen=True, gc=False):
 
     `invoked` and `completed` are times, or anything else that is ordered like times, such as entry
     numbers. `completed` is None if the outcome is unknown: then the operation may take effect at
-    any time after `invoked`, or never. An operation that failed must not be part of a history.
+    any time after `invoked` and up to `given_up`, or never. An operation that failed must not be
+    part of a history.
     """
 
     client: NodeId
@@ -66,6 +69,12 @@ class ClientOperation(msgspec.Struct, frozen=True, gc=False):
     result: Any = None
     is_result_known: bool = True
     """Whether the client saw the `result` of an operation that has completed."""
+    given_up: int | None = None
+    """If the outcome is unknown: the last time at which it can take effect. None: there is none."""
+
+    @property
+    def ended(self) -> int | None:
+        return self.given_up if self.completed is None else self.completed
 
     @property
     def has_result(self) -> bool:
@@ -315,9 +324,7 @@ class Search:
         # An operation that is invoked at the same moment as another completes overlaps it.
         moments = [(it.invoked, 0, index) for index, it in enumerate(operations)]
         moments += [
-            (it.completed, 1, index)
-            for index, it in enumerate(operations)
-            if it.completed is not None
+            (it.ended, 1, index) for index, it in enumerate(operations) if it.ended is not None
         ]
         moments.sort()
         completions = {index: place for place, (_, ends, index) in enumerate(moments) if ends}
@@ -333,7 +340,7 @@ class Search:
                 self._reads.append(tuple(reads))
                 self._changes.append(tuple(sorted(changes, key=completions.__getitem__)))
                 del own[index]
-            elif it.completed is not None:
+            elif it.ended is not None:
                 own[index] = None
             elif not is_read:
                 self._unknown[found.kinds[index]].append(index)
@@ -398,15 +405,20 @@ class Search:
     def _choices(self, at: _Configuration) -> Iterator[_Configuration]:
         """Yield the configurations that may follow, the most promising ones first."""
         place, done, used, state, without = at
-        tried: set[int] = set()
+        ending = self._completed[place]
+        if self._operations[ending].completed is None:
+            yield _Configuration(place, done | {ending}, used, state)
+        tried: set[tuple[int, bool]] = set()
         for index in self._changes[place]:
-            if index in done or self._kinds[index] in tried:
+            is_optional = self._operations[index].completed is None
+            if index in done or (self._kinds[index], is_optional) in tried:
                 continue
-            tried.add(self._kinds[index])
+            tried.add((self._kinds[index], is_optional))
             for after in self._after(index, state):
-                if without is None or after not in self._after(index, without):
+                is_new = without is None or after not in self._after(index, without)
+                if is_new and not (is_optional and after == state):
                     yield _Configuration(place, done | {index}, used, after)
-        end = self._operations[self._completed[place]].completed
+        end = self._operations[ending].ended
         assert end is not None
         for group in self._unknown.values():
             unused = next((index for index in group if index not in used), None)

@@ -92,6 +92,14 @@ class LinearizationWitness:
         del self._open[command_id]
         self._reads[it.key].pop(command_id, None)
 
+    def on_given_up(self, command_id: _CommandId) -> None:
+        """Let an operation take its place now if a replica has applied it, and else never."""
+        it = self._open.pop(command_id, None)
+        if it is not None:
+            while it.is_applied and not it.results:
+                self._place(self._applied.popleft())
+            self._reads[it.key].pop(command_id, None)
+
     def _place(self, it: _Open) -> None:
         """Let the next change take effect."""
         self._states[it.key], result = apply(self._states[it.key], it.action)

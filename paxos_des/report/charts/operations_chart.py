@@ -30,7 +30,7 @@ class Bar(NamedTuple):
     label: str
     start: int
     end: int | None
-    """None: the outcome is unknown."""
+    """None: it may take effect at any later time."""
     is_proof: bool
 
 
@@ -47,7 +47,7 @@ class OperationsChart:
     ) -> None:
         def last(index: int) -> int:
             one = operations[index]
-            return one.invoked if one.completed is None else one.completed
+            return one.invoked if one.ended is None else one.ended
 
         proof = sorted(counterexample, key=last)[-2 * BARS_MAX :]
         key = keys[proof[-1]]
@@ -64,7 +64,7 @@ class OperationsChart:
         self.bars: list[Bar] = []
         for index in sorted(shown, key=lambda index: (operations[index].invoked, index)):
             one = operations[index]
-            end = None if one.completed is None else ends.index(one.completed)
+            end = None if one.ended is None else ends.index(one.ended)
             self.bars.append(Bar(_label(one), ends.index(one.invoked), end, index in proof))
 
     def _caption(self, marked: str) -> str:
@@ -117,6 +117,8 @@ def _label(one: ClientOperation) -> str:
     parts = one.operation if isinstance(one.operation, list | tuple) else [one.operation]
     asked = " ".join(describe_data(part, _VALUE_MAX) for part in parts)
     outcome = ", outcome unknown" if one.completed is None else ""
+    if one.given_up is not None:
+        outcome = ", timed out"
     if one.has_result:
         outcome = f" → {describe_data(one.result, _VALUE_MAX)}"
     return f"{one.client} #{one.sequence}: {asked}{outcome}"
@@ -132,8 +134,15 @@ def chart_of_violation(
     operations = []
     for one in exchanges:
         client, number, operation = one.request["command"]
-        answer = () if one.answer is None else (one.answer["index"], one.answer.get("result"))
-        operations.append(ClientOperation(client, number, operation, one.request["index"], *answer))
+        given_up = one.given_up if scenario.timed_out == "ended" else None
+        end, result = (
+            (None, None) if one.answer is None else (one.answer["index"], one.answer.get("result"))
+        )
+        operations.append(
+            ClientOperation(
+                client, number, operation, one.request["index"], end, result, given_up=given_up
+            )
+        )
     proof = [index for index, one in enumerate(operations) if one.invoked in violation.evidence]
     keys = [parse_operation(model, one.operation)[0] for one in operations]
     return OperationsChart(operations, proof, keys) if proof else None

@@ -265,6 +265,7 @@ class ProtocolDefinition(OldHooks):
             voters=self.voter_sets(scenario),
             liveness_deadline_us=scenario.liveness_deadline_us,
             replica=next(models, scenario.state_machine),
+            timed_out=scenario.timed_out,
             may_recover=scenario.has_disks,
             may_apply=False,
             needs_answer=bool(self.declared.hosted_packages and scenario.total_requests),
