@@ -53,7 +53,7 @@ def _needed(story: Story) -> Iterator[int]:
             handled[row.node] = at
         if proves(row, story.run.first_violation) or proves(row, story.first_broken):
             yield from (handled.get(row.node, at), at)
-        elif row.is_duplicate:
+        elif row.is_duplicate or row.entries[0].get("reason") == "loss":
             yield at
 
 

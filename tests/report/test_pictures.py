@@ -41,8 +41,8 @@ LINES = """
 > 22.54 ms  |          |          L<---------------------------------Accepted-o          (1, 1)
 """
 WORDS = (
-    "slot 0 after 1.712 ms; promises", "slot 0 lost", "slot 0 with no vote lost",
-    "slot 0 with no vote after 2.04 ms; completes phase 1 of (1, 0)",
+    "slot 0 after 1.712 ms; promises", "slot 0 lost", "slot 0 (with no vote) lost",
+    "slot 0 (with no vote) after 2.04 ms; completes phase 1 of (1, 0)",
     "slot 0 after 1.56 ms; votes for client-0's put x 0",
     "slot 0 after 1.349 ms; learns client-1's put x 1 in slot 0  <== violates agreement",
 )  # fmt: skip

@@ -116,7 +116,8 @@ def test_no_lost_message_of_a_long_schedule_is_left_out():
     assert len(lost) > 20
     assert re.findall(r"(\d+)  lose the", page) == lost
     assert "more, none of them a fault" in page
-    assert diagram_of_run(failure.replay(), lines_max=0).count("much lost") == len(lost)
+    for run in (failure.replay(), simulate(scenario, seed=1)):
+        assert diagram_of_run(run, lines_max=0).count("much lost") == len(lost)
 
 
 def test_the_first_broken_rule_is_in_the_shortest_diagram():

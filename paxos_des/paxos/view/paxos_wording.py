@@ -25,7 +25,8 @@ class PaxosWording(Wording):
         ballot = format_ballot(message["ballot"]) if "ballot" in message else ""
         places = {"slot": "slot", "from_slot": "from slot", "below": "below slot"}
         named = (f"{words} {message[key]}" for key, words in places.items() if key in message)
-        return " ".join(filter(None, (ballot, *named, _votes(message))))
+        votes = _votes(message)
+        return " ".join(filter(None, (ballot, *named, votes and f"({votes})")))
 
     def field(self, name: str, value: object) -> str:
         if name == "ballot":
