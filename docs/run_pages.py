@@ -61,7 +61,7 @@ def with_diagrams(markdown: str) -> str:
     def diagram(found: re.Match[str]) -> str:
         _, run = primer_runs()[found[1]]
         text = mermaid_of(run.trace, None, view_of(run.scenario).wording)
-        text = re.sub(r" slot 0 after 1 ms| in slot 0", "", text)  # the same for all messages
+        text = re.sub(r"( in)? slot 0| after 1 ms", "", text)  # the same for all messages
         return f"<!-- run: {found[1]} -->\n```mermaid\n{text}```"
 
     return _DIAGRAM.sub(diagram, markdown)

@@ -5,6 +5,8 @@ node, and where the first rule is broken.
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
+import msgspec
+
 from paxos_des.cluster.run import Run
 from paxos_des.names import NodeId, group_of
 from paxos_des.report.ascii_diagram import diagram_of, draw
@@ -27,6 +29,8 @@ def diagram_of_run(run: Run, lines_max: int = EVENTS_MAX) -> str:
     if story is None:
         return diagram_of(run.trace, run.first_violation, wording)
     violation, first = story.run.first_violation, story.first_broken
+    if first is not None:  # its earlier evidence is shown too, but breaks no rule
+        first = msgspec.structs.replace(first, evidence=tuple(sorted(first.evidence)[-1:]))
     needed, noise = set(_needed(story)), set(_noise(story))
     rows = {at: row for at, row in enumerate(_explained(story)) if at in needed or at not in noise}
 

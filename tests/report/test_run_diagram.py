@@ -123,7 +123,8 @@ def test_no_lost_message_of_a_long_schedule_is_left_out():
 def test_the_first_broken_rule_is_in_the_shortest_diagram():
     diagram = diagram_of_run(saved("volatile-vote").replay(), lines_max=0)
 
-    assert re.search(r"votes for .*<== violates durability", diagram)
+    assert "votes for client-1's put x 1\n" in diagram
+    assert diagram.count("<== violates durability") == 1
 
 
 def test_a_core_is_printed_only_if_it_is_short_of_this_run_and_enough():
