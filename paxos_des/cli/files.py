@@ -133,14 +133,18 @@ def choices_of(header: TraceHeader) -> str:
 def suite_with_code(path: Path, header: TraceHeader, *, trust: bool) -> tuple[Scenario, Suite]:
     """Return the scenario of a saved trace, as `scenario_of_trace` does, and its checks."""
     scenario = scenario_of_trace(path, header, trust=trust)
-    return scenario, make_saved_suite(scenario, header.checks, header.version, header.eventually)
+    return scenario, make_saved_suite(
+        scenario, header.checks, header.version, header.eventually, header.protocol
+    )
 
 
 def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite]:
     """Return the scenario of a saved trace, and those of its checks that need no import."""
     scenario = scenario_without_code(header.scenario, f"{short_path(path)}, line 1, scenario")
     checks = [one for one in header.checks if one != "linearizability" or not header.own_model]
-    return scenario, make_saved_suite(scenario, checks, eventually=header.eventually)
+    return scenario, make_saved_suite(
+        scenario, checks, eventually=header.eventually, made_by=header.protocol
+    )
 
 
 @telling_imports()

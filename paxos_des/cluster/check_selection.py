@@ -72,11 +72,13 @@ def make_saved_suite(
     checks: Collection[str],
     version: int = VERSION_WITH_CLASSES,
     eventually: Mapping[str, str] | None = None,
+    made_by: str | None = None,
 ) -> Suite:
     """Return the checks for a saved trace, of those that judged the run.
 
     A trace says which invariants did not hold. Checks that a variant of Paxos brings run only if it
-    is registered. For `eventually`, see `TraceHeader`.
+    is registered. For `eventually`, see `TraceHeader`. `made_by` is the protocol of the run, for
+    which that of the scenario may stand in.
     """
     protocol = scenario.definition
     outcomes = {name: one for name, one in (eventually or {}).items() if name not in CHECKS}
@@ -97,6 +99,8 @@ def make_saved_suite(
     context = msgspec.structs.replace(
         make_check_context(scenario), may_recover=True, may_apply=True
     )
+    if made_by not in (None, protocol.name):
+        context = msgspec.structs.replace(context, has_own_roles=True)
     if callable(context.replica):
         model = _model_for_trace(context.replica, protocol.declared.operations, version)
         context = msgspec.structs.replace(context, replica=model)

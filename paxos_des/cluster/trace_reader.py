@@ -66,7 +66,9 @@ def read_trace(path: Path) -> tuple[TraceHeader, Lines]:
     header = _header(next(lines, b""), path)
     protocol = definition_without_code(header.protocol, header.scenario)
     has_logs = header.version >= VERSION_WITH_LOGS and protocol.conversion == "all"
-    return header, _entries(lines, path, _EntryDecoder(protocol.trace_types, has_logs=has_logs))
+    is_users = protocol.name != header.protocol or protocol.conversion != "none"
+    decoder = _EntryDecoder(protocol.trace_types, has_logs=has_logs, is_users=is_users)
+    return header, _entries(lines, path, decoder)
 
 
 def _lines(path: Path) -> Iterator[bytes]:
@@ -137,8 +139,8 @@ def _entries(lines: Iterator[bytes], path: Path, decoder: "_EntryDecoder") -> Li
 class _EntryDecoder:
     """Decodes lines, and converts what events declare as `Any` to the types of the protocol."""
 
-    def __init__(self, types: TraceTypes, *, has_logs: bool) -> None:
-        self._types, self._has_logs = types, has_logs
+    def __init__(self, types: TraceTypes, *, has_logs: bool, is_users: bool) -> None:
+        self._types, self._has_logs, self._is_users = types, has_logs, is_users
         events, known = event_types(), {**_FIELDS, **types.fields}
         self._decoders = {event: msgspec.json.Decoder(kind) for event, kind in events.items()}
         self._fields = {
@@ -161,7 +163,12 @@ class _EntryDecoder:
         if isinstance(entry, DurableEvent):
             name = entry.value.get("type") if isinstance(entry.value, dict) else None
             kind = self._types.stored.get(str(name), Any)
-            return replace(entry, value=msgspec.convert(entry.value, kind))
+            try:
+                return replace(entry, value=msgspec.convert(entry.value, kind))
+            except msgspec.ValidationError:
+                if self._is_users:  # a record of its own may have the name of one of ours
+                    return entry
+                raise
         if isinstance(entry, LearnEvent) and type(entry.slot) is not int:
             slot = as_slot(slot_from_json(entry.slot)) if self._has_logs else None
             if slot is None:
@@ -201,6 +208,8 @@ def check_lines(suite: Suite, lines: Lines) -> tuple[int, str]:
         if type(entry) is SendEvent:
             kind = type(entry.message)
         elif isinstance(entry, DurableEvent):
+            for observer in observers[DurableEvent]:
+                observer(entry)
             kind = type(entry.value)
         elif type(entry) is EmitEvent and entry is not found:
             kind = type(entry.what)

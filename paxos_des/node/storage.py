@@ -273,7 +273,11 @@ class Storage(StoredMap):
         known = self.get(name)
         if isinstance(known, StoredMap):
             dict.clear(known)
-            dict.update(known, value)
+            try:
+                dict.update(known, value)
+            except (TypeError, ValueError):
+                expected = "a dict, as the class or its base class has a map of this name"
+                refuse(TypeError(mismatch(f"storage[{name!r}]", expected, short_repr(value))))
         elif isinstance(known, StoredLog):
             list.__setitem__(known, slice(None), _entries(name, value))
         else:

@@ -18,7 +18,7 @@ from paxos_des.paxos.messages import (
     Relayed,
     Renew,
 )
-from paxos_des.paxos.records import Promised, Timer, Voted
+from paxos_des.paxos.records import Promised, Timer, Voted, has_ballot, records_in
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot, Vote
 from paxos_des.sim.events import RecoverEvent
 
@@ -50,7 +50,7 @@ class Acceptor(Node):
         self.truncated_below: Slot = 0
 
     def on_restart(self) -> None:
-        if "promised" in self.storage:
+        if has_ballot(self.storage.get("promised")):
             self.promised_ballot = self.storage["promised"].ballot
         self.truncated_below = self.storage.get("truncated_below", 0)
         if self.truncated_below:  # it may have crashed before the event was in the trace
@@ -192,11 +192,14 @@ class Acceptor(Node):
     def _report_recovery(self) -> None:
         """Add the promises and votes that were on the disk to the trace."""
         promised: list[dict[str, object]] = [
-            {"ballot": one.ballot, "slot": slot} for slot, one in sorted(self.promises.items())
+            {"ballot": one.ballot, "slot": slot}
+            for slot, one in sorted(records_in(self.promises).items())
         ]
-        if self.promised_ballot != NULL_BALLOT:
+        if isinstance(self.promised_ballot, tuple) and self.promised_ballot != NULL_BALLOT:
             promised.append({"ballot": self.promised_ballot, "from_slot": 0})
-        votes = tuple(_as_vote(vote) for _, vote in sorted(self.votes.items()))
+        votes = tuple(
+            _as_vote(vote) for _, vote in sorted(records_in(self.votes, "slot", "value").items())
+        )
         self.trace(RecoverEvent, tuple(promised), votes)
 
 

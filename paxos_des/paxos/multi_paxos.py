@@ -92,6 +92,10 @@ class Paxos(ProtocolDefinition):
     def home(self) -> str:
         return self.acceptor.__module__
 
+    @property
+    def may_store_anything(self) -> bool:
+        return self.conversion != "none"
+
     def with_roles(self, name: str, kinds: Mapping[str, type[Node]]) -> Self | None:
         if not any(map(_role_of, kinds.values())):
             return None
@@ -236,6 +240,7 @@ class Paxos(ProtocolDefinition):
             leaders=scenario.leader_names,
             voters=context.voters[:1],
             reconfiguration_lag=cluster_config(scenario).reconfiguration_lag,
+            has_own_roles=self.may_store_anything,
             may_apply=scenario.state_machine != "none",
             settings=settings if self.client is None else {},  # else, its roles may ignore them
         )

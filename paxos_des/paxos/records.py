@@ -1,6 +1,7 @@
 """What acceptors store, and timers."""
 
-from typing import ClassVar, cast
+from collections.abc import Mapping
+from typing import Any, ClassVar, cast
 
 import msgspec
 
@@ -30,6 +31,20 @@ class Voted(msgspec.Struct, frozen=True, gc=False, tag_field="type", tag=True):
     slot: Slot
     ballot: Ballot
     value: Value
+
+
+def records_in(by_slot: object, *fields: str) -> dict[Slot, Any]:
+    """Return the items with a ballot and these fields. A subclass may keep anything else there."""
+    return {
+        slot: one
+        for slot, one in (by_slot.items() if isinstance(by_slot, Mapping) else ())
+        if type(slot) is int
+        and (type(one) is Voted or (has_ballot(one) and all(hasattr(one, name) for name in fields)))
+    }
+
+
+def has_ballot(record: object) -> bool:
+    return isinstance(getattr(record, "ballot", None), tuple)
 
 
 def set_random_timer(node: Node, timer: Timer, delay: Delay) -> None:

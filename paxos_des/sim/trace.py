@@ -18,6 +18,7 @@ import msgspec
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.node import Write
+from paxos_des.node.runtime.messages import Message
 from paxos_des.node.values.classes import FunctionsByClass
 from paxos_des.node.values.encoding import encodable, to_json, to_table
 from paxos_des.sim.events import (
@@ -129,6 +130,9 @@ class Trace:
             index = self.events
             self.events = index + 1
             observers = self.observers[type(value)]
+            if of_all := self.observers[DurableEvent]:  # only with a user's role of Paxos
+                is_message = Message in type(value).__mro__  # to store one is not to send it
+                observers = of_all + (self.observers[object] if is_message else observers)
             if observers or self.is_recording:
                 event = DurableEvent(index, time_us, node, item, key, value, is_deleted)
                 for observer in observers:

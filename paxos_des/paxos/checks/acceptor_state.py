@@ -8,8 +8,8 @@ from paxos_des.checks.check import Observers, drop_below, ignore
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.events import TruncateEvent
 from paxos_des.paxos.records import Voted
-from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot
-from paxos_des.sim.events import RecoverEvent, TraceEvent
+from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot, Vote
+from paxos_des.sim.events import LearnEvent, RecoverEvent, TraceEvent
 
 REFUSED: Slot = 2**62
 """The `floor` of an acceptor that refused to recover: it may not act in any slot."""
@@ -23,6 +23,8 @@ class AcceptorState:
         # has promised or voted in there, if that is higher.
         self.promised_to_all = NULL_BALLOT
         self.bounds: dict[Slot, Ballot] = {}
+        # For each ballot that it has promised for all slots: from which slot it has reported votes.
+        self.reported_from: dict[Ballot, Slot] = {}
         # The last durable vote in each slot, and votes that were sent before they were durable.
         # There are none of the latter if the acceptor writes before it answers.
         self.votes: dict[Slot, Voted] = {}
@@ -93,6 +95,11 @@ class AcceptorStates:
 
     def __init__(self) -> None:
         self.by_node: defaultdict[NodeId, AcceptorState] = defaultdict(AcceptorState)
+        # What `OwnStorage` finds: the opaque nodes, whether such an acceptor has restarted, and the
+        # votes that each acceptor has sent without a write.
+        self.opaque: set[NodeId] = set()
+        self.has_unseen_recovery = False
+        self.unstored: defaultdict[NodeId, dict[tuple[Slot, Ballot], Voted]] = defaultdict(dict)
         # Called with the state of an acceptor, and with what it found on its disk after a restart.
         self.on_recovered: Callable[[RecoverEvent, AcceptorState, AcceptorState], object] = ignore
         # Called when an acceptor acts in a slot below its floor, with the entry, the slot, the
@@ -109,6 +116,13 @@ class AcceptorStates:
         """
         return (state.floor for state in self.by_node.values())
 
+    def about_unstored(self, nodes: Iterable[NodeId], votes: Iterable[Vote | LearnEvent]) -> str:
+        """Return a clause about those who have sent one of some votes without a write, if any."""
+        keys = [(vote.slot, as_ballot(vote.ballot)) for vote in votes if vote.ballot is not None]
+        names = [node for node in nodes if any(key in self.unstored[node] for key in keys)]
+        clause = f": {', '.join(names)} sent Accepted, but had not stored the vote on disk"
+        return f"{clause} (self.storage)" if names else ""
+
     def break_cycles(self) -> None:
         self.on_recovered = self.on_below_floor = ignore
 
@@ -117,13 +131,15 @@ class AcceptorStates:
 
     def _on_truncate(self, entry: TruncateEvent) -> None:
         state = self.by_node.get(entry.node)
-        if state is not None:
+        if state is not None and entry.node not in self.opaque:
             state.truncate(entry.below)
 
     def _on_recover(self, entry: RecoverEvent) -> None:
         state = self.by_node[entry.node]
         if entry.refused is not None:
             state.floor = REFUSED
+            return
+        if entry.node in self.opaque:
             return
         found = _state_on_disk(entry)
         self.on_recovered(entry, state, found)

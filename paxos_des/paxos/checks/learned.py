@@ -7,6 +7,7 @@ from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark, WatermarkSet
 from paxos_des.node.runtime.commands import Batch, commands_in
 from paxos_des.node.values import same_value
+from paxos_des.paxos.checks.acceptor_state import AcceptorStates
 from paxos_des.paxos.checks.votes import FirstVote, QuorumsBySlot, Votes
 from paxos_des.paxos.types import NOOP, Command, Slot
 from paxos_des.sim.events import DurableEvent, InvokeEvent, LearnEvent
@@ -22,8 +23,13 @@ class LearnedIsChosen(Check):
     name: ClassVar[str] = "learned-chosen"
 
     def __init__(
-        self, votes: Votes, watermark: LowWatermark, configurations: QuorumsBySlot
+        self,
+        votes: Votes,
+        watermark: LowWatermark,
+        configurations: QuorumsBySlot,
+        acceptors: AcceptorStates,
     ) -> None:
+        self._acceptors = acceptors
         self._votes = votes
         self._watermark = watermark
         self._configurations = configurations
@@ -38,6 +44,7 @@ class LearnedIsChosen(Check):
             message = (
                 f"slot {entry.slot}: {entry.node} learned {describe_value(entry.value)}, "
                 f"for which no quorum has voted in one ballot"
+                f"{self._acceptors.about_unstored(entry.votes, [entry])}"
             )
             self.violate(entry.time_us, message, entry.index)
         acceptors, quorums = self._configurations.at(entry.slot)

@@ -14,6 +14,7 @@ from paxos_des.paxos.checks.ballots import BallotRules, Promises, ReportedVotes
 from paxos_des.paxos.checks.durability import Durability
 from paxos_des.paxos.checks.leader_obstacles import LeaderObstacles
 from paxos_des.paxos.checks.learned import LearnedIsChosen, Validity
+from paxos_des.paxos.checks.own_storage import OwnStorage, ToldVote
 from paxos_des.paxos.checks.proposals import Proposals
 from paxos_des.paxos.checks.quorum_rule import QuorumRule
 from paxos_des.paxos.checks.vote_evidence import VoteEvidence
@@ -28,6 +29,7 @@ class CheckSuite(Suite):
 
     votes: Votes
     _evidence: VoteEvidence
+    _own: OwnStorage | None = None
 
     def __init__(
         self,
@@ -41,13 +43,15 @@ class CheckSuite(Suite):
     ) -> None:
         self._quorums = quorums
         super().__init__(context, Selection(names, protocol_checks, usual, keeps_evidence))
+        if context.has_own_roles:
+            self._own = OwnStorage(self._acceptors, self._watermark, context)
 
     def _make_shared(self, context: CheckContext) -> None:
         self._acceptors = AcceptorStates()
         self._configurations = QuorumsBySlot(self._quorums, context.reconfiguration_lag)
         self._watermark = LowWatermark(context.leaders, self._acceptors.floors)
         self._evidence = VoteEvidence()
-        self.votes = Votes(self._configurations, self._watermark)
+        self.votes = Votes(self._configurations, self._watermark, self._acceptors.opaque)
 
     def _make_checks(self, context: CheckContext) -> list[Check]:
         acceptors, watermark, evidence = self._acceptors, self._watermark, self._evidence
@@ -56,7 +60,7 @@ class CheckSuite(Suite):
         return [
             agreement,
             ChosenOnce(self.votes, evidence),
-            LearnedIsChosen(self.votes, watermark, self._configurations),
+            LearnedIsChosen(self.votes, watermark, self._configurations, acceptors),
             stable_history,
             Validity(self.votes),
             BallotRules(watermark, evidence),
@@ -76,15 +80,23 @@ class CheckSuite(Suite):
 
     def _shared_observers(self, context: CheckContext) -> list[Observers]:
         found, names = super()._shared_observers(context), self._names
-        found.append({Voted: self.votes.on_voted})
+        on_voted = self.votes.on_record if context.has_own_roles else self.votes.on_voted
+        found.append({Voted: on_voted, ToldVote: self.votes.on_voted})
         if context.may_truncate:
             found += [{RecoverEvent: self.votes.on_recover}, self._acceptors.observers()]
-        if "promises" not in names and ("reported-votes" in names or "durability" in names):
+        needs_states = context.has_own_roles or "reported-votes" in names or "durability" in names
+        if needs_states and "promises" not in names:
             found.append(self._promises.observers())
         return found
 
     def observe(self, observers: defaultdict[type, list[Callable[[Any], None]]]) -> None:
+        if self._own is not None:
+            for key, function in self._own.observers().items():
+                observers[key].append(function)
         super().observe(observers)
+        told = observers.pop(ToldVote, ())
+        if self._own is not None:
+            self._own.on_told += told
         self.votes.on_first += observers.pop(FirstVote, ())
 
     def break_cycles(self) -> None:

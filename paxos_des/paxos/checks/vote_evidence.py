@@ -7,6 +7,7 @@ from paxos_des.checks.check import Observers
 from paxos_des.checks.evidence import Evidence
 from paxos_des.names import NodeId
 from paxos_des.paxos.checks.acceptor_state import as_ballot
+from paxos_des.paxos.checks.own_storage import ToldVote
 from paxos_des.paxos.messages import Accept, Accepted, Promise
 from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import Ballot, Slot, Value, Vote
@@ -42,6 +43,7 @@ class VoteEvidence(Evidence):
             Promised: self._on_promised,
             Accept: self._on_accept,
             Voted: self._on_voted,
+            ToldVote: self._on_voted,
             Accepted: self._on_accepted,
             RecoverEvent: self._on_recover,
         }

@@ -104,8 +104,11 @@ class FirstVote:
 class Votes(ChosenValues):
     """Counts durable votes, including those that a crash destroyed later."""
 
-    def __init__(self, configurations: QuorumsBySlot, watermark: LowWatermark) -> None:
+    def __init__(
+        self, configurations: QuorumsBySlot, watermark: LowWatermark, opaque: AbstractSet[NodeId]
+    ) -> None:
         super().__init__()
+        self._opaque = opaque
         watermark.on_rise.append(self._drop)
         self._watermark = watermark
         self._configurations = configurations
@@ -126,6 +129,10 @@ class Votes(ChosenValues):
         self.on_conflict = ignore
         for observers in (self.on_first, self.on_chosen, self.on_drop):
             observers.clear()
+
+    def on_record(self, entry: DurableEvent) -> None:
+        if entry.node not in self._opaque:
+            self.on_voted(entry)
 
     def on_voted(self, entry: DurableEvent) -> None:
         vote = entry.value
@@ -177,7 +184,7 @@ class Votes(ChosenValues):
         """
         for vote in entry.votes:
             voted = Voted(vote.slot, as_ballot(vote.ballot), vote.value)
-            self.on_voted(
+            self.on_record(
                 DurableEvent(entry.index, entry.time_us, entry.node, "votes", vote.slot, voted)
             )
 

@@ -71,10 +71,13 @@ class BallotReader(Reader):
             self.reported[entry["node"], ballot][entry["peer"]] = message.get("votes", ())
 
     def _read_write(self, row: int, entry: Entry) -> None:
-        written, node = entry.get("value"), entry["node"]
-        if not isinstance(written, dict) or "ballot" not in written:
-            return
-        ballot, slot = format_ballot(written["ballot"]), written.get("slot")
+        written: Any = entry.get("value")
+        node = entry["node"]
+        match written:
+            case {"type": "Promised", "ballot": _} | {"type": "Voted", "ballot": _, "value": _}:
+                ballot, slot = format_ballot(written["ballot"]), written.get("slot")
+            case _:
+                return
         if slot is None:
             self.elections[ballot].append(row)
             return
@@ -84,7 +87,8 @@ class BallotReader(Reader):
             return
         value = written["value"]
         cells.append((row, ballot, node, "vote", value))
-        self.votes[node][slot] = written
+        if entry["item"] == "votes":  # a recovery reports no others
+            self.votes[node][slot] = written
         voters = self.voted[slot, ballot, msgspec.json.encode(value).decode()]
         had_quorum = self._is_quorum(slot, voters)
         voters[node] = None

@@ -3,13 +3,15 @@
 A trace is not enough: it does not say, for example, how many promises a leader has counted.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import singledispatch
+from typing import Any
 
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.basic_proposer import BasicProposer, SlotPhase1, SlotPhase2
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.proposer import Phase1, Preempted
+from paxos_des.paxos.records import has_ballot
 from paxos_des.paxos.stable_proposer import Phase2, StableProposer
 from paxos_des.paxos.types import NULL_BALLOT, Ballot, Slot
 from paxos_des.report.story.recorder import Line
@@ -25,13 +27,16 @@ def lines_of_role(_: object, __: Slot | None) -> Iterator[Line]:
 @lines_of_role.register
 def _acceptor(node: Acceptor, slot: Slot | None) -> Iterator[Line]:
     if slot is None:
-        if node.promised_ballot != NULL_BALLOT:
+        if isinstance(node.promised_ballot, tuple) and node.promised_ballot != NULL_BALLOT:
             yield f"promised {tuple(node.promised_ballot)} for all slots", None
         return
-    if slot in node.promises:
-        yield f"promised {tuple(node.promises[slot].ballot)}", None
-    if slot in node.votes:
-        vote = node.votes[slot]
+    found: list[Any] = [
+        one.get(slot) if isinstance(one, Mapping) else None for one in (node.promises, node.votes)
+    ]
+    promise, vote = found
+    if has_ballot(promise):
+        yield f"promised {tuple(promise.ballot)}", None
+    if has_ballot(vote) and hasattr(vote, "value"):
         yield f"voted {tuple(vote.ballot)}", vote.value
 
 
