@@ -4,8 +4,10 @@ import json
 import shlex
 
 import pytest
+from programs import scenario_of
 from shell import in_process
 
+from paxos_des import Node, Program, simulate
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.possible_runs import is_possible
 
@@ -73,3 +75,16 @@ def test_the_gap_of_a_later_seed_does_not_hide_a_bug(tmp_path):
         assert "uses a subprocess" in report["gap"]
     text = in_process(*(one for one in SEARCH if one != "--json"), "0:100")[1]
     assert "in the last of them: node-0 uses a subprocess" in text
+
+
+def test_a_simulation_within_a_node_is_a_gap():
+    class Inner(Node):
+        pass
+
+    inner = scenario_of(Inner)
+
+    class Outer(Program):
+        def main(self):
+            simulate(inner)
+
+    assert "uses a simulation of its own" in simulate(scenario_of(Outer)).gap

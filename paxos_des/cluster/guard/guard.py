@@ -51,6 +51,8 @@ class Guard:
     """A context that can be entered many times. If it `is_quiet`, output of nodes is dropped."""
 
     def __init__(self, cluster: Cluster, *, is_quiet: bool) -> None:
+        if (system := running_library()) is not None:
+            system.refuse_simulation()
         self._cluster, self._is_quiet = cluster, is_quiet or _IS_QUIET.get()
         self.signals = Signals(cluster.env.stop)
         self._storms = StormDetector(cluster)

@@ -156,6 +156,7 @@ def test_a_script_that_runs_its_own_protocol_is_only_imported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", list(sys.path))  # later tests must not import the script
     script = (
         "from paxos_des import Scenario, simulate\nsimulate(Scenario(protocol=Counter))\n1 / 0\n"
     )
