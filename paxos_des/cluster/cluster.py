@@ -309,7 +309,7 @@ class Cluster:
             self.script = Script(
                 scenario, self.machines, injector, self.stop_condition.await_request
             )
-        injector.schedule(scenario.faults, self.script.on_time if self.script else None)
+        injector.schedule(scenario.faults, self.script.on_time if self.script else injector.record)
         injector.schedule_chosen(choices)
         if scenario.random_failures and choices.random is not None:
             self.random_failures = FailureRepairProcess(

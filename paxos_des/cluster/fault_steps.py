@@ -63,7 +63,7 @@ class FaultSteps:
             if is_hit:
                 self.steps[fault, at_us] = step
                 self.clauses[fault, at_us] = self._clause(fault, links, step)
-            if is_hit or is_over:
+            if is_hit or is_over or not links:
                 del self._waiting[fault, at_us]
 
     def _clause(self, fault: Fault, links: set[tuple[NodeId, ...]], step: SendStep) -> str:

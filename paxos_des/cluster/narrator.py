@@ -5,15 +5,18 @@ a crash that waits for a write happens, and whether a fault or a timer lasts as 
 """
 
 import re
+from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
+from math import inf
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.fault_steps import FaultSteps
-from paxos_des.cluster.faults.fault_injector import FaultInjector
+from paxos_des.cluster.faults.fault_injector import NEMESIS, FaultInjector
 from paxos_des.cluster.faults.script import Occurrence
 from paxos_des.cluster.readable import Readable
 from paxos_des.errors import raise_if_from_outside
@@ -106,6 +109,14 @@ class _Applied(NamedTuple):
         return None if duration_us is None else self.at_us + duration_us
 
 
+class _Span(NamedTuple):
+    """A time in which a node is down, paused or failed."""
+
+    start_us: int
+    end_us: int | None = None
+    end_index: float = inf  # of the event
+
+
 class Narrator:
     """Watches a run, and then describes its overrides and faults. If it has watched none, it says
     what follows from the scenario.
@@ -116,8 +127,11 @@ class Narrator:
         self._cluster: Cluster | None = None
         self._applied: dict[tuple[Fault, int], _Applied] = {}
         self._occurrences: Mapping[Fault, list[Occurrence]] = {}
-        self._faults: defaultdict[NodeId, list[TraceEvent]] = defaultdict(list)
-        self._healed: list[NemesisEvent] = []
+        self._events = defaultdict[tuple[str, tuple[NodeId, ...]], list[TraceEvent]](list)
+        self._spans = defaultdict[tuple[NodeId, str], list[_Span]](list)  # by node and state
+        # When the faults that crash a node begin, and when they are to end; both in order.
+        self._crashes = defaultdict[NodeId, tuple[list[float], list[float]]](lambda: ([], []))
+        self._healed_us: set[int] = set()
         self._leading: set[NodeId] = set()
         self._amounts: dict[tuple[NodeId, str], Any] = {}  # of the last fault of a kind at a node
         self._added_us: dict[ChoiceKey, int] = {}  # by such a fault
@@ -125,7 +139,7 @@ class Narrator:
         self._sent: dict[ChoiceKey, SendEvent] = {}
         self._ended: set[tuple[int, NodeId]] = set()  # messages that were lost with a connection
         self._set_us: dict[ChoiceKey, int] = {}
-        self._lost: list[EmitEvent] = []
+        self._lost = defaultdict[tuple[NodeId, int], list[EmitEvent]](list)  # by node and time
         self._timed: set[NodeId] = set()
         self._fired: set[tuple[NodeId, str, int]] = set()
         self._steps: FaultSteps | None = None
@@ -149,12 +163,14 @@ class Narrator:
             self._steps = FaultSteps(cluster)
         if cluster.protocol.declared.has_programs:
             self._readable = Readable(cluster)
-        for kind in (*STOPS, *CONTINUES, RecoverEvent, NemesisEvent):
+        for kind in (*STOPS, *CONTINUES):
             trace.observe(kind, self._on_fault)
+        trace.observe(RecoverEvent, self._on_recover)
+        trace.observe(NemesisEvent, self._on_nemesis)
         trace.observe(PrimaryEvent, self._on_primary)
         trace.observe(TimerEvent, self._on_timer)
         trace.observe(DropEvent, self._on_drop)
-        trace.observe(LostWrite, self._lost.append)
+        trace.observe(LostWrite, lambda entry: self._lost[entry.node, entry.time_us].append(entry))
         observe_all_data(trace.observers, self._on_send)
 
     def words(self, overrides: tuple[Choice, ...]) -> Words:
@@ -171,7 +187,9 @@ class Narrator:
             if found:
                 first = f"first at {format_duration(found[0].at_us)} by {found[0].node}"
                 result = f"this happens {len(found):,} times, {first}"
-            return f"{describe_moment(table)}, {fault}; {result}"
+            begun = filter(None, (self._applied.get((one.fault, one.at_us)) for one in found))
+            lost = (clause for one in begun for clause in self._lost_writes(one, cluster.env.now))
+            return f"{describe_moment(table)}, {fault}; {result}{''.join(dict.fromkeys(lost))}"
         (it,) = found
         moment, now = describe_moment(table, it.node), it.fault
         moment += f" (at {format_duration(it.at_us)})" if fault.trigger else ""
@@ -179,7 +197,10 @@ class Narrator:
             why = "no such timer is set" if fault.kind == "timeout" else "this has no effect"
             return f"{moment}, {now}; {why}"
         if it.ended_us is not None:
-            return f"{moment}, {now} (at {format_duration(it.ended_us)})"
+            applied = self._applied[now, it.at_us]
+            result = self._stops(applied, it.ended_us) if now.when != "now" else ""
+            result += "".join(self._lost_writes(applied, it.ended_us))
+            return f"{moment}, {now} (at {format_duration(it.ended_us)}){result}"
         if fault.kind in ("timeout", "request"):
             return f"{moment}, {now}"
         action, result = self._fault(now, it.at_us)
@@ -272,21 +293,40 @@ class Narrator:
         (self._leading.add if entry.primary == entry.node else self._leading.discard)(entry.node)
 
     def _on_fault(self, entry: TraceEvent) -> None:
-        self._faults[entry.node].append(entry)
-        if entry.event == "crash":
-            self._leading.discard(entry.node)
-        elif isinstance(entry, NemesisEvent):
-            self._amounts[entry.node, entry.action] = entry.detail
-            if entry.action == "healed":
-                self._healed.append(entry)
-            elif self._steps and entry.peer and entry.action in _END_OF_LINK.values():
-                self._steps.on_heal((entry.node, entry.peer))
+        node, event = entry.node, entry.event
+        self._events[event, (node,)].append(entry)
+        if event == "crash":
+            self._leading.discard(node)
+        if event in _STATE_AFTER:
+            self._spans[node, _STATE_AFTER[event]].append(_Span(entry.time_us))
+        spans = self._spans[node, "paused" if event == "crash" else _ENDED_BY.get(event, "")]
+        if spans and spans[-1].end_us is None:
+            spans[-1] = _Span(spans[-1].start_us, entry.time_us, entry.index)
+
+    def _on_recover(self, entry: RecoverEvent) -> None:
+        if entry.refused:  # the node stays down
+            spans = self._spans[entry.node, "down"]
+            spans[-1] = _Span(spans[-1].start_us)
+
+    def _on_nemesis(self, entry: NemesisEvent) -> None:
+        place = (entry.node, entry.peer) if entry.peer else (entry.node,)
+        self._amounts[entry.node, entry.action] = entry.detail
+        action = f"no {entry.action}" if entry.detail in (0, ()) else entry.action
+        self._events[action, place].append(entry)
+        if action == "healed":
+            self._healed_us.add(entry.time_us)
+        elif self._steps and entry.peer and action in _END_OF_LINK.values():
+            self._steps.on_heal(place)
 
     def _on_apply(self, fault: Fault, injector: FaultInjector, index: int) -> None:
         now_us, primary = injector.env.now, injector.primary
         places = injector.places(fault)
         applied = _Applied(fault, now_us, index, primary, primary in self._leading, places)
-        self._applied.setdefault((fault, now_us), applied)
+        is_new = self._applied.setdefault((fault, now_us), applied) is applied
+        for (node,) in places if is_new and _STATE_AFTER.get(fault.kind) == "down" else ():
+            starts_us, dues_us = self._crashes[node]
+            starts_us.append(now_us)
+            insort(dues_us, applied.due_us or inf)
         if self._steps is not None:
             self._steps.on_apply(fault, places)
 
@@ -341,34 +381,35 @@ class Narrator:
         if result and fault.when != "after-send":
             table.pop("duration", None)
         primary = f"the primary {applied.primary}" if applied.is_leading else applied.primary
-        result += "".join(self._lost_writes(applied))
+        result += "".join(self._lost_writes(applied, end_us))
         return describe_action(table, primary, tuple(applied.places)), result
 
-    def _lost_writes(self, applied: _Applied) -> Iterator[str]:
-        """Yield which writes the first crash of a fault loses after a message has left."""
+    def _lost_writes(self, applied: _Applied, end_us: int) -> Iterator[str]:
+        """Yield which writes the crashes of a fault lose after a message has left."""
         fault = applied.fault
-        for entry in self._lost if _STATE_AFTER.get(fault.kind) == "down" else ():
-            latest_us = (
-                (applied.due_us or entry.time_us) if fault.waits_for_write else applied.at_us
-            )
-            span = next(self._spans(entry.node, "down", applied.next_event), (-1, None))
-            is_own = (entry.node,) in applied.places and entry.index >= applied.next_event
-            if is_own and applied.at_us <= span[0] == entry.time_us <= latest_us:
-                lost = entry.what
-                yield (
-                    f"; {entry.node} loses its write of {join_names(lost.items)}, which its "
-                    f"{lost.sent} to {join_names(lost.to)} did not wait for"
-                )
+        for (node,) in applied.places if fault.ends_like in ("crash", "leave") else ():
+            times_us = [applied.at_us + one * fault.interval_us for one in range(fault.count or 1)]
+            if fault.rule.corrupts:
+                times_us = [applied.due_us] if applied.due_us else []
+            elif fault.waits_for_write:
+                span = self._span(node, applied, end_us)
+                times_us = [span[0]] if span else []
+            for entry in (one for at_us in times_us for one in self._lost[node, at_us]):
+                if entry.index >= applied.next_event and fault.state == "crash":
+                    lost = entry.what
+                    time = f"at {format_duration(entry.time_us)}, " if fault.count else ""
+                    yield (
+                        f"; {time}{node} loses its write of {join_names(lost.items)}, which its "
+                        f"{lost.sent} to {join_names(lost.to)} did not wait for"
+                    )
 
     def _stops(self, applied: _Applied, end_us: int) -> str:
         """Return when nodes were down, paused or failed; empty if it was as the fault says."""
         fault, due_us = applied.fault, applied.due_us
         state, waits = _STATE_AFTER[fault.kind], fault.waits_for_write
-        latest_us = applied.at_us if not waits else end_us if due_us is None else due_us
         spans: dict[tuple[int, int | None] | None, list[NodeId]] = {}
         for (node,) in applied.places:
-            span = next(self._spans(node, state, applied.next_event), None)
-            spans.setdefault(span if span and span[0] <= latest_us else None, []).append(node)
+            spans.setdefault(self._span(node, applied, end_us), []).append(node)
         expected_us = {due_us, None} if due_us is None or due_us >= end_us else {due_us}
         if not waits and all(span and span[1] in expected_us for span in spans):
             return ""
@@ -376,7 +417,7 @@ class Narrator:
         for span, nodes in spans.items():
             who = "it" if len(applied.places) == 1 else join_names(nodes)
             if span is None and waits:
-                until = format_duration(min(latest_us, end_us))
+                until = format_duration(min(due_us or end_us, end_us))
                 clauses.append(f"; there is no such crash of {join_names(nodes)} up to {until}")
             elif span is None:
                 clauses.append(f"; this has no effect on {join_names(nodes)}")
@@ -390,7 +431,7 @@ class Narrator:
                     clauses.append(f"; {who} {ending} at once{self._why_it_ends(span[0])}")
             else:
                 is_long = (end_us if span[1] is None else span[1]) - span[0] > RESTART_US
-                is_joined = all(self._is_crashed_by_other(one, applied, *span) for one in nodes)
+                is_joined = all(self._is_crashed_by_other(one, *span) for one in nodes)
                 if is_long and fault.when == "after-send":  # which is said to restart it at once
                     who = f"but {'together with another fault, ' if is_joined else ''}{who}"
                 elif is_joined and fault.kind == "fsync-fails":  # a `Program` may have gone on
@@ -400,74 +441,55 @@ class Narrator:
                 clauses.append(f"; {who} {verb} {state} from {format_duration(span[0])} {end}")
         return "".join(clauses)
 
-    def _is_crashed_by_other(
-        self, node: NodeId, applied: _Applied, start_us: int, end_us: int | None
-    ) -> bool:
-        return any(
-            one is not applied
-            and _STATE_AFTER.get(one.fault.kind) == "down"
-            and (node,) in one.places
-            and (end_us is None or one.at_us <= end_us)
-            and (one.due_us is None or one.due_us >= start_us)
-            for one in self._applied.values()
-        )
+    def _is_crashed_by_other(self, node: NodeId, start_us: int, end_us: int | None) -> bool:
+        starts_us, dues_us = self._crashes[node]
+        begun = bisect_right(starts_us, inf if end_us is None else end_us)
+        return begun - bisect_left(dues_us, start_us) > 1
 
-    def _spans(self, node: NodeId, state: str, index: int) -> Iterator[tuple[int, int | None]]:
-        """Yield the times in which a node is in a state, unless they end before an event."""
-        start_us, events = None, self._faults[node]
-        for entry, following in zip(events, (*events[1:], None), strict=False):
-            event = entry.event
-            is_end = _ENDED_BY.get(event) == state or (event, state) == ("crash", "paused")
-            if start_us is None and _STATE_AFTER.get(event) == state:
-                start_us = entry.time_us
-            elif start_us is not None and is_end and not getattr(following, "refused", None):
-                if entry.index >= index:
-                    yield start_us, entry.time_us
-                start_us = None
-        if start_us is not None:
-            yield start_us, None
+    def _span(self, node: NodeId, applied: _Applied, end_us: int) -> tuple[int, int | None] | None:
+        """Return from when to when a node is in the state of a fault; None if it is not."""
+        spans = self._spans[node, _STATE_AFTER[applied.fault.kind]]
+        first = bisect_left(spans, applied.next_event, key=attrgetter("end_index"))
+        latest_us = (applied.due_us or end_us) if applied.fault.waits_for_write else applied.at_us
+        found = None
+        for start_us, until_us, _ in map(spans.__getitem__, range(first, len(spans))):
+            if start_us > latest_us:
+                break
+            found = start_us, until_us
+            # A fault that waits goes on after the brief crash of another one.
+            is_other = start_us < applied.at_us or (applied.fault.rule.at_write and applied.due_us)
+            if not (is_other and until_us in (start_us, start_us + RESTART_US)):
+                break
+        return found
+
+    def _next_us(self, action: str, place: tuple[NodeId, ...], applied: _Applied) -> float:
+        """Return when something first happens at a place after a fault has begun."""
+        events = self._events[action, place]
+        first = bisect_left(events, applied.next_event, key=attrgetter("index"))
+        return events[first].time_us if first < len(events) else inf
 
     def _other_result(self, applied: _Applied) -> str:
         """Return that a fault which stops no node has no effect, or ends early; or nothing."""
         kind, rule, due_us = applied.fault.kind, applied.fault.rule, applied.due_us
         if kind in ("corrupt", *_ENDED_BY) and not any(
-            kind in (one.event, getattr(one, "action", None)) and one.time_us == applied.at_us
-            for (node,) in applied.places
-            for one in self._faults[node]
-            if one.index >= applied.next_event
+            self._next_us(kind, place, applied) == applied.at_us for place in applied.places
         ):
             return "; this has no effect"
         if due_us is None and not (rule.lasts or kind == "leave"):
             return ""
-        ends_us = [one.time_us for one in self._healed if one.index >= applied.next_event][:1]
-        by_place = [self._end_at(place, applied) for place in applied.places]
-        if by_place and None not in by_place:
-            ends_us.append(max(one or 0 for one in by_place))
-        if not ends_us or (due_us is not None and min(ends_us) >= due_us):
+        ending = _END_OF_LINK.get(kind, f"no {kind}")
+        last_us = max((self._next_us(ending, one, applied) for one in applied.places), default=inf)
+        end_us = min(last_us, self._next_us("healed", (NEMESIS,), applied))
+        if end_us >= (inf if due_us is None else due_us):
             return ""
         what = "the restart is cancelled" if rule.corrupts else "this ends"
-        return f"; {what} at {self._end_in_words(min(ends_us))}"
-
-    def _end_at(self, place: tuple[NodeId, ...], applied: _Applied) -> int | None:
-        """Return when a node or a link is first rid of a fault; None if never."""
-        kind, peer = applied.fault.kind, place[1] if len(place) > 1 else None
-        for one in self._faults[place[0]]:
-            if (
-                isinstance(one, NemesisEvent)
-                and one.index >= applied.next_event
-                and one.peer == peer
-            ):
-                is_undone = one.action == kind and one.detail in (0, ())
-                if is_undone or one.action == _END_OF_LINK.get(kind):
-                    return one.time_us
-        return None
+        return f"; {what} at {self._end_in_words(int(end_us))}"
 
     def _end_in_words(self, time_us: int) -> str:
         return format_duration(time_us) + self._why_it_ends(time_us)
 
     def _why_it_ends(self, time_us: int) -> str:
-        is_healed = any(one.time_us == time_us for one in self._healed)
-        return ", when all faults end" if is_healed else ""
+        return ", when all faults end" if time_us in self._healed_us else ""
 
 
 def describe_action(table: dict[str, Any], primary: str, links: tuple[Any, ...] = ()) -> str:

@@ -124,7 +124,7 @@ def simulate(
     run = partial(Run, scenario, seed, overrides, record, checks, extend, observe, stop_at)
     if schedule is not None or WATCH.get() is not None:  # a repetition, or one of many runs
         return run()
-    watch = SettingsWatch(scenario, is_extended=extend is not None)
+    watch = SettingsWatch(scenario)
     if not watch.open:
         return run()
     with watch.watching():

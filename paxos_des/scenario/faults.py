@@ -60,7 +60,8 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     """`now`, or at the next write to disk: `before-durable` or `after-durable`. `duration` counts
     from `at` all the same. With `after-send`, the node crashes once it has sent a message just
     before a write, or one that waited for a write; that needs an `fsync` above 0. It restarts after
-    1 ms. Without such a message, it crashes and restarts at the end of `duration`."""
+    1 ms. Without such a message, it crashes and restarts at the end of `duration`. Faults that
+    wait for the same write share one crash, within the `duration` that ends last."""
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""
     amount_us: SignedDuration = 0

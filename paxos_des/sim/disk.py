@@ -92,6 +92,8 @@ class Disk:
     is_failing = False  # a fault `fsync-fails` lasts, which a `Program` is to see
     has_failed = False  # such a fault has had an effect on a `Program`
     _has_error = False
+    _failures = 0  # that faults have asked for
+    damaged_reads = 0  # recoveries that have found damage
 
     def __init__(
         self,
@@ -127,7 +129,7 @@ class Disk:
         self._fsync: _Fsync | None = None
         self._is_telling = False
         self._is_open = True
-        self._fsyncs = self._crashes = 0
+        self.fsyncs = self._crashes = 0
         self._extra_us = 0
         self._fails_next = False
         self._misdirects_next = 0
@@ -202,6 +204,7 @@ class Disk:
         """
         assert self._fsync is None, f"{self.node} recovers in the middle of a life"
         found = self._records + self._survivors
+        self.damaged_reads += bool(self._damage)
         end = min(self._damage, default=len(found))
         if end < self._marked and not self.truncates_at_rot:
             where = f"record {end + 1} of the {self._marked} that were acknowledged"
@@ -225,10 +228,12 @@ class Disk:
 
     def fail_next(self) -> None:
         self._fails_next = True
+        self._failures += 1
 
     def report_next_error(self) -> None:
         """Let the next fsync that a `Program` calls raise an error, and go on storing records."""
         self.is_failing = self._has_error = True
+        self._failures += 1
 
     def take_error(self) -> bool:
         has_error, self._has_error = self._has_error, False
@@ -240,9 +245,18 @@ class Disk:
         assert back > 0, back
         self._misdirects_next = back
 
+    @property
+    def is_to_fail(self) -> bool:
+        return self._fails_next or (self._fsync is not None and self._fsync.marked_from_us is None)
+
+    @property
+    def pending_faults(self) -> int:
+        """How many faults `clear_pending_faults` would cancel, at most."""
+        return self._failures * (self.is_to_fail or self.is_failing) + bool(self._misdirects_next)
+
     def clear_pending_faults(self) -> None:
         """Cancel `fail_next`, also for the current fsync, and `misdirect_next_write`."""
-        self._fails_next, self._misdirects_next = False, 0
+        self._fails_next, self._misdirects_next, self._failures = False, 0, 0
         self.is_failing = self._has_error = False
         fsync = self._fsync
         if fsync is not None and fsync.marked_from_us is None:
@@ -261,8 +275,8 @@ class Disk:
             self._begin(self._waiting.popleft())
 
     def _begin(self, batch: WriteBatch) -> None:
-        env, number, back = self._env, self._fsyncs, 0
-        self._fsyncs += 1
+        env, number, back = self._env, self.fsyncs, 0
+        self.fsyncs += 1
         delay_us = self._choose_delay(number, batch) + self._extra_us
         marked_from_us: int | None = env._now + delay_us // 2
         if env.has_scheduler:  # there is no marker until it ends, however long that takes

@@ -213,6 +213,7 @@ class Link:
         self.chooses_singly = chooses_singly  # all choices about messages are made one by one
         self.drawn = 0 if chooses_singly else FIRST_BLOCK  # also outcomes that are not used yet
         self.faults: LinkFaults | None = None
+        self.met_faults: defaultdict[str, int] = defaultdict(int)  # how often, by type of message
         # What was drawn before a fault began, and how many outcomes were drawn by then.
         self.spare: list[int] = []
         self.spare_end = 0
@@ -225,6 +226,7 @@ class Link:
         """Whether a fault of the link, which must have some, loses a message."""
         faults = self.faults
         assert faults is not None, self.place
+        self.met_faults[type(message).__name__] += 1
         if type(message).__name__ not in faults.lost_types:
             return faults.is_cut
         self.filtered |= {type(message).__name__}
@@ -479,6 +481,8 @@ class Network:
         state = link.faults
         for name, value in faults.items():
             setattr(state, name, value)
+        if state.held:
+            link.met_faults[""] += 1  # no filter sees them again
         if state.held and not state.is_held:
             held, state.held = state.held, []
             for envelope, delay_us in held:

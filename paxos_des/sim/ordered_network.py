@@ -358,4 +358,4 @@ class OrderedNetwork(Network):
 
 def _is_blocked(transfer: _Transfer) -> bool:
     faults = transfer.link.faults
-    return faults is not None and (faults.is_held or transfer.link.loses(transfer.envelope.message))
+    return faults is not None and (transfer.link.loses(transfer.envelope.message) or faults.is_held)

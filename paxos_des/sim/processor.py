@@ -71,6 +71,8 @@ class Processor(Backlog):
             else:
                 envelope = self._queue.popleft()
                 self._processing.append(envelope)
+                if self.slow_us:
+                    self.slowed += 1
                 end_us = self._occupy(self._cost_us("receive") + self.slow_us)
                 env.call_at(end_us, self._end_processing, (envelope, self._crashes))
 

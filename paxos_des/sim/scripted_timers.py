@@ -1,5 +1,6 @@
 """Timers that a script can hold and fire."""
 
+from collections import Counter
 from fnmatch import fnmatchcase
 
 from paxos_des.node.runtime.timers import Timer
@@ -12,7 +13,7 @@ class ScriptedTimers(Timers):
 
     def __init__(self, machine: Machine) -> None:
         super().__init__(machine.env, machine.name, self._fire_unless_held)
-        self.names_held: list[object] = []  # those of `hold` that have delayed a timer
+        self.times_held = Counter[str]()  # by the `repr` of each name of `hold`
         self._machine = machine
         self._holds: tuple[object, ...] = ()
         self._due_us: dict[Timer, int] = {}  # of all that are not steady, also if they are overdue
@@ -50,7 +51,7 @@ class ScriptedTimers(Timers):
     def _fire_unless_held(self, timer: Timer) -> None:
         holding = [name for name in self._holds if has_name(self._machine, name, timer)]
         if holding and timer in self._due_us:
-            self.names_held += (name for name in holding if name not in self.names_held)
+            self.times_held.update(map(repr, holding))
         else:
             self._due_us.pop(timer, None)
             self._machine._on_timer(timer)

@@ -48,7 +48,8 @@ class StableStorage:
         self._finished: list[WriteBatch] = []
         self.crashes_when: When = "now"  # at which moment of the next write; `now`: at none
         self.may_crash: Callable[[], bool] = lambda: True  # asked when that moment has come
-        self.has_crashed_at_write = False
+        self.on_crash_at_write: Callable[[When], object] = lambda _: None  # just before it
+        self.restart: Callable[[], object] = machine.restart  # after `RESTART_US`
         self.awaits_restart = False  # it is about to crash, and will not restart by itself
         self._compact_above = COMPACT_FROM_BYTES
         self.used_us = -1  # when a write last began or ended
@@ -179,7 +180,7 @@ class StableStorage:
     def _crash_soon(self) -> None:
         """Let nothing leave any more, and crash the node when its current handler has returned."""
         if not self.outbox.is_closed and self.confirm_crash():
-            self.has_crashed_at_write = True
+            self.on_crash_at_write(self.crashes_when)
             self._close(restarts=self.crashes_when == "after-send")
 
     def crash_after_error(self) -> None:
@@ -190,7 +191,7 @@ class StableStorage:
     def _close(self, *, restarts: bool) -> None:
         env = self._machine.env
         if restarts:
-            env.call_at(env.now + RESTART_US, lambda _: self._machine.restart(), None)
+            env.call_at(env.now + RESTART_US, lambda _: self.restart(), None)
         else:
             self.awaits_restart = True
         self.outbox.close()

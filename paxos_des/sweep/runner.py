@@ -134,10 +134,7 @@ def sweep(
     store = ResultStore(None if out is None else Path(out))
     tasks = {_key(point, wanted, code): _tasks(point, wanted, functions) for point in points}
     todo = [(key, task) for key, its in tasks.items() if key not in store for task in its]
-    watches = {
-        key: SettingsWatch(its[0].scenario, is_extended=extend is not None)
-        for key, its in tasks.items()
-    }
+    watches = {key: SettingsWatch(its[0].scenario) for key, its in tasks.items()}
     for key in tasks.keys() - dict(todo):  # nothing is known about the runs of an earlier sweep
         watches[key].keep(())
     idle = IdleSettings(watches.values())
@@ -246,7 +243,7 @@ def _run_sent(
 
 def run_task(task: Task) -> list[Row]:
     """Run a task, and return a row for each run."""
-    watch = SettingsWatch(task.scenario, is_extended=task.functions.extend is not None)
+    watch = SettingsWatch(task.scenario)
     with watch.watching():
         rows = [_run(task, seed) | task.cells for seed in task.seeds]
     if watch.open:

@@ -135,7 +135,7 @@ class ClusterMachine(RuleBasedStateMachine):
             no_contact=why_no_contact(self.cluster.cluster),
         )  # fmt: skip
         given = self.scenario.given_keys - {"params"}  # reads of these are not watched
-        watch = SettingsWatch(self.cluster.scenario.with_given_keys(given), is_extended=True)
+        watch = SettingsWatch(self.cluster.scenario.with_given_keys(given))
         watch.look(self.cluster.cluster)
         current_tally().idle.watches.append(watch)
 

@@ -5,11 +5,12 @@ restarted when both are over. A fault that undoes others by name (`restart`, `he
 holds at once.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from itertools import chain
-from typing import Any
+from typing import Any, cast
 
+from paxos_des.cluster.faults.effects import Effect, Effects, Hold, Place
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Topology
@@ -18,7 +19,7 @@ from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, NemesisEvent, Prim
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.sim.scripted_timers import ScriptedTimers
-from paxos_des.sim.storage import RESTART_US
+from paxos_des.sim.storage import RESTART_US, When
 
 
 class PrimaryTracker:
@@ -54,11 +55,6 @@ def injection(number: int, fault: str) -> Choice:
     return Choice(ChoiceKey("fault", (NEMESIS,), canonical_json({"number": number}), 1), fault)
 
 
-Place = tuple[NodeId, ...]
-"""A node, or the two ends of a directed link."""
-Hold = tuple[str, Place]
-"""The kind of a fault, and its place."""
-
 _ON_LINKS = {
     "cut": "is_cut", "latency": "latency_us", "hold": "is_held", "filter": "lost_types",
     "bandwidth": "wire_us",
@@ -69,7 +65,7 @@ _OVER = {"cut": "heal", "hold": "release"}
 _STATES = ("crash", "pause", "fail")
 """Faults of nodes that may be there without a hold: from the start, or by a user's process."""
 _BRIEF = object()
-"""The amount of a crash `after-send` without a duration. It never ends, but keeps no node down."""
+"""The amount of a crash `after-send` that has happened or has no end. It keeps no node down."""
 
 
 class FaultInjector:
@@ -98,11 +94,12 @@ class FaultInjector:
         self._was_failed: dict[Hold, bool] = {}  # before the first of its present holds
         # Crashes that wait for a write and can be withdrawn, by node and number.
         self._tentative: dict[NodeId, dict[int, Callable[[], object]]] = {}
+        self._waiting: dict[NodeId, dict[int, When]] = {}  # see `_waiting_at`
         self._bad_disks: set[NodeId] = set()  # the end of a crash also ends their faults
         self._applied = 0
         self._healings = 0
         self._last_start_us = self._last_end_us = 0
-        self.corrupted: set[tuple[NodeId, int]] = set()  # nodes, each with `records_back`
+        self.effects = Effects(machines, network)
         self.damaged: set[NodeId] = set()  # nodes whose disks may have lost data
         self._left: dict[int, list[Place]] = {}  # the nodes of faults `leave`, by number
         self._asking: set[NodeId] | None = None  # clients without an answer since such a fault
@@ -140,27 +137,39 @@ class FaultInjector:
         chooser.resolve(decision.key, NOTHING, NOTHING)
         self.apply(fault)
 
-    def apply(self, fault: Fault) -> bool:
-        """Apply a fault now; return whether it had any effect."""
+    def record(self, fault: Fault) -> bool:
+        """Apply a fault of the scenario now, and record what it changes."""
+        return self.apply(fault, self.effects.by_fault[fault])
+
+    def apply(self, fault: Fault, effect: Effect | None = None) -> bool:
+        """Apply a fault now; return whether it has found a target."""
         self.on_apply(fault)
-        self._applied += 1
+        number = self._applied = self._applied + 1
+        if effect is None:
+            return self._apply(fault, number)
+        self.effects.by_number[number] = effect
+        has_target = self._apply(fault, number)
+        effect.has_target |= has_target
+        return has_target
+
+    def _apply(self, fault: Fault, number: int) -> bool:
         match fault.kind:
             case _ if fault.rule.lasts:
-                return self._begin(fault, self._applied)
+                return self._begin(fault, number)
             case _ if fault.rule.ends:
-                self._undo(fault)
+                self._undo(fault, number)
             case "heal-all":
-                self.heal_all()
+                self.heal_all(number)
             case "reset":
-                self._reset(fault)
+                self._reset(fault, number)
             case "wipe" | "power-loss":
-                self._lose_data(fault)
+                self._lose_data(fault, number)
             case "leave":
-                self._leave(fault, self._applied)
+                self._leave(fault, number)
             case "crash-loop" | "flap":
-                return self._repeat(fault)
+                return self._repeat(fault, number)
             case _:
-                return self._apply_once(fault, self._applied)
+                return self._apply_once(fault, number)
         return True
 
     def begin(self, fault: Fault) -> Callable[[], None] | None:
@@ -188,16 +197,19 @@ class FaultInjector:
         )
         return [*others, *(("leave", place) for place in chain(*self._left.values()))]
 
-    def heal_all(self) -> None:
+    def heal_all(self, number: int = 0) -> None:
         """Undo all faults, restart all nodes, and cancel what is still to come of faults."""
+        is_to_come = self._last_end_us and self._last_end_us >= self.env.now
+        if is_to_come or self._left or any(one.faults for one in self._network.links.values()):
+            self.effects.note_change(number)
         self._healings += 1
         self._left.clear()
         self._last_end_us = 0
         for hold in tuple(self._holds):
-            self._end(hold)
+            self._end(hold, number)
         for name in self._roles.all:
             for kind in _STATES:
-                self._end((kind, (name,)))
+                self._end((kind, (name,)), number)
         self._network.heal_all()
         self.note(NEMESIS, None, "healed")
 
@@ -263,23 +275,28 @@ class FaultInjector:
             if kind == "fail" and hold not in self._holds:
                 self._was_failed[hold] = self._machines[hold[1][0]].is_failed
             self._holds.setdefault(hold, {})[number] = _amount(fault)
+            self.effects.begin(number, hold, fault)
+            before = self.effects.state(number, hold[1])
             if kind == "crash":
-                self._tentative.pop(hold[1][0], None)
-                self._machines[hold[1][0]].crash(fault.when)
+                self._crash(hold[1][0], fault.when, number)
             else:
                 self._set(*hold)
+            if self.effects.state(number, hold[1]) != before:
+                self.effects.note_change(number)
         return holds
 
-    def _undo(self, fault: Fault) -> None:
+    def _undo(self, fault: Fault, number: int) -> None:
         for place in self.places(fault):
             for kind in fault.rule.ends:
-                self._end((kind, place))
-            if fault.kind == "heal-link":
+                self._end((kind, place), number)
+            if fault.kind == "heal-link" and self._network.link(*place).faults:
+                self.effects.note_change(number)
                 self._network.heal(*place)  # a user's own process may have cut it too
 
     def _leave(self, fault: Fault, number: int) -> None:
         """Harm nodes for good. Clients then ask again: they may have all their answers by now."""
         self._left[number] = self.places(fault)
+        self.effects.note_change(number)
         for (name,) in self._left[number]:
             self.note(name, None, OUTSIDE_CORE, fault.state)
             for part in fault.left_on(name, self._roles.servers):
@@ -321,22 +338,93 @@ class FaultInjector:
             numbers = self._holds.get(hold, {})
             if number not in numbers:
                 continue  # it was undone by name
-            if len(numbers) == 1 and self._was_failed.get(hold):
+            kind, place = hold
+            before = self.effects.state(number, place)
+            del numbers[number]
+            if not numbers:
                 del self._holds[hold]
-            elif len(numbers) == 1:
-                self._end(hold)
-            else:
-                del numbers[number]
+            elif kind == "crash":
+                self._stop_waiting(place[0], number)
+            if numbers or not self._was_failed.get(hold):
                 self._set(*hold)
+            if self.effects.state(number, place) != before:
+                self.effects.note_change(number)
+            disk = self._machines[place[0]].disk if numbers and kind == "crash" else None
+            if not (before and disk and disk.pending_faults):  # they wait on, with another crash
+                self.effects.end(number, hold)
+            if numbers and (kind != "pause" or self._machines[place[0]].is_paused):
+                self.effects.prolonged[hold] += 1
 
-    def _end(self, hold: Hold) -> None:
-        """End all holds of one kind at a place."""
-        if self._holds.pop(hold, None) is not None or hold[0] in _STATES:
+    def _end(self, hold: Hold, by: int) -> None:
+        """End all holds of one kind at a place. `by` is the number of the fault that does so."""
+        numbers, before = self._holds.pop(hold, {}), self.effects.state(by, hold[1])
+        waiting = self._waiting_at(hold[1][0]) if hold[0] == "crash" else {}
+        if numbers or hold[0] in _STATES:
             self._set(*hold)
+        for number in numbers:
+            self.effects.end(number, hold)
+        has_lasted = waiting or any(one is not _BRIEF for one in numbers.values())
+        if has_lasted or self.effects.state(by, hold[1]) != before:
+            self.effects.note_change(by)
+
+    def _crash(self, name: NodeId, when: When, number: int) -> None:
+        machine, waiting = self._machines[name], self._waiting_at(name)
+        self._tentative.pop(name, None)
+        machine.crash(when)
+        if when != "now" and machine.is_up and machine.stable_storage is not None:
+            if waiting or when == "after-send":  # it replaces another, or needs no write
+                self.effects.note_change(number)
+            waiting[number] = when
+            self._waiting[name] = waiting
+            machine.stable_storage.on_crash_at_write = partial(self._on_crash_at_write, name)
+            machine.stable_storage.restart = partial(self._end_brief_crash, name)
+
+    def _waiting_at(self, name: NodeId) -> dict[int, When]:
+        """Return the crashes of a node that wait for a write, by number. One crash serves all."""
+        storage = self._machines[name].stable_storage
+        if storage is None or storage.crashes_when == "now":
+            return {}
+        return self._waiting.get(name, {})
+
+    def _on_crash_at_write(self, name: NodeId, when: When) -> None:
+        numbers = self._holds.get(("crash", (name,)), {})
+        for number in self._waiting.pop(name, ()):
+            if effect := self.effects.by_number.get(number):
+                effect.has_changed = effect.has_crashed_at_write = True
+            if numbers.get(number) is _BRIEF and len(numbers) > 1:
+                del numbers[number]  # nothing else would, and a script may begin thousands
+            elif when == "after-send" and number in numbers:
+                numbers[number] = _BRIEF
+
+    def _end_brief_crash(self, name: NodeId) -> None:
+        """Restart a node. Crashes that have begun while it was down keep their windows."""
+        machine, whens = self._machines[name], dict(self._holds.get(("crash", (name,)), {}))
+        if machine.is_up:
+            return
+        if "now" not in whens.values():
+            machine.restart()
+        for number, when in whens.items():
+            if when == "now":
+                self.effects.note_change(number)
+            elif isinstance(when, str):
+                self._crash(name, cast("When", when), number)
+
+    def _stop_waiting(self, name: NodeId, number: int) -> None:
+        """End the window of a crash, although other faults of the node last."""
+        machine, waiting = self._machines[name], self._waiting_at(name)
+        when = waiting.pop(number, None)
+        if when is None or machine.disk is None:
+            return
+        if waiting:
+            machine.crash(next(reversed(waiting.values())))
+        elif when != "after-send" and machine.disk.is_to_fail:
+            self.effects.note_change(number)  # it shares the crash of the failing fsync
+        else:
+            machine.restart()
 
     def _set(self, kind: str, place: Place) -> None:
         """Let a place be as its holds say; without any, as it was before."""
-        amounts = tuple(self._holds.get((kind, place), {}).values())
+        amounts = self._holds.get((kind, place), {}).values()
         if kind in _ON_LINKS:
             self._set_on_link(kind, place, amounts)
             return
@@ -354,12 +442,12 @@ class FaultInjector:
                         machine.restart()
             case "hold-timers":
                 assert isinstance(machine.timers, ScriptedTimers), machine.name
-                machine.timers.hold(amounts)
-                self.note(machine.name, None, kind, amounts)
+                machine.timers.hold(tuple(amounts))
+                self.note(machine.name, None, kind, tuple(amounts))
             case "clock-rate":
                 assert machine.clock is not None, machine.name
                 usual_ppm = self._rates_ppm.setdefault(machine.name, machine.clock.rate_ppm)
-                machine.clock.set_rate(amounts[-1] if amounts else usual_ppm)
+                machine.clock.set_rate(next(reversed(amounts), usual_ppm))
                 self.note(machine.name, None, kind, machine.clock.rate_ppm)
             case "slow":
                 machine.slow(sum(amounts))
@@ -370,7 +458,7 @@ class FaultInjector:
                 machine.disk.slow_by(sum(amounts))
                 self.note(machine.name, None, kind, sum(amounts))
 
-    def _set_on_link(self, kind: str, link: Place, amounts: tuple[Any, ...]) -> None:
+    def _set_on_link(self, kind: str, link: Place, amounts: Collection[Any]) -> None:
         """Let a link be as its holds say, and note what has changed."""
         source, target = link
         attribute, faults = _ON_LINKS[kind], self._network.link(source, target).faults
@@ -389,15 +477,19 @@ class FaultInjector:
         """Apply a fault that has its effect at once, or at the next write."""
         harmed = [name for (name,) in self.places(fault) if self._harm(fault, name)]
         for name in harmed:
+            hold = ("crash", (name,))
+            if fault.rule.needs == "disk":
+                self.effects.begin(number, hold, fault)
+            else:
+                self.effects.note_change(number)
             if fault.duration_us is None:
                 continue
             if fault.kind == "fsync-fails":
-                hold = ("crash", (name,))
                 self._holds.setdefault(hold, {})[number] = 0
                 self._later(fault.duration_us, self._release, (number, [hold]))
             else:
                 crash = Fault(0, "crash", (name,), duration_us=RESTART_US)
-                self._later(fault.duration_us, self.apply, crash)
+                self._later(fault.duration_us, partial(self._apply_part, number), crash)
         return bool(harmed)
 
     def _harm(self, fault: Fault, name: NodeId) -> bool:
@@ -420,7 +512,6 @@ class FaultInjector:
             if fault.kind == "corrupt":
                 if not machine.disk.corrupt(detail):
                     return False
-                self.corrupted.add((name, detail))
             elif fault.kind == "misdirected-write":
                 machine.disk.misdirect_next_write(detail)
             else:
@@ -431,17 +522,22 @@ class FaultInjector:
         self.note(name, None, fault.kind, detail)
         return True
 
-    def _reset(self, fault: Fault) -> None:
+    def _reset(self, fault: Fault, number: int) -> None:
         for one, other in dict.fromkeys(tuple(sorted(link)) for link in self.places(fault)):
             connections = self._machines[one].connections
             assert connections is not None, one
             self.note(one, other, "reset")
+            events = self._trace.events
             connections.reset(one, other)
+            if self._trace.events > events:
+                self.effects.note_change(number)
 
-    def _lose_data(self, fault: Fault) -> None:
+    def _lose_data(self, fault: Fault, number: int) -> None:
         for (name,) in self.places(fault):
             self._machines[name].stop_kernel()
-            self.apply(Fault(0, "crash", (name,), duration_us=fault.duration_us or RESTART_US))
+            self.effects.note_change(number)
+            crash = Fault(0, "crash", (name,), duration_us=fault.duration_us or RESTART_US)
+            self._apply_part(number, crash)
             if fault.kind == "wipe":
                 self._machines[name].wipe()
                 self.damaged.add(name)
@@ -449,15 +545,18 @@ class FaultInjector:
                 self._machines[name].roster.hosted.disks[name].power_losses += 1
             self.note(name, None, fault.kind)
 
-    def _repeat(self, fault: Fault) -> bool:
+    def _repeat(self, fault: Fault, number: int) -> bool:
         """Crash nodes or cut links several times, each time for half of the interval."""
         self._note_whole(fault)
         places = self.places(fault)
         for time in range(fault.count):
             for place in places:
                 one = Fault(0, fault.ends_like, place, duration_us=fault.interval_us // 2)
-                self._later(time * fault.interval_us, self.apply, one)
+                self._later(time * fault.interval_us, partial(self._apply_part, number), one)
         return bool(places)
+
+    def _apply_part(self, number: int, part: Fault) -> None:
+        self.apply(part, self.effects.by_number.get(number))
 
     def _later(self, after_us: int, action: Callable[[Any], object], argument: object) -> None:
         """Call a function after a time, unless `heal_all` is called before."""
@@ -483,9 +582,11 @@ class FaultInjector:
         self._trace.add(NemesisEvent, self.env.now, node, peer, action, detail)
 
 
-def _amount(fault: Fault) -> Any:  # noqa: ANN401 - a number, or types of messages
+def _amount(fault: Fault) -> Any:  # noqa: ANN401 - a number, a `When`, or types of messages
     if fault.when == "after-send" and fault.duration_us is None:
         return _BRIEF
+    if fault.kind == "crash":
+        return fault.when
     if fault.kind in ("filter", "hold-timers"):
         return fault.types or fault.timer_name
     return fault.rate_ppm if fault.kind == "clock-rate" else fault.amount_us

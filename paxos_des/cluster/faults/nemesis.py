@@ -361,6 +361,7 @@ class Nemesis:
 
     def _end(self, scenario: Scenario | None) -> None:
         """Undo all faults, and leave those that last. Each node has a choice of its own."""
+        self._injector.effects.on_end_of_nemesis()
         self._injector.heal_all()
         if scenario is None or self._model.leaves is None:
             return

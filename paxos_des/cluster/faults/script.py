@@ -6,10 +6,11 @@ fault may run code of a node, so it follows in the same microsecond. If it stops
 step, that node's messages are lost or held from the step on.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
+from itertools import count
 from math import inf
 from typing import Any
 
@@ -57,18 +58,18 @@ class Occurrence:
     ended_us: int | None = None  # by `until`
 
 
+@dataclass
 class _Wait:
-    """Counts the steps that match a trigger. `on_step` gets the node that took the step."""
+    """Waits for the step of a trigger. `on_step` gets the node that took the step."""
 
-    def __init__(
-        self, trigger: Trigger, on_step: Callable[[NodeId], object], from_us: int, *, is_after: bool
-    ) -> None:
-        self.trigger, self.on_step, self.from_us = trigger, on_step, from_us
-        self.is_after = is_after
-        self.count = 0
-        self.until_us: float = inf  # from then on, the step would have no effect
-        # A fault may cause its own step again. Once per instant, so that time goes on.
-        self.last_us: dict[NodeId, int] = {}
+    number: int  # waits that one step ends take effect in this order
+    trigger: Trigger
+    on_step: Callable[[NodeId], object]
+    from_us: int = 0
+    is_after: bool = False
+    until_us: float = inf  # from then on, the step would have no effect
+    # A fault may cause its own step again. Once per instant, so that time goes on.
+    last_us: dict[NodeId, int] = field(default_factory=dict)
 
 
 class Script:
@@ -86,18 +87,23 @@ class Script:
         self.occurrences: defaultdict[Fault, list[Occurrence]] = defaultdict(list)
         self._scenario, self._machines, self._injector = scenario, machines, injector
         self._env, self._on_request = injector.env, on_request
-        self._waits = [
-            _Wait(one.trigger, partial(self._begin, one), one.at_us, is_after=bool(one.after))
+        self._numbers = count()
+        waits = [
+            _Wait(next(self._numbers), step, partial(self._begin, one), one.at_us, bool(one.after))
             for one in scenario.faults
-            if one.trigger is not None
+            if (step := one.trigger)
         ]
+        self._early = sorted(waits, key=lambda one: -one.from_us)  # they count no steps yet
+        # By step, and by the count of that step at which they end, or "every".
+        self._waits: dict[Trigger, dict[int | str, list[_Wait]]] = {}
+        self._steps = Counter[Trigger]()
         self._send = {name: machine.transmit for name, machine in machines.items()}
         self._crashing: set[NodeId] = set()
         # For each node that a step has paused or failed: what releases its links, by target.
         self._stopped: dict[NodeId, dict[NodeId, Action | None]] = {}
         self._requests: dict[NodeId, dict[int, ScriptedRequest]] = {}  # see `Client.follow`
         self._unsent: defaultdict[NodeId, list[ScriptedRequest]] = defaultdict(list)
-        self._counted = [one for one in scenario.faults if scripted_clients(scenario, one)]
+        self._counted = Counter(one for one in scenario.faults if scripted_clients(scenario, one))
         trace = next(iter(machines.values())).network.trace
         for kind in (CrashEvent, *CONTINUES):
             trace.observe(kind, self._on_change)
@@ -114,7 +120,7 @@ class Script:
     def on_time(self, fault: Fault) -> None:
         """Take any fault of the scenario, at its time `at`."""
         if not fault.is_scripted:
-            self._injector.apply(fault)
+            self._injector.record(fault)
         elif fault.trigger is None:
             self._begin(fault, "")
 
@@ -192,18 +198,22 @@ class Script:
         its cause.
         """
         found, now_us = [], self._env.now
-        self._waits = [one for one in self._waits if now_us < one.until_us]
-        for wait in tuple(self._waits):
-            if now_us < wait.from_us or not self._matches(wait.trigger, step):
-                continue
-            wait.count += 1
-            if wait.count == wait.trigger.nth:
-                self._waits.remove(wait)
-                found.append(wait)
-            elif wait.trigger.nth == "every" and wait.last_us.get(step.node) != now_us:
-                wait.last_us[step.node] = now_us
-                found.append(wait)
-        return found
+        while self._early and self._early[-1].from_us <= now_us:
+            self._add(self._early.pop())
+        for trigger, waits in self._waits.items():
+            if waits and self._matches(trigger, step):
+                self._steps[trigger] += 1
+                for wait in (*waits.pop(self._steps[trigger], ()), *waits.get("every", ())):
+                    if now_us < wait.until_us and wait.last_us.get(step.node) != now_us:
+                        wait.last_us[step.node] = now_us
+                        found.append(wait)
+        return sorted(found, key=lambda one: one.number) if found else found
+
+    def _add(self, wait: _Wait) -> None:
+        """Let steps count for a wait from now on."""
+        step, nth = replace(wait.trigger, nth=1), wait.trigger.nth
+        due = nth if nth == "every" else self._steps[step] + nth
+        self._waits.setdefault(step, {}).setdefault(due, []).append(wait)
 
     def _matches(self, trigger: Trigger, step: SendStep) -> bool:
         cause, sent = step.cause, "" if step.message is None else type(step.message).__name__
@@ -240,7 +250,7 @@ class Script:
             self._apply((fault, occurrence))
             return
         if fault.kind == "heal-all":  # for the message of the step
-            injector.apply(Fault(0, "heal-link", (node, "*")))
+            injector.apply(Fault(0, "heal-link", (node, "*")), injector.effects.by_fault[fault])
         elif now.nodes == (PRIMARY,):  # it may be another node when the handler has returned
             occurrence.fault = replace(now, nodes=(injector.primary,))
         if (node,) in injector.places(now):
@@ -249,19 +259,22 @@ class Script:
 
     def _apply(self, it: tuple[Fault, Occurrence]) -> None:
         fault, occurrence = it
-        now = occurrence.fault
+        now, effect = occurrence.fault, self._injector.effects.by_fault[fault]
         if fault.kind == "request":
             occurrence.has_effect = self._request(fault, now)
         elif fault.kind == "timeout":
             occurrence.has_effect = self._time_out(now)
         else:
-            occurrence.has_effect = self._injector.apply(now)
+            occurrence.has_effect = self._injector.apply(now, effect)
+        has_stopped = occurrence.node in self._crashing and fault.rule.stops == "down"
+        if has_stopped or (occurrence.has_effect and fault.kind in ("request", "timeout")):
+            effect.has_target = effect.has_changed = True
         if fault.kind == "crash-loop" and occurrence.node in self._crashing:
             self._machines[occurrence.node].crash()  # healing could cancel the first of the loop
         if now.until is not None:
             end = partial(self._end, occurrence, self._injector.ending_of_last())
-            self._waits.append(wait := _Wait(now.until, end, 0, is_after=False))
-            wait.until_us = occurrence.at_us + (now.duration_us or inf)
+            until_us = occurrence.at_us + (now.duration_us or inf)
+            self._add(_Wait(next(self._numbers), now.until, end, until_us=until_us))
 
     def _end(self, occurrence: Occurrence, end: Action, node: NodeId) -> None:
         fault, now_us = occurrence.fault, self._env.now
@@ -290,7 +303,7 @@ class Script:
 
     def _request(self, fault: Fault, now: Fault) -> bool:
         """Let clients ask, as soon as they run. `now` is the fault for the step that was taken."""
-        scenario, is_counted = self._scenario, fault in self._counted
+        scenario, is_counted = self._scenario, self._counted[fault] > 0
         asked = scenario.roles.targets(now.asks, scenario.names_asked, self._injector.primary)
         request = ScriptedRequest(operation_meant(scenario, now), next(iter(asked), None))
         clients = scripted_clients(scenario, now)
@@ -302,7 +315,7 @@ class Script:
                 if not self._machines[name].is_idle:
                     self._submit(name)
         if is_counted:
-            self._counted.remove(fault)
+            self._counted[fault] -= 1
         return bool(clients)
 
     def _submit(self, name: NodeId) -> None:

@@ -1,6 +1,6 @@
 """Which faults and clocks that a user has set may have no effect."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from fnmatch import fnmatchcase
 from functools import partial
 from itertools import chain
@@ -17,13 +17,11 @@ from paxos_des.cluster.idle_settings.idle_keys import (
     has_carried,
     has_stored,
 )
-from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import Client
 from paxos_des.node.runtime.programs import is_program
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
-from paxos_des.scenario.protocol.partitions import Link
 from paxos_des.scenario.protocol.topology import PRIMARY, Names
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.script_rules import possible_takers, scripted_clients
@@ -31,26 +29,39 @@ from paxos_des.scenario.topology import life_of
 from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.describe import describe_moment
 from paxos_des.sim.fault_kinds import RULES, FaultKind
-from paxos_des.sim.scripted_timers import ScriptedTimers
 
 _DRAWS_TRIED = 6
 _ENDED_BEFORE = 'the run ended before (set stop_when = "horizon", or more requests)'
 _NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
+_NO_WRITE = "no write came while it lasted"
+_NOT_READ = "the node did not read the damage: it reads its disk only after a crash"
+_WHY_UNCHANGED: dict[FaultKind, str] = {
+    "fail": "the node has failed already",
+    "crash": "the node is down at that time",
+    "crash-loop": "the node is down at that time",
+    "pause": "the node is down at that time, or paused already",
+    "slow": "the node got no message while it lasted",
+    "reset": "no connection was open there",
+    "corrupt": _NOT_READ,
+    "misdirected-write": _NOT_READ,
+    "fsync-fails": _NO_WRITE,
+    "disk-latency": _NO_WRITE,
+    "clock-rate": "the clock has that rate already",
+    "heal-all": "no fault lasts at that time",
+    "request": "the client could not send a request at that time",
+    "timeout": "no such timer was set",
+    "hold-timers": "no such timer was due while it lasted",
+}
+_Test = Callable[[Cluster], bool]
 
 
-def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Iterator[Doubt]:
-    """Yield them. If a run `is_extended`, a user's own code may cause and end further faults."""
+def doubts_about_faults(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from (one for one in _doubts_about_failed(it) if one.subject.split()[0] in asked.keys)
-    has_steps = any(one.trigger for one in it.faults)  # then the order of faults is not known
-    for place, fault in asked.items("faults"):
-        subject = _subject(fault)
-        if fault.is_scripted:
-            yield from _doubts_about_script(it, fault, subject)
-        possible = dict.fromkeys(map(fault.taken_by, possible_takers(it, fault.trigger)))
-        yield from _doubts_of_all(_doubts_about_fault(it, one, subject) for one in possible)
-        if not (is_extended or it.nemesis or it.random_failures or has_steps):
-            yield from _doubts_about_order(it, place, subject)
-    yield from _ended_by_nemesis(it, asked)
+    faults = {fault: _subject(fault) for _, fault in asked.items("faults")}
+    yield from _ended_by_nemesis(it, asked, faults)
+    for fault, subject in faults.items():
+        yield from _doubts_about_script(it, fault, subject)
+        yield from _doubts_about_fault(it, fault, subject)
     for _, rule in asked.items("random_failures"):
         subject = f"the rule for random failures of {rule.node}"
         names = tuple(
@@ -71,18 +82,11 @@ def doubts_about_faults(it: Scenario, asked: Asked, *, is_extended: bool) -> Ite
         yield from _doubts_about_nemesis(it, it.nemesis, usual)
 
 
-def _doubts_of_all(cases: Iterable[Iterable[Doubt]]) -> Iterator[Doubt]:
-    """Yield the doubts about a fault that several nodes may begin. Any of them refutes a doubt."""
-    alike: dict[Doubt, list[bool | Callable[[Cluster], bool]]] = {}
-    for doubt in chain.from_iterable(cases):
-        alike.setdefault(doubt._replace(is_wrong=False), []).append(doubt.is_wrong)
-    for doubt, answers in alike.items():
-        tests = [one for one in answers if callable(one)]
-        is_known = True in answers or not tests
-        yield doubt._replace(is_wrong=any(answers) if is_known else partial(_passes_any, tests))
+def _either(*tests: _Test) -> _Test:
+    return partial(_passes_any, tests)
 
 
-def _passes_any(tests: list[Callable[[Cluster], bool]], cluster: Cluster) -> bool:
+def _passes_any(tests: tuple[_Test, ...], cluster: Cluster) -> bool:
     return any(test(cluster) for test in tests)
 
 
@@ -99,63 +103,34 @@ def _doubts_about_script(it: Scenario, fault: Fault, subject: str) -> Iterator[D
     ):
         for name in trigger.types if trigger else ():
             # The fault itself may keep the only such message from leaving.
-            tests: list[Callable[[Cluster], bool]] = [
-                partial(_was_sent, name),
-                partial(_has_occurred, time, fault),
-            ]
-            yield Doubt(about, f"no {name} was sent", partial(_passes_any, tests))
+            is_sent = _either(partial(_was_sent, name), partial(_has_occurred, time, fault))
+            yield Doubt(about, f"no {name} was sent", is_sent)
     if fault.trigger is not None:
         yield Doubt(subject, "the step did not happen", partial(_has_occurred, "at_us", fault))
     if fault.until is not None:
         why = "the step did not happen while the fault lasted"
         yield Doubt(f"until of {subject}", why, partial(_has_occurred, "ended_us", fault))
-    if fault.trigger is None:
-        yield Doubt(subject, _ENDED_BEFORE, partial(_has_reached, fault.at_us))
-    if fault.kind == "hold-timers":
-        why = "no such timer was due while it lasted"
-        yield Doubt(subject, why, partial(_has_held, fault))
-    elif fault.trigger is not None or fault.kind == "timeout":
-        why = "no such timer was set" if fault.kind == "timeout" else "it hit no node or link"
-        yield Doubt(subject, why, partial(_has_occurred, "has_effect", fault))
-    if fault.kind == "request" and it.max_in_flight != "all":
+    if fault.kind == "request" and fault.is_scripted and it.max_in_flight != "all":
         why = "the client waited for earlier answers (use another client, or raise max_in_flight)"
         yield Doubt(subject, why, partial(_has_asked_all, scripted_clients(it, fault)))
 
 
-def _ended_by_nemesis(it: Scenario, asked: Asked) -> Iterator[Doubt]:
-    """Yield the user's faults that would last longer without the nemesis."""
+def _ended_by_nemesis(it: Scenario, asked: Asked, faults: dict[Fault, str]) -> Iterator[Doubt]:
+    """Yield the user's faults that may last longer without the nemesis."""
     if it.nemesis is None:
         return
-    until_us = it.nemesis.until_us
     why = "the nemesis then ends all faults (to prevent that, set nemesis=none)"
-    rest = f" after {unparse_duration(until_us)}"
-    failed = it.roles.voters if it.failure_probability else it.failed_names
+    rest = f" after {unparse_duration(it.nemesis.until_us)}"
     keys = {"failed_nodes", "failure_probability", *it.definition.failed_keys}
-    for key in sorted(asked.keys & keys):
-        fails = (Fault(it.failed_at_us, "fail", (name,)) for name in failed)
-        if any(_outlasts(it, one, until_us) for one in fails):
-            yield Doubt(key, why, rest=rest)
-    for _, fault in asked.items("faults"):
-        if not (fault.trigger or fault.until) and _outlasts(it, fault, until_us):
-            yield Doubt(_subject(fault), why, rest=rest)
-
-
-def _outlasts(it: Scenario, fault: Fault, time_us: int) -> bool:
-    """Return whether a fault begins up to a time, and the scenario lets it go on after that."""
-    if fault.kind == "leave":
-        return any(_outlasts(it, part, time_us) for part in _parts_of(it, fault))
-    length_us = fault.length_us
-    stays = (fault.rule.lasts or fault.kind == "fsync-fails") and fault.when != "after-send"
-    if fault.at_us > time_us or not (fault.at_us + length_us > time_us if length_us else stays):
-        return False
-    places = set(_places_of(it, fault))
-    for other in it.faults:
-        if fault.at_us <= other.at_us <= time_us:
-            if other.kind == "heal-all":
-                return False
-            if fault.ends_like in other.rule.ends:
-                places -= set(_places_of(it, other))
-    return bool(places)
+    for key in (
+        sorted(asked.keys & keys)
+        if it.may_fail_nodes and it.failed_at_us <= it.nemesis.until_us
+        else ()
+    ):
+        yield Doubt(key, why, _keeps_failed_nodes, rest)
+    for fault, subject in faults.items():
+        if not (fault.trigger or fault.until):
+            yield Doubt(subject, why, partial(_keeps_its_end, fault), rest)
 
 
 def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
@@ -190,27 +165,26 @@ def _failed_key(it: Scenario) -> str:
 
 
 def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
-    rule, places = fault.rule, _places_of(it, fault)
+    """Yield the reasons for which a fault may change nothing, the most specific one first."""
+    rule, has_changed = fault.rule, partial(_has_changed, fault)
     yield Doubt(subject, "the run ends before, at its horizon", fault.at_us < it.horizon_us)
     if "amount" in rule.required:
         yield Doubt(subject, "its amount is 0", bool(fault.amount_us))
-    if fault.kind == "clock-rate" and fault.rate_ppm == TRUE_RATE_PPM:
-        rates = {one.rate_ppm for one in it.clocks} | {one.rate_ppm for one in it.faults}
-        rates -= {None, TRUE_RATE_PPM}
-        yield Doubt(subject, "the clock has that rate already", bool(rates))
-    yield Doubt(subject, _ENDED_BEFORE, partial(_has_reached, fault.at_us))
-    if rule.aim == "node":
-        names = tuple(name for (name,) in places)
-        yield from _doubts_about_kind(it, fault.kind, names, subject)
+    yield Doubt(subject, _ENDED_BEFORE, partial(_has_begun, fault))
+    names = _nodes_of(it, fault) if rule.aim == "node" else ()
+    for doubt in _doubts_about_kind(it, fault.kind, names, subject) if names else ():
+        if doubt.why == NOTHING_STORED and not doubt.rest:
+            yield doubt._replace(is_wrong=_either(has_changed, partial(has_stored, names)))
+        else:
+            yield doubt
+    if fault.kind not in ("request", "timeout"):
+        why = "the disk had no such record" if fault.kind == "corrupt" else "it hit no node or link"
+        yield Doubt(subject, why, partial(_has_target, fault))
+    if fault.waits_for_write:
         yield from _doubts_about_writes(fault, names, subject)
-    elif rule.aim != "all":
-        links = [(source, target) for source, target in places]
-        yield Doubt(subject, "no message was sent there", partial(has_carried, links))
-        if fault.types:
-            why = f"no {' or '.join(fault.types)} was sent there while it lasted"
-            yield Doubt(subject, why, partial(_has_filtered, links, fault.types))
-        for name in fault.types if len(fault.types) > 1 else ():
-            yield Doubt(f"{name} in {subject}", "none was sent", partial(_was_sent, name))
+    yield Doubt(subject, _why_unchanged(fault), has_changed)
+    for name in fault.types if len(fault.types) > 1 else ():
+        yield Doubt(f"{name} in {subject}", "none was sent", partial(_was_sent, name))
     if fault.draw:
         others = (replace(fault, draw=draw) for draw in range(_DRAWS_TRIED))
         cuts = {it.roles.links(one, it.leader_names[-1]) for one in (fault, *others)}
@@ -221,6 +195,18 @@ def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Do
         yield Doubt(subject, why, _has_primary, " on a primary")
 
 
+def _why_unchanged(fault: Fault) -> str:
+    if ends := fault.rule.ends:
+        return f"it ends only {', '.join(ends)}, and there is no such fault at that time"
+    if fault.when in ("before-durable", "after-durable"):
+        advice = " (raise its duration)" if fault.duration_us else ""
+        return f"the node was down, or {_NO_WRITE}{advice}"
+    if fault.rule.corrupts and fault.duration_us is None:
+        return f"{_NOT_READ} (add a duration)"
+    of_link = f"no {' or '.join(fault.types) or 'message'} was sent there while it lasted"
+    return _WHY_UNCHANGED.get(fault.kind, of_link)
+
+
 def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[Doubt]:
     why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
     if fault.when == "after-send":
@@ -228,38 +214,19 @@ def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[D
         longer = "" if fault.duration_us is None else ", or raise its duration"
         advice = f"set an fsync above 0{longer}"
         why = f"no message waited for a write, or came just before one ({advice})"
-        yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, names))
-    elif fault.when != "now":
-        yield Doubt(subject, why, is_written)
-        if fault.duration_us is not None:
-            why = "no write came while it lasted (raise its duration)"
-            yield Doubt(subject, why, partial(_has_crashed_at_write, names))
-    elif fault.rule.at_write:
-        yield Doubt(subject, why, is_written)
-    elif fault.kind == "corrupt":
-        records = {(name, fault.records_back) for name in names}
-        yield Doubt(subject, "the disk had no such record", partial(_has_corrupted, records))
+        yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, fault))
+    else:
+        yield Doubt(subject, why, _either(is_written, partial(_has_changed, fault)))
+        if fault.rule.corrupts and fault.duration_us:
+            yield Doubt(subject, why, is_written, " beyond a crash")
 
 
-def _has_crashed_at_write(names: Names, cluster: Cluster) -> bool:
-    storages = (cluster.machines[name].stable_storage for name in names)
-    return any(one is not None and one.has_crashed_at_write for one in storages)
-
-
-def _places_of(it: Scenario, fault: Fault) -> list[tuple[NodeId, ...]]:
-    """Return the nodes or links that a fault may affect, whoever is the primary."""
-    named = (*fault.nodes, *(name for group in fault.groups for name in group))
-    leaders = it.leader_names if fault.shape or PRIMARY in named else it.leader_names[-1:]
-    return list(dict.fromkeys(place for one in leaders for place in it.roles.places(fault, one)))
-
-
-def _parts_of(it: Scenario, fault: Fault) -> list[Fault]:
-    """Return what other faults can end of one: of a fault `leave`, its crashes or cuts."""
-    if fault.kind != "leave":
-        return [fault]
-    return [
-        one for (name,) in _places_of(it, fault) for one in fault.left_on(name, it.roles.servers)
-    ]
+def _nodes_of(it: Scenario, fault: Fault) -> Names:
+    """Return the nodes that a fault may affect, whoever is the primary or takes its step."""
+    possible = set(map(fault.taken_by, possible_takers(it, fault.trigger)))
+    leaders = it.leader_names if PRIMARY in fault.nodes else it.leader_names[-1:]
+    places = (it.roles.places(one, leader) for one in possible for leader in leaders)
+    return tuple({name for (name,) in chain(*places)})
 
 
 def _doubts_about_kind(
@@ -272,7 +239,7 @@ def _doubts_about_kind(
             why = "the Program called no fsync while it lasted"
             yield Doubt(subject, why, partial(_has_failed_fsync, names))
     elif kind == "wipe":
-        is_felt = partial(_passes_any, [partial(has_stored, names), _has_streams])
+        is_felt = _either(partial(has_stored, names), _has_streams)
         yield Doubt(subject, NOTHING_STORED, is_felt, " beyond a crash")
     elif kind == "power-loss":
         is_hosted, rest = it.definition.declared.has_programs, " beyond a crash"
@@ -289,48 +256,6 @@ def _doubts_about_kind(
     elif kind != "request" and not it.total_requests and set(names) <= set(it.client_names):
         links = [(name, other) for name in names for other in it.leader_names]
         yield Doubt(subject, "no client sends a request", partial(has_carried, links))
-
-
-def _doubts_about_order(it: Scenario, place: int, subject: str) -> Iterator[Doubt]:
-    """Yield what a fault needs of the faults before and after it."""
-    fault = it.faults[place]
-    places = set(_places_of(it, fault))
-    earlier: list[Fault] = []
-    later: list[Fault] = []
-    for at, whole in enumerate(it.faults):
-        for other in _parts_of(it, whole) if fault.rule.ends else (whole,):
-            if at != place and (not places or not places.isdisjoint(_places_of(it, other))):
-                (earlier if (other.at_us, at) < (fault.at_us, place) else later).append(other)
-    is_after_failures = it.failed_at_us <= fault.at_us
-    failed = {(name,) for names in it.possible_failed for name in names if is_after_failures}
-    if ends := fault.rule.ends:
-        lasting = {
-            one.ends_like
-            for one in earlier
-            if one.duration_us is None or one.at_us + one.duration_us >= fault.at_us
-        }
-        lasting |= {"fail"} if places & failed else set()
-        why = f"it ends only {', '.join(ends)}, and there is no such fault at that time"
-        yield Doubt(subject, why, not lasting.isdisjoint(ends))
-    elif fault.kind == "heal-all":
-        yield Doubt(subject, "no fault comes before it", bool(earlier or failed))
-    elif fault.kind == "pause" and PRIMARY not in fault.nodes:
-        why = "the node is down at that time"
-        yield Doubt(subject, why, not places or not places <= _down_at(it, fault.at_us, earlier))
-    elif fault.rule.corrupts and fault.duration_us is None:
-        others = (*earlier, *later)
-        restarts = any(one.rule.stops == "down" for one in others)
-        restarts |= any(one.rule.corrupts and one.duration_us for one in others)
-        why = "a node reads its disk only after a crash (add a duration)"
-        yield Doubt(subject, why, restarts)
-
-
-def _down_at(it: Scenario, time_us: int, earlier: list[Fault]) -> set[tuple[NodeId, ...]]:
-    """Return the places that these faults are sure to keep down at a time."""
-    crashes = (one for one in earlier if one.kind == "crash" and PRIMARY not in one.nodes)
-    lasting = [one for one in crashes if _outlasts(it, one, time_us) and one.when == "now"]
-    is_ended = any(one.rule.ends or one.kind == "heal-all" for one in earlier)
-    return set() if is_ended else {place for one in lasting for place in _places_of(it, one)}
 
 
 def _doubts_about_clock(it: Scenario, place: int) -> Iterator[Doubt]:
@@ -404,19 +329,35 @@ def _has_reached(at_us: int, cluster: Cluster) -> bool:
 
 
 def _has_occurred(attribute: str, fault: Fault, cluster: Cluster) -> bool:
-    """Return whether an `Occurrence` of a fault has a time, or True, in an attribute."""
+    """Return whether an `Occurrence` of a fault has a time in an attribute."""
     found = () if cluster.script is None else cluster.script.occurrences.get(fault, ())
-    values = (getattr(one, attribute) for one in found)
-    return any(value is not None and value is not False for value in values)
+    return any(getattr(one, attribute) is not None for one in found)
 
 
-def _has_held(fault: Fault, cluster: Cluster) -> bool:
-    found = () if cluster.script is None else cluster.script.occurrences.get(fault, ())
-    places = (place for one in found for place in _places_of(cluster.scenario, one.fault))
-    timers = (cluster.machines[name].timers for (name,) in places)
-    return any(
-        isinstance(one, ScriptedTimers) and fault.timer_name in one.names_held for one in timers
-    )
+def _has_begun(fault: Fault, cluster: Cluster) -> bool:
+    return fault in cluster.injector().effects.by_fault
+
+
+def _has_changed(fault: Fault, cluster: Cluster) -> bool:
+    return cluster.injector().effects.has_changed(fault)
+
+
+def _has_target(fault: Fault, cluster: Cluster) -> bool:
+    return cluster.injector().effects.of(fault).has_target
+
+
+def _has_crashed_at_write(fault: Fault, cluster: Cluster) -> bool:
+    return cluster.injector().effects.of(fault).has_crashed_at_write
+
+
+def _keeps_its_end(fault: Fault, cluster: Cluster) -> bool:
+    return not cluster.injector().effects.of(fault).is_cut_short
+
+
+def _keeps_failed_nodes(cluster: Cluster) -> bool:
+    """Return False, too, if chance has failed no node: such a run does not tell."""
+    healed, names = cluster.injector().effects.failed_until_healed, cluster.failed.names
+    return healed is None or (bool(names) and healed.isdisjoint(names))
 
 
 def _has_asked_all(names: Names, cluster: Cluster) -> bool:
@@ -466,10 +407,6 @@ def _has_streams(cluster: Cluster) -> bool:
     return cluster.scenario.definition.declared.has_programs and _was_sent("Connected", cluster)
 
 
-def _has_filtered(links: list[Link], types: tuple[str, ...], cluster: Cluster) -> bool:
-    return any(not cluster.network.link(*link).filtered.isdisjoint(types) for link in links)
-
-
 def _was_sent(name: str, cluster: Cluster) -> bool:
     return any(kind.__name__ == name for kind in cluster.network.sent_by_type)
 
@@ -484,11 +421,6 @@ def _spares_primary(cluster: Cluster) -> bool:
 
 def _is_around_primary(cluster: Cluster) -> bool:
     return cluster.failed.first_primary == cluster.failed.centre
-
-
-def _has_corrupted(records: set[tuple[NodeId, int]], cluster: Cluster) -> bool:
-    injector = cluster.fault_injector
-    return injector is not None and not injector.corrupted.isdisjoint(records)
 
 
 def _has_failed(names: Names, cluster: Cluster) -> bool:

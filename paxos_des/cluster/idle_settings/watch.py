@@ -24,28 +24,19 @@ _RANDOM = ("drop", "duplicate", "nemesis", "random_failures", "failure_probabili
 
 
 @once_per_scenario
-def _doubts(scenario: Scenario) -> dict[bool, tuple[Doubt, ...]]:
-    """Return the doubts about a scenario, by whether its runs are extended; filled when needed."""
-    del scenario
-    return {}
+def _doubts(scenario: Scenario) -> tuple[Doubt, ...]:
+    asked = Asked(scenario)
+    return (*doubts_about_keys(scenario, asked), *doubts_about_faults(scenario, asked))
 
 
 class SettingsWatch:
     """The doubts about a user's settings that no run has refuted yet.
 
-    If runs are `is_extended`, a user's own code may add faults. If they are `is_scheduled`, a
-    scheduler picks the order of all events.
+    If runs are `is_scheduled`, a scheduler picks the order of all events.
     """
 
-    def __init__(
-        self, scenario: Scenario, *, is_extended: bool = False, is_scheduled: bool = False
-    ) -> None:
-        known = _doubts(scenario)
-        if is_extended not in known:
-            asked = Asked(scenario)
-            faults = doubts_about_faults(scenario, asked, is_extended=is_extended)
-            known[is_extended] = (*doubts_about_keys(scenario, asked), *faults)
-        self.doubts = known[is_extended]
+    def __init__(self, scenario: Scenario, *, is_scheduled: bool = False) -> None:
+        self.doubts = _doubts(scenario)
         if is_scheduled:
             asked, why = Asked(scenario), "the strategy picks the order of events and crashes"
             left_out = (Doubt(key, why) for key in _TIMED if key in asked.keys)
@@ -65,7 +56,8 @@ class SettingsWatch:
         return list(map(str, self.open))
 
     def keep(self, sentences: Collection[str]) -> None:
-        self.open = [one for one in self.open if one.is_wrong is False or str(one) in sentences]
+        kept = set(sentences)
+        self.open = [one for one in self.open if one.is_wrong is False or str(one) in kept]
 
     def look(self, cluster: Cluster, *, is_whole: bool = True) -> None:
         """Drop the doubts that a run refutes. One that was cut short might have refuted any."""

@@ -24,7 +24,7 @@ from typing import NamedTuple
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import deadline_checks, is_final_check
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.faults.fault_injector import Hold
+from paxos_des.cluster.faults.effects import Hold
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError
 from paxos_des.names import group_of, invariant_name
