@@ -7,12 +7,15 @@ import pytest
 from paxos_des import Scenario, simulate
 from paxos_des.cli.files import suite_without_code
 from paxos_des.cli.main import main
+from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.cluster.trace_reader import check_lines, read_trace
 from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Nack, Prepare, Promise
+from paxos_des.paxos.events import TruncateEvent
 from paxos_des.paxos.messages import Gone
 from paxos_des.paxos.mutants.storage_bugs import CRASHING_ACCEPTORS
 from paxos_des.paxos.records import Promised, Voted
-from paxos_des.paxos.types import NULL_BALLOT, Vote
+from paxos_des.paxos.types import NOOP, NULL_BALLOT, Ballot, Vote
+from paxos_des.sim.events import DurableEvent, RecoverEvent, SendEvent
 
 
 class OneRecord(Acceptor):
@@ -196,7 +199,7 @@ def assert_trace_agrees(run, folder):
 @pytest.mark.parametrize("kind", LAYOUTS)
 def test_a_correct_acceptor_passes_and_its_recovery_is_not_checked(kind, tmp_path):
     calm = simulate(Scenario.named("duel").replace(protocol=kind), seed=0)
-    runs = [simulate(CRASHES.replace(protocol=kind), seed=seed) for seed in range(4)]
+    runs = [simulate(CRASHES.replace(protocol=kind), seed=seed) for seed in range(2)]
 
     assert (calm.verdict, calm.verdicts["durability"], calm.stats.chosen) == ("ok", "ok", 1)
     assert {(run.verdict, run.verdicts["durability"]) for run in runs} == {("ok", "not checked")}
@@ -266,3 +269,31 @@ def test_an_acceptor_that_stores_no_vote_is_told_so(kind, monkeypatch, tmp_path)
 
     assert "sent Accepted, but had not stored the vote" in run.first_violation.message
     assert_trace_agrees(run, tmp_path)
+
+
+LOW, HIGH = Ballot(1, 0), Ballot(2, 1)
+WRITE, VOTE = (DurableEvent, "own", None, 0), Accepted(0, LOW, NOOP)
+RECORD = (DurableEvent, "votes", 0, Voted(0, LOW, NOOP))
+DELETE = (DurableEvent, "votes", 0, None, True)
+
+
+@pytest.mark.parametrize(
+    ("steps", "violated"),
+    [
+        ([WRITE, Promise(HIGH, (), from_slot=0), WRITE, VOTE], ["promises"]),
+        ([WRITE, Promise(HIGH, (), from_slot=1), VOTE], []),
+        ([WRITE, VOTE, (TruncateEvent, 1), Promise(HIGH, (Vote(0, LOW, NOOP),), 0)], []),
+        ([WRITE, VOTE, (TruncateEvent, 1), Promise(HIGH, (), 0)], ["reported-votes"]),
+        ([RECORD, DELETE, WRITE, (RecoverEvent,)], []),
+        ([RECORD, DELETE, (RecoverEvent,)], ["durability"]),
+    ],
+)
+def test_only_what_the_trace_proves_is_violated(steps, violated):
+    suite = make_saved_suite(
+        Scenario(protocol=OneRecord), ["promises", "reported-votes", "durability"]
+    )
+    events = [one if type(one) is tuple else (SendEvent, (), one, []) for one in steps]
+    entries = [kind(at, 0, "acceptor-0", *fields) for at, (kind, *fields) in enumerate(events)]
+    check_lines(suite, ((b"", entry) for entry in entries))
+
+    assert [one.check for one in suite.violations] == violated

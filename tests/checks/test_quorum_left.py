@@ -29,6 +29,7 @@ def cut(one, other):
     [
         (PAXOS, [cut("leader-1", "acceptor-*"), CRASH],
          "no quorum is left: leader-0 crashed; acceptor-0 cannot reach leader-1"),
+        (PAXOS, [{"at": "0s", "hold": ["leader-1", "acceptor-*"]}, CRASH], "leader-1 cannot reach"),
         (RAFT, [cut("node-2", "node-*"), CRASH], "cannot reach node-2"),
         (RAFT, [CRASH, CRASH | {"at": "1500ms"}], "no quorum is left: node-"),
         (PAXOS, [cut("client-0", "leader-1"), CRASH], "a client reaches no node with a quorum"),
@@ -45,6 +46,19 @@ def test_a_scenario_that_may_keep_its_quorum_runs():
     run = simulate(PAXOS.replace(faults=[cut("leader-0", "acceptor-*") | {"at": "900ms"}, CRASH]))
 
     assert (run.verdicts["liveness"], run.no_quorum) == ("ok", None)
+
+
+@pytest.mark.parametrize(
+    "faults",
+    [
+        [cut("leader-1", "acceptor-*") | {"duration": "100ms"}],
+        [cut("leader-1", "acceptor-*"), {"at": "100ms", "heal": "all"}],
+    ],
+)
+def test_a_link_that_is_healed_excuses_nothing(faults):
+    scenario = PAXOS.replace(faults=[*faults, CRASH], heartbeat_timeout="20s")
+
+    assert simulate(scenario, seed=0).verdicts["liveness"] == "violated"
 
 
 def endless_faults(servers):

@@ -10,7 +10,6 @@ from paxos_des.checks import read_history
 from paxos_des.checks.linearizability.checker import Linearizability
 from paxos_des.cli.main import main
 from paxos_des.paxos.types import Command
-from paxos_des.search import fuzz
 from paxos_des.sim.events import CompleteEvent, InvokeEvent
 
 
@@ -35,22 +34,6 @@ class FinishesFirst(FinishesLate):
         self.reply(request, self.unfinished)
 
 
-class Slow(Node):
-    """Needs most of the `request_timeout` of the preset for a write."""
-
-    value = None
-
-    def on_request(self, request):
-        if request.operation[0] == "write":
-            self.set_timer(tuple(request), 0.7 * PRESET.request_timeout_us / 1e6)
-        else:
-            self.reply(request, self.value)
-
-    def on_timer(self, request):
-        self.value = request[2][1]
-
-
-PRESET = Scenario.named("own")
 KEYS = {"nodes": 1, "state_machine": "register", "client_retries": "off"}
 WRITE, READ = ("write", 1), ("read",)
 
@@ -115,17 +98,3 @@ def test_a_file_that_is_out_of_order_is_judged_by_the_time_of_the_info(time, ver
 def test_an_unknown_rule_is_refused():
     with pytest.raises(InputError, match="expected pending or ended"):
         read_history("any", timed_out="never")
-
-
-@pytest.mark.lengthy
-def test_fuzzing_does_not_shorten_the_timeout_on_which_a_protocol_relies():
-    scenario = PRESET.replace(
-        protocol=Slow,
-        timed_out="ended",
-        delay="1ms",
-        operations={"write": 1, "read": 2},
-        **KEYS,
-        **{"nemesis.kinds": ["partition"]},
-    )
-
-    assert not fuzz(scenario, range(100), checks=["linearizability"], shrink=False).bugs

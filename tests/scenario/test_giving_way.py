@@ -44,6 +44,11 @@ def test_the_users_own_keys_do_not_give_way(tmp_path):
         Scenario.load(tmp_path / "my.toml", settings=["acceptors=1"])
 
 
+def test_a_key_of_paxos_gives_way_only_to_other_nodes():
+    with pytest.raises(ScenarioError, match="the preset sets snapshot_interval"):
+        Scenario.named("small-log").with_settings(["state_machine=none", "operations=puts"])
+
+
 def test_a_run_without_a_result_counts_its_failed_nodes():
     code, printed, _ = in_process("run", "--set=acceptors=3", "--set=requests=1")
 

@@ -139,8 +139,6 @@ class StepFaults:
                 self._nemesis, lasts_us=(self._nemesis.lasts_us[0], longest_us)
             ),
         }
-        if given.timed_out == "ended":  # then the protocol may rely on the timeout
-            del wanted["request_timeout_us"]
         times = {} if random.chance(UNEVEN_ONE_IN) else self._even_times
         return {key: value for key, value in wanted.items() if key in self._may_vary} | times
 
