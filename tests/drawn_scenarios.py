@@ -167,7 +167,6 @@ def _free_keys(scale: Scale) -> Strategies:
         "default_seed": _mostly(None, 0, 5),
         "failed_at_us": _one_of(0, 0, 5 * unit_us, 200 * unit_us),
         "failed_order": _one_of("index", "nearest", "farthest", "random"),
-        "timed_out": _one_of("pending"),  # Paxos may choose a command after its timeout
         "failure_probability": _mostly(0, 0.3, 1),
         "gap_timeout_us": time(50, 10, 10_000),
         "catch_up_interval_us": time(50, 10, 10_000),
