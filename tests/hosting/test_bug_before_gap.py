@@ -84,6 +84,8 @@ def test_a_simulation_within_a_node_is_a_gap():
     inner = scenario_of(Inner)
 
     class Outer(Program):
+        packages = ()
+
         def main(self):
             simulate(inner)
 
