@@ -204,7 +204,7 @@ def test_a_long_history_takes_few_steps_and_a_stale_read_in_it_is_named() -> Non
     assert len(result.counterexample) <= 4
     command = f'{read.client}\'s command {read.sequence} ["get","{read.operation[1]}"]'  # type: ignore[index]
     assert result.message.startswith(f"{command} returned {read.result}, although ")
-    assert result.message.endswith("had completed before it began")
+    assert "had completed before it began; also, client-8" in result.message
 
 
 def plant_stale_read(history: list[ClientOperation]) -> int:

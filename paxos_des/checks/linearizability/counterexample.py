@@ -110,11 +110,18 @@ def describe_counterexample(
     if before and counterexample.is_minimal and all(one.completed is not None for one in others):
         one = before[-1]
         result = f", which returned {_json(one.result)}," if _is_telling(one) else ""
-        return f"{claim}, although {_describe(one)}{result} had completed before it began"
-    listed = ", ".join(map(_with_outcome, others[-_LISTED_MAX:]))
-    more = len(others) - _LISTED_MAX
-    rest = f" and {more} more" if more > 0 else ""
-    return f"{claim}, but no order of it and these operations explains all results: {listed}{rest}"
+        rest = [other for other in others if other is not one]
+        also = f"; also, {_listed(rest)}" if rest else ""
+        return f"{claim}, although {_describe(one)}{result} had completed before it began{also}"
+    return (
+        f"{claim}, but no order of it and these operations explains all results: {_listed(others)}"
+    )
+
+
+def _listed(operations: Sequence[ClientOperation]) -> str:
+    listed = ", ".join(map(_with_outcome, operations[-_LISTED_MAX:]))
+    more = len(operations) - _LISTED_MAX
+    return f"{listed} and {more} more" if more > 0 else listed
 
 
 def _with_outcome(operation: ClientOperation) -> str:
