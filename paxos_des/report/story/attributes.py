@@ -45,7 +45,7 @@ class AttributeRecorder(Recorder):
         if slot is not None or group_of(node.name) == "client":
             return super().state_of(node, slot)
         known = {name: one for name, one in vars(node).items() if name not in _OF_ANY_NODE}
-        stored = {f"stored {key}": one for key, one in node.storage.items() if key not in known}
+        stored = {f"storage[{key}]": one for key, one in node.storage.items() if key not in known}
         files: dict[str, str] = {}
         threads: list[ThreadState] = []
         if is_program(node):
