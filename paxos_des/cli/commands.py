@@ -218,6 +218,7 @@ EXPLORE = LazyCommand(
 )
 
 _WHAT_IF = (
+    Option(["--as-found"], is_flag=True, help="Repeat the run as it was before shrinking."),
     Option(
         ["--exact"],
         is_flag=True,
@@ -240,7 +241,6 @@ REPLAY = LazyCommand(
     [
         options.file("Failure file, name of a mutant, or token that starts with px1-."),
         *_WHAT_IF,
-        Option(["--as-found"], is_flag=True, help="Repeat the run as it was before shrinking."),
         Option(
             ["--compare"], is_flag=True, help="Show where the nearest passing run goes another way."
         ),

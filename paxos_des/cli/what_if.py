@@ -17,6 +17,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.edits import CODE_KEYS
 from paxos_des.search.failures.possible_runs import could_be_drawn
+from paxos_des.search.failures.shell_commands import as_found
 from paxos_des.search.failures.size_limits import check_size
 from paxos_des.sim.choices import Choice
 
@@ -26,12 +27,22 @@ Notes = list[tuple[str, str]]
 
 @dataclass(frozen=True, slots=True)
 class WhatIf:
-    """The values of `--exact`, `--without`, `--protocol` and `--set`."""
+    """The values of `--as-found`, `--exact`, `--without`, `--protocol` and `--set`."""
 
+    as_found: bool = False
     exact: bool = False
     without: Sequence[int] = ()
     protocol: str | None = None
     settings: Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        if self.as_found and self.without:
+            message = "--without counts the overrides of the shrunk run: leave out --as-found"
+            raise InputError(message)
+
+    @property
+    def sets_horizon(self) -> bool:
+        return any(parse_setting(one)[0].removesuffix("_us") == "horizon" for one in self.settings)
 
     @property
     def changes(self) -> list[str]:
@@ -43,7 +54,7 @@ class WhatIf:
     @property
     def words(self) -> list[str]:
         """The arguments with which another command makes the same run."""
-        return ["--exact"] * self.exact + self.changes
+        return ["--as-found"] * self.as_found + ["--exact"] * self.exact + self.changes
 
     def load(self, file: Path, *, trust: bool) -> Failure:
         """Read a failure with the code that the options name. Its own code need not exist."""
@@ -60,6 +71,12 @@ class WhatIf:
         """
         notes = [("edited", "the file was changed after it was saved, so it is run as it reads")]
         notes *= bool(failure.is_edited)
+        if self.as_found:
+            found = as_found(failure)
+            none = "the file keeps no separate run as it was found, so this is its own one"
+            if not failure.is_edited:
+                notes.append(("as found", "this is the run before shrinking" if found else none))
+            failure = found or failure
         if (last := max(self.without, default=0)) > (size := len(failure.schedule)):
             expected = f"at most {size}, the number of overrides"
             raise InputError(mismatch("--without", expected, str(last)))
@@ -80,7 +97,9 @@ class WhatIf:
         try:
             original = failure.original and self._changed(failure.original)[0]
         except InputError as error:
-            notes.append(("without", f"the run before shrinking, whose scenario refuses {error}"))
+            notes.append(
+                ("without", f"the run before shrinking, which --set does not fit ({error})")
+            )
             original = None
         return replace(changed, original=original), notes, kept
 

@@ -164,3 +164,25 @@ def test_no_built_in_failure_counts_as_edited():
     documents = [json.loads(saved_schedule(name).read_bytes()) for name in MUTANTS]
 
     assert [one["checksum"] for one in documents] == list(map(checksum_of, documents))
+
+
+def test_show_draws_the_run_as_it_was_found():
+    _, *command = in_process("replay", FILE, "--as-found")[1].splitlines()[-1].split()
+
+    shown = json.loads(in_process(*command, "--json")[1])
+
+    assert shown["violation"]["time_us"] == duel_failure().time_us != small().time_us
+
+
+def test_a_violation_after_the_horizon_is_named():
+    edit(lambda document: document["scenario"].update(horizon="5ms"))
+
+    code, found = replayed()
+
+    setting = found["reason"].partition("--set ")[2].partition(",")[0]
+    assert (code, replayed("--set", setting)[0]) == (0, 1)
+
+
+@pytest.mark.lengthy
+def test_no_run_goes_beyond_a_horizon_that_is_set():
+    assert replayed("--set", "horizon=3ms")[1]["violations"] == []

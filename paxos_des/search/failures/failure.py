@@ -391,7 +391,7 @@ class _Document(msgspec.Struct):
     scenario: dict[str, Any]
     protocol: str
     violation: _Violation
-    schedule: list[dict[str, Any]]
+    schedule: list[Any]
     digest: Annotated[str, Meta(pattern="^[0-9a-f]{64}$")]
     found: dict[str, Any]
     core: tuple[dict[str, Any], ...] | None = None
@@ -489,14 +489,15 @@ def _parse_schedule(
 ) -> tuple[Choice, ...]:
     """Return the overrides. Each must have a different key, and a node or link of the scenario."""
     schedule = tuple(
-        Choice.from_dict(item, f"{where}, item {number}") for number, item in enumerate(items)
+        Choice.from_dict(item, f"{where}, override {number}")
+        for number, item in enumerate(items, 1)
     )
     numbers: dict[Any, int] = {}
-    for number, override in enumerate(schedule):
-        here = f"{where}, item {number}"
+    for number, override in enumerate(schedule, 1):
+        here = f"{where}, override {number}"
         first = numbers.setdefault(override.key.unordered(), number)
         if first != number:
-            reject_file(here, f"expected a key of its own, got the key of item {first}")
+            reject_file(here, f"expected a key of its own, got the key of override {first}")
         check_choice(override, scenario, here)
     check_size(scenario, where, schedule)
     return schedule

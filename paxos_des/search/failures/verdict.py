@@ -1,7 +1,7 @@
 """Replays a failure with the code as it is now, and says whether its bug is still there."""
 
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from itertools import chain, islice
 
@@ -10,6 +10,7 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, deadline_checks, is_final_check
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outside, short_repr
+from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures.answers import calm_runs, unanswered
 from paxos_des.search.failures.failure import MADE_WITH, Failure, is_same_bug
@@ -77,19 +78,20 @@ class Replayed:
         return changes_since(saved, protocol) if isinstance(saved, dict) else None
 
 
-def replay_failure(failure: Failure) -> Replayed:
+def replay_failure(failure: Failure, *, keeps_horizon: bool = False) -> Replayed:
     """Replay a failure with the code as it is now.
 
     After a change, the same schedule may no longer lead to the bug, although it is still there. So
     if the check passes, the run goes on for longer, and similar runs are tried. Shrinking may have
     ended at another bug, so the schedule that was found has to pass as well.
 
-    A failure that `is_edited` gets the verdict of its check in its own run.
+    A failure that `is_edited` gets the verdict of its check in its own run. With `keeps_horizon`,
+    no run goes on for longer.
     """
     try:
         if failure.is_edited:
-            return _replay_exactly(failure)
-        return _replay_old_stall(failure) or _replay(failure)
+            return _replay_exactly(failure, keeps_horizon=keeps_horizon)
+        return _replay_old_stall(failure) or _replay(failure, keeps_horizon=keeps_horizon)
     except NotSimulatedError as error:
         return Replayed(failure, "unknown", str(error), None)
     except InputError:
@@ -100,20 +102,30 @@ def replay_failure(failure: Failure) -> Replayed:
         return Replayed(failure, "unknown", reason, None)
 
 
-def _replay_exactly(failure: Failure) -> Replayed:
+def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
     run, check = failure.replay(), failure.check
     violation = run.first_violation
     if violation is not None and violation.check == check:
         return Replayed(failure, "violated", f"{check} is {_what(violation)}", run)
     if other := _other_violation(failure, run):
         return Replayed(failure, "unknown", other, run)
-    if run.verdicts[check] != "ok":
-        reason = f"{check} is not violated, but {run.no_quorum or 'it could not decide'}"
-        return Replayed(failure, "unknown", reason, run)
     reason = f"{check} is not violated in this run"
     if not run.finished:
         reason += f", up to its horizon of {format_duration(run.scenario.horizon_us)}"
-    return Replayed(failure, "ok", reason, run)
+    if not (has_passed := run.verdicts[check] == "ok"):
+        why = (
+            "it could not decide" if run.verdicts[check] == "unknown" else "it had nothing to judge"
+        )
+        reason += f", but {run.no_quorum or why}"
+    with suppress(InputError):  # the verdict does not depend on the longer run
+        longer = run if keeps_horizon else _longer(failure, run)
+        if (later := longer.first_violation) is not None:
+            horizon, at = (
+                unparse_duration(longer.scenario.horizon_us),
+                format_duration(later.time_us),
+            )
+            reason += f". With --set horizon={horizon}, {later.check} is violated at {at}"
+    return Replayed(failure, "ok" if has_passed else "unknown", reason, run)
 
 
 def _may_be_edited(failure: Failure) -> bool:
@@ -144,10 +156,11 @@ def _has_deadline(failure: Failure) -> bool:
     return is_final_check(failure.scenario, failure.check)
 
 
-def _replay(failure: Failure) -> Replayed:
+def _replay(failure: Failure, *, keeps_horizon: bool = False) -> Replayed:
     run = failure.replay()
     if run.first_violation is None:
         run = _with_all_checks(failure, run)
+        run = run if keeps_horizon else _longer(failure, run)
     violation = run.first_violation
     if violation is not None and is_same_bug(violation, failure):
         return Replayed(failure, "violated", f"{failure.check} is again {_what(violation)}", run)
@@ -171,10 +184,8 @@ def _replay(failure: Failure) -> Replayed:
 
 
 def _with_all_checks(failure: Failure, short: Run) -> Run:
-    """Repeat a run that has passed, and let it go on.
-
-    Shrinking ends a run soon after its violation, and changed code may need longer, to pass or to
-    fail. It also removes the ends of faults, unless the failure is one of progress.
+    """Repeat a run that has passed. Deadlines count only in a failure of progress: in others,
+    shrinking removes the ends of faults.
     """
     scenario = failure.scenario
     checks = tuple(
@@ -184,16 +195,23 @@ def _with_all_checks(failure: Failure, short: Run) -> Run:
         or check in (failure.check, "something-chosen")
         or not is_final_check(scenario, check)
     )
-    run = failure.simulate(scenario, short.overrides, checks=checks)
+    return failure.simulate(scenario, short.overrides, checks=checks)
+
+
+def _longer(failure: Failure, run: Run) -> Run:
+    """Let a run go on. Shrinking ends it soon after its violation, and after a change it may need
+    longer, to pass or to fail.
+    """
+    scenario = run.scenario
     events_max = LONGER_FACTOR * run.stats.events + LONGER_EVENTS
     found_us = (failure.original or failure).scenario.horizon_us
     while run.first_violation is None and not run.finished and run.stats.events < events_max:
-        is_open = bool(run.unused_overrides) or not _has_passed(run, failure.check)
+        is_open = failure.is_edited or run.unused_overrides or not _has_passed(run, failure.check)
         limit_us = max(LONGER_FACTOR * found_us, LONGER_US) if is_open else found_us
         if scenario.horizon_us >= limit_us:
             break
         scenario = scenario.replace(horizon_us=min(LONGER_FACTOR * scenario.horizon_us, limit_us))
-        run = failure.simulate(scenario, short.overrides, checks=checks)
+        run = failure.simulate(scenario, run.overrides, checks=run.checks)
     return run
 
 
