@@ -146,7 +146,7 @@ def replacing(path: Path) -> Iterator[Path]:
     fsync_directory(path.parent)
 
 
-def remove_parts(folder: Path, mark: str) -> None:
+def remove_partial_files(folder: Path, mark: str) -> None:
     """Delete what `replacing` has left in a killed process, of files with a mark in their names."""
     for part in folder.glob(".*.part"):
         if re.fullmatch(rf".*{re.escape(mark)}.*\.\d+\.part", part.name):

@@ -17,7 +17,7 @@ Hold = tuple[str, Place]
 
 
 @dataclass(slots=True)
-class Effect:
+class FaultEffect:
     """What one fault has done, in all the times that it has begun."""
 
     has_target: bool = False  # it has found a node, link, timer or record
@@ -34,14 +34,16 @@ class Effects:
     """
 
     def __init__(self, machines: Mapping[NodeId, Machine], network: Network) -> None:
-        self.by_fault: defaultdict[Fault, Effect] = defaultdict(Effect)  # those that have begun
-        self.by_number: dict[int, Effect] = {}
+        self.by_fault: defaultdict[Fault, FaultEffect] = defaultdict(
+            FaultEffect
+        )  # those that have begun
+        self.by_number: dict[int, FaultEffect] = {}
         self.prolonged: defaultdict[Hold, int] = defaultdict(int)  # beyond the end of a fault
         self.failed_until_healed: set[NodeId] | None = None  # by the end of the nemesis
         self._machines, self._network = machines, network
 
-    def of(self, fault: Fault) -> Effect:
-        return self.by_fault.get(fault) or Effect()
+    def of(self, fault: Fault) -> FaultEffect:
+        return self.by_fault.get(fault) or FaultEffect()
 
     def has_changed(self, fault: Fault) -> bool:
         effect = self.of(fault)

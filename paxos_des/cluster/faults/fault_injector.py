@@ -10,7 +10,7 @@ from functools import partial
 from itertools import chain
 from typing import Any, cast
 
-from paxos_des.cluster.faults.effects import Effect, Effects, Hold, Place
+from paxos_des.cluster.faults.effects import Effects, FaultEffect, Hold, Place
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Topology
@@ -141,7 +141,7 @@ class FaultInjector:
         """Apply a fault of the scenario now, and record what it changes."""
         return self.apply(fault, self.effects.by_fault[fault])
 
-    def apply(self, fault: Fault, effect: Effect | None = None) -> bool:
+    def apply(self, fault: Fault, effect: FaultEffect | None = None) -> bool:
         """Apply a fault now; return whether it has found a target."""
         self.on_apply(fault)
         number = self._applied = self._applied + 1

@@ -45,7 +45,7 @@ from paxos_des.search.fuzzing.worker import (
 )
 from paxos_des.search.shrinking.shrink import is_named_when_shrunk, signature
 from paxos_des.sim.trace import Trace
-from paxos_des.support.files import remove_parts
+from paxos_des.support.files import remove_partial_files
 from paxos_des.support.first_release import compat
 from paxos_des.workers.pool import usable_cores
 
@@ -424,7 +424,7 @@ class _Fuzzer:
         if self.folder is not None:
             file = self.folder / NOT_SHRUNK / f"{check}-seed-{seed}.json"
             file.parent.mkdir(exist_ok=True)
-            remove_parts(file.parent, file.name)
+            remove_partial_files(file.parent, file.name)
             failure.save(file)
             at = f" ({file})"
         if self.journal is not None:
@@ -482,7 +482,7 @@ class _Fuzzer:
     ) -> None:
         """Save the failure of a new bug; as a draft, if shrinking was cut short."""
         mark = str(report.signature).rpartition("-")[2]  # the page and the test have it, too
-        remove_parts(folder, mark)
+        remove_partial_files(folder, mark)
         if self.journal is None or not (self.shrinks and report.is_unfinished):
             save(failure, folder / report.file)
             return
