@@ -428,7 +428,7 @@ def test_a_crash_after_a_send_needs_a_message_that_waits_for_the_disk():
 
     (said,) = said_by(simulate, scenario, seed=0)
 
-    assert "set an fsync above 0" in said
+    assert "needs an fsync above 0" in said
     assert said_by(simulate, scenario.replace(fsync="1ms"), seed=0) == []
 
 

@@ -435,11 +435,7 @@ class FaultInjector:
             case "pause":
                 machine.pause() if amounts else machine.resume()
             case "crash":
-                storage = machine.stable_storage
-                if storage is not None and all(one is _BRIEF for one in amounts):
-                    storage.disk.clear_pending_faults()
-                    if not amounts or storage.crashes_when != "after-send":
-                        machine.restart()
+                self._restart_unless_held(machine, self._holds.get((kind, place), {}))
             case "hold-timers":
                 assert isinstance(machine.timers, ScriptedTimers), machine.name
                 machine.timers.hold(tuple(amounts))
@@ -457,6 +453,15 @@ class FaultInjector:
                 assert machine.disk is not None, machine.name
                 machine.disk.slow_by(sum(amounts))
                 self.note(machine.name, None, kind, sum(amounts))
+
+    def _restart_unless_held(self, machine: Machine, holds: dict[int, Any]) -> None:
+        storage, amounts = machine.stable_storage, holds.values()
+        if not machine.is_up and all(one in (_BRIEF, "after-send") for one in amounts):
+            holds.update(dict.fromkeys(holds, _BRIEF))  # they have shared this crash
+        if storage is not None and all(one is _BRIEF for one in amounts):
+            storage.disk.clear_pending_faults()
+            if not amounts or storage.crashes_when != "after-send":
+                machine.restart()
 
     def _set_on_link(self, kind: str, link: Place, amounts: Collection[Any]) -> None:
         """Let a link be as its holds say, and note what has changed."""

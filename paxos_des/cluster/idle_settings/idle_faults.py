@@ -210,11 +210,11 @@ def _why_unchanged(fault: Fault) -> str:
 def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[Doubt]:
     why, is_written = f"{NOTHING_STORED} after it", partial(has_stored, names, since_us=fault.at_us)
     if fault.when == "after-send":
-        yield Doubt(f"when of {subject}", why, is_written)
-        longer = "" if fault.duration_us is None else ", or raise its duration"
-        advice = f"set an fsync above 0{longer}"
+        rest = " but to delay the crash" if fault.duration_us else ""
+        yield Doubt(f"when of {subject}", why, is_written, rest)
+        advice = "that needs an fsync above 0" + "; or raise its duration" * bool(rest)
         why = f"no message waited for a write, or came just before one ({advice})"
-        yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, fault))
+        yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, fault), rest)
     else:
         yield Doubt(subject, why, _either(is_written, partial(_has_changed, fault)))
         if fault.rule.corrupts and fault.duration_us:

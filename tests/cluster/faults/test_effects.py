@@ -177,6 +177,7 @@ def test_a_step_at_the_end_of_the_duration_is_too_late_for_until(duration_ms, is
         (crash(2, 1, "before-durable"), [11], [12]),
         (crash(15, 10, "before-durable"), [11, 22], [12, 25]),
         (crash(12, 5), [11], [17]),
+        (crash(2, 3), [2], [5]),
         (crash(12, 20, "before-durable"), [11, 22], [12, 32]),
         (crash(15, 1), [11, 15], [12, 16]),
         (at(15, 1, **{"fsync-fails": "node-0"}), [11], [12]),
