@@ -199,10 +199,13 @@ def endless_faults(
 ) -> _Lasting:
     """Return the scenario's own faults that may stop nodes or messages for good, by kind and place.
 
-    Only a run can tell who is primary, and whether a step happens. A fault that depends on that
-    counts with any leader, and as the last one; with `only_certain`, it does not count.
+    Only a run can tell who is primary, and whether a step or a write happens. A fault that depends
+    on that counts with any leader, and as the last one; with `only_certain`, it does not count.
     """
     lasting = _Lasting()
+    may_crash = it.random_failures or any(
+        one.rule.stops == "down" or one.rule.corrupts for one in it.faults
+    )
     failures = (Fault(it.failed_at_us, "fail", (name,)) for name in failed)
     healed = () if it.nemesis is None else (Fault(it.nemesis.until_us, "heal-all"),)
     for fault in sorted(
@@ -215,7 +218,10 @@ def endless_faults(
             for (kind, place), one in tuple(lasting.items()):
                 if place in places and one.ends_like in ends:
                     del lasting[kind, place]
-        elif _may_block(fault) and not (fault.duration_us or (only_certain and fault.until)):
+        elif _may_block(fault) and not fault.duration_us:
+            may_end = fault.until or (fault.kind == "pause" and may_crash)  # that ends a pause
+            if only_certain and (may_end or fault.waits_for_write):
+                continue
             places = _places(it, fault, only_certain=only_certain)
             lasting |= {(fault.kind, place): fault for place in sorted(places)}
     return lasting

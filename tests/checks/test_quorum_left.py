@@ -42,6 +42,20 @@ def test_without_a_quorum_it_is_unknown_and_says_what_is_missing(scenario, fault
     assert missing in run.no_quorum
 
 
+@pytest.mark.parametrize(
+    "faults",
+    [
+        [
+            {"at": "1s", "pause": "acceptor-*"},
+            {"at": "2s", "crash": "acceptor-*", "duration": "1s"},
+        ],
+        [{"at": "1s", "crash": "acceptor-*", "when": "after-send"}],
+    ],
+)
+def test_a_fault_without_a_duration_may_end_all_the_same(faults):
+    assert simulate(PAXOS.replace(faults=faults, fsync="1ms")).verdicts["liveness"] == "ok"
+
+
 def test_a_scenario_that_may_keep_its_quorum_runs():
     run = simulate(PAXOS.replace(faults=[cut("leader-0", "acceptor-*") | {"at": "900ms"}, CRASH]))
 
