@@ -30,6 +30,7 @@ SECTIONS = {
         sweep.provenance_of sweep.new_figure sweep.plot_metric sweep.plot_service sweep.save
         sweep.COLOURS sweep.MARKERS sweep.STYLE""",
     "Change the built-in Paxos": """paxos.MULTI_PAXOS paxos.Acceptor paxos.Leader paxos.Ballot
+        paxos.Vote
         paxos.Prepare paxos.Promise paxos.Accept paxos.Accepted paxos.Nack paxos.Heartbeat""",
     "Built-in bugs": """paxos.MUTANTS paxos.Mutant paxos.mutant_named paxos.register_mutant
         paxos.saved_schedule paxos.schedule_path paxos.BUGS paxos.program_2009 paxos.with_bugs""",

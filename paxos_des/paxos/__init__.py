@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from paxos_des.paxos.mutants import MUTANTS, Mutant, mutant_named, register_mutant
     from paxos_des.paxos.mutants.mutant import saved_schedule, schedule_path
     from paxos_des.paxos.mutants.paxos_2009 import BUGS, program_2009, with_bugs
-    from paxos_des.paxos.types import Ballot
+    from paxos_des.paxos.types import Ballot, Vote
 
 __all__ = [
     "BUGS",
@@ -34,6 +34,7 @@ __all__ = [
     "Nack",
     "Prepare",
     "Promise",
+    "Vote",
     "mutant_named",
     "program_2009",
     "register_mutant",
@@ -51,6 +52,6 @@ _HOMES = {
     "paxos.mutants": "MUTANTS Mutant mutant_named register_mutant",
     "paxos.mutants.mutant": "saved_schedule schedule_path",
     "paxos.mutants.paxos_2009": "BUGS program_2009 with_bugs",
-    "paxos.types": "Ballot",
+    "paxos.types": "Ballot Vote",
 }
 __getattr__, __dir__ = front_door(__name__, _HOMES)

@@ -31,6 +31,6 @@ NULL_BALLOT = Ballot(0, -1)
 class Vote(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One acceptor's vote (PMMC's pvalue): for this value, in this slot, in this ballot."""
 
-    slot: Slot
-    ballot: Ballot
-    value: Value
+    slot: Slot  # the place in the log
+    ballot: Ballot  # that of the Accept
+    value: Value  # what the Accept has proposed
