@@ -61,7 +61,7 @@ def replay(
         print_json(_document(file, replayed) | {"comparison": picture, "notes": said, **more})
     else:
         _write(file, replayed, notes, what_if)
-        if steps := list(_next_steps(file, replayed, what_if)):
+        if steps := list(_next_steps(file, replayed, what_if, notes)):
             print_text("")
         for step in steps:
             print_command(*step)
@@ -119,7 +119,9 @@ def _write(path: Path, replayed: Replayed, notes: Notes, what_if: WhatIf) -> Non
     print_table(rows if is_asked and not replayed.changed else [*rows, *_changes(replayed)])
 
 
-def _next_steps(path: Path, replayed: Replayed, what_if: WhatIf) -> Iterator[tuple[str, str]]:
+def _next_steps(
+    path: Path, replayed: Replayed, what_if: WhatIf, notes: Notes
+) -> Iterator[tuple[str, str]]:
     failure, run = replayed.failure, replayed.run
     protocol = failure.scenario.protocol
     show = file_command("show", path, protocol, *what_if.words)
@@ -127,7 +129,7 @@ def _next_steps(path: Path, replayed: Replayed, what_if: WhatIf) -> Iterator[tup
         return
     if replayed.verdict == "violated" and replayed.similar is None:
         yield "To see how it happens", show
-        if not what_if.words and shell_commands.as_found(failure) is not None:
+        if not (what_if.words or "as found" in dict(notes)) and shell_commands.as_found(failure):
             yield "To repeat it as it was found", replay_as_found(failure, path)
     elif failure.is_edited:
         yield "To see this run", show

@@ -74,8 +74,9 @@ class WhatIf:
         if self.as_found:
             found = as_found(failure)
             none = "the file keeps no separate run as it was found, so this is its own one"
-            if not failure.is_edited:
-                notes.append(("as found", "this is the run before shrinking" if found else none))
+            if failure.is_edited:
+                none = "that run is not used after an edit, so this is the edited one"
+            notes.append(("as found", "this is the run before shrinking" if found else none))
             failure = found or failure
         if (last := max(self.without, default=0)) > (size := len(failure.schedule)):
             expected = f"at most {size}, the number of overrides"

@@ -18,7 +18,7 @@ from paxos_des.support.text import TOO_DEEP, decode_text
 
 FAILURE_FORMAT = "paxos-des-failure"
 FAILURE_VERSION = 4
-"""Version 2 adds `original`. A failure without it is written as version 1."""
+"""docs/formats.md says what each version adds."""
 
 BYTES_MAX = 32_000_000
 """Maximum size of a failure file: about 100,000 overrides. Most failures have ten."""

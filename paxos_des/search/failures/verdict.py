@@ -5,7 +5,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from itertools import chain, islice
 
-from paxos_des.checks.check import Verdict, Violation
+from paxos_des.checks.check import NoErrors, Verdict, Violation
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, deadline_checks, is_final_check
 from paxos_des.cluster.run import Run
@@ -173,11 +173,17 @@ def _replay(failure: Failure, *, keeps_horizon: bool = False) -> Replayed:
     for where, similar in _other_failures(failure, run):
         if similar is not None and is_possible(similar):
             reason = f"{failure.check} is violated {where}: {similar.message}"
+            old, new = failure.violation.line, similar.violation.line
+            if old and new and old.file == new.file and old.number != new.number:
+                reason += f". It was line {old.number}: unless that has moved, this is another bug"
             return Replayed(failure, "violated", reason, run, similar)
     doubt = _other_violation(failure, run) or _why_undecided(failure, run)
     if doubt is not None:
         return Replayed(failure, "unknown", doubt, run)
-    reason = f"{failure.check} is no longer violated, also in similar runs, and no other check is"
+    by = " by this exception" * (failure.check == NoErrors.name)  # similar runs may raise others
+    reason = (
+        f"{failure.check} is no longer violated{by}, also in similar runs, and no other check is"
+    )
     if run.unused_overrides:
         reason += f"; the run no longer reaches {_unused(failure, run)}"
     return Replayed(failure, "ok", reason, run)
