@@ -318,7 +318,7 @@ def test_hypothesis_does_not_shrink_our_error(monkeypatch):
 
     with pytest.raises(NotSimulatedError, match=OURS):
         test()
-    assert len(seeds - {0}) == 1  # the simplest example comes first, and is rejected
+    assert len(seeds) == 2  # of one example: the first run of its search, and the plain run
 
 
 def test_a_module_of_the_user_may_have_the_name_of_one_of_python():

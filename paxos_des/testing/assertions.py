@@ -1,7 +1,9 @@
 """Assertions about runs. An error describes a small schedule that has the same failure."""
 
 import warnings
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from dataclasses import replace
 from functools import cached_property, lru_cache
 
 from paxos_des.checks.check import Violation
@@ -18,9 +20,12 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import why_not_reproducible
+from paxos_des.search.failures.shell_commands import file_command
+from paxos_des.search.fuzzing.worker import shrink_within_budget
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
+from paxos_des.testing.needed_keys import with_needed_keys
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import current_tally
 
@@ -28,9 +33,11 @@ HISTORY_CHECKS = ("agreement", "no-exceptions")
 """What `assert_histories_agree` reports. Only these end a run that Hypothesis draws."""
 NOT_SAFETY = FINAL_CHECKS
 """Checks of progress: a run that violates them can still be safe."""
-SHRINK_RUNS, SHRINK_SECONDS = 2_000, 30.0
-"""Limits for shrinking a failure before it is shown. Mostly the number of runs ends it, so the
-message is the same on a slow machine."""
+REPORTED = "reported violation"
+"""What a drawn run notes among its used attributes if an error has reported a violation of it."""
+SCREEN_LINES, EXAMPLE_LINES = 60, 16
+"""The diagram is left out if a description would be longer than a screen with it. Of a drawn run,
+Hypothesis adds some lines, and two for each override."""
 
 
 class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
@@ -44,7 +51,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         super().__init__(violation.check, violation.message)
         self.run = run  # the run that violates the check
         self.verdict = run.verdict  # the verdict of that run
-        vars(run).get("_used", set()).add("violations")  # tell a drawn run that they were seen
+        vars(run).get("_used", set()).add(REPORTED)
         self.violation = violation  # the `Violation` that the error reports
 
     def __str__(self) -> str:
@@ -56,11 +63,11 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         """The failure; None if the schedule alone does not reproduce it, as after changes by
         `extend`.
         """
-        return _failure_of(self.run, self.violation.check)
+        return failure_of_run(self.run, self.violation.check)
 
     @cached_property
     def details(self) -> str:
-        """A description of the schedule, a diagram, and the commands that replay it."""
+        """The schedule in words, the command that replays it, and a diagram if it is short."""
         failure = self.failure
         if failure is None:
             return f"It happens in {self.run!r}; its schedule alone does not reproduce it.\n"
@@ -70,19 +77,24 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
             failure.save(file)
         except (OSError, InputError) as error:
             return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
-        page = file.with_suffix(".html")
-        is_saved = save_page(failure, file)
-        more = f"\nTo follow it step by step, open {page} in a browser.\n" if is_saved else ""
         run = failure.replay("trace")
+        # The page has the core, and the file says how the failure was found.
+        text = failure_page(replace(failure, core=None, found={}), commands=False, run=run)
         diagram = diagram_of_run(run, LINES_MAX)
+        added = EXAMPLE_LINES + 2 * len(failure.schedule) if _is_drawn(self.run) else 0
+        if (text + diagram).count("\n") + added <= SCREEN_LINES:
+            text += f"\n{diagram}"
+        text += f"\nreplay     {file_command('replay', str(file), run.scenario.protocol)}\n"
+        if save_page(failure, file):
+            text += f"diagram    open {file.with_suffix('.html')} in a browser\n"
         request = RunRequest.of(run.scenario, schedule=run.overrides, checks=run.checks)
         with closing(FreshProcess(run.scenario.protocol)) as process:
             difference = why_not_reproducible(request, process)
         if difference is not None:
-            more += f"\nThe run is not reproducible: {difference}\n"
+            text += f"\nThe run is not reproducible: {difference}\n"
         is_same = failure.message == self.violation.message
         intro = "" if is_same else "Shrinking has made the run smaller:\n\n"
-        return f"{intro}{failure_page(failure, str(file))}\n{diagram}{more}"
+        return intro + text
 
 
 def assert_safe(run: Run) -> None:
@@ -93,20 +105,21 @@ def assert_safe(run: Run) -> None:
     `liveness`, `something-chosen` and the functions of `Node.eventually` are not checked, as a
     schedule may prevent all progress.
 
-    The error shows the schedule, a diagram, and the command that replays it. The run of a seed is
+    The error shows the schedule, and the command that replays it. The run of a seed is
     shrunk before. The failure is saved in the folder of `--paxos-failures`, else in pytest's
     cache; without pytest, in a temporary folder.
     """
     __tracebackhide__ = True  # pytest shows the line of the test
     _require_run(run)
-    add_to_tally(run)
-    scenario = (vars(run).get("_larger") or run).scenario  # a `SmallestRun` has none yet
+    with unwatched(run):
+        add_to_tally(run)
+        scenario = run.scenario
     for violation in run._violations:
         if violation.check not in (*NOT_SAFETY, *scenario.definition.declared.eventually_names):
             raise SafetyViolation(run, violation)
     refuse_gap(run)
     if not is_in_test():
-        warn_of_no_contact(scenario, vars(run).get("no_contact"))
+        warn_of_no_contact(scenario, run.no_contact)
 
 
 def assert_histories_agree(run: Run) -> None:
@@ -120,8 +133,9 @@ def assert_histories_agree(run: Run) -> None:
     """
     __tracebackhide__ = True
     _require_run(run)
-    add_to_tally(run)
-    run = agreement_run(run)
+    with unwatched(run):
+        add_to_tally(run)
+        run = _agreement_run(run)
     for violation in run._violations:
         if violation.check in HISTORY_CHECKS:
             raise SafetyViolation(run, violation)
@@ -136,12 +150,25 @@ def assert_histories_agree(run: Run) -> None:
         warnings.warn(message, UntestedWarning, stacklevel=2)
 
 
+@contextmanager
+def unwatched(run: Run) -> Iterator[None]:
+    """Read attributes of a run that do not count as used by the test: see `DrawnRun`."""
+    used = vars(run).get("_used", set())
+    before = set(used)
+    yield
+    used &= before
+
+
 def add_to_tally(run: Run) -> None:
-    if is_trial() and "verdicts" in vars(run):  # a `SmallestRun` has none yet
+    if is_trial():
         current_tally().add(
             run.scenario, run.verdicts, run.reached, has_learned=_has_learned(run),
             no_contact=run.no_contact,
         )  # fmt: skip
+
+
+def _is_drawn(run: Run) -> bool:
+    return "_used" in vars(run)
 
 
 def _has_learned(run: Run) -> bool:
@@ -152,7 +179,7 @@ def _has_learned(run: Run) -> bool:
 def refuse_gap(run: Run) -> None:
     """Fail a test whose run has a gap, even after a violation that the test ignores."""
     __tracebackhide__ = True
-    if gap := vars(run).get("gap"):  # a `SmallestRun` has none yet
+    if gap := vars(run).get("gap"):
         raise (SimulatorError if vars(run).get("_own_error") else NotSimulatedError)(gap)
 
 
@@ -161,7 +188,7 @@ def _require_run(run: object) -> None:
         raise InputError(mismatch("run", "a Run, as simulate(…) returns", short_repr(run)))
 
 
-def agreement_run(run: Run) -> Run:
+def _agreement_run(run: Run) -> Run:
     """Return the same run with `agreement` as its only check, unless this would change nothing."""
     if run._violations and run._violations[0].check in HISTORY_CHECKS:
         return run
@@ -174,35 +201,33 @@ def agreement_run(run: Run) -> Run:
         )  # fmt: skip
 
 
-def smallest_run(run: Run) -> Run:
-    """Return the smallest run that violates the same check as a run; the run if there is none."""
-    violation = run.first_violation
-    failure = None if violation is None else _failure_of(run, violation.check, is_drawn=True)
-    return run if failure is None else failure.replay()
-
-
-def _failure_of(run: Run, check: str, *, is_drawn: bool = False) -> Failure | None:
+def failure_of_run(run: Run, check: str) -> Failure | None:
     """Return the failure of a run; None if its schedule alone does not violate the check.
 
-    It is shrunk if the run is that of a seed, or `is_drawn`. A schedule that was given is kept.
+    It is shrunk if the run is that of a seed, or was drawn. A schedule that was given is kept.
     """
+    known: Failure | None = vars(run).get("_failure")
+    if known is not None and known.check == check:
+        return known
+    is_drawn = _is_drawn(run)
     if run.seed is None and not is_drawn:
-        return _shrink(run.scenario, run.overrides, check, 0)
+        return _failure(run.scenario, run.overrides, check, is_kept=True)
     with recognising_loops("same moment"):
-        return _shrink(run.scenario, run.unverified_schedule(), check, SHRINK_RUNS)
+        failure = _failure(run.scenario, run.unverified_schedule(), check, is_kept=False)
+    return with_needed_keys(failure, run.scenario.given_keys) if failure and is_drawn else failure
 
 
 @lru_cache(maxsize=8)  # Hypothesis asks several times
-def _shrink(
-    scenario: Scenario, schedule: tuple[Choice, ...], check: str, runs_max: int
+def _failure(
+    scenario: Scenario, schedule: tuple[Choice, ...], check: str, *, is_kept: bool
 ) -> Failure | None:
     failure = Failure.of(scenario, schedule, check, {"strategy": "a test"})
     if failure is not None:
         with suppress(InputError):
-            shrunk = shrink(failure, runs_max=runs_max, seconds_max=SHRINK_SECONDS)
+            shrunk = shrink(failure, runs_max=0) if is_kept else shrink_within_budget(failure)[1]
             if shrunk.was_interrupted:
                 raise KeyboardInterrupt
             # Even without runs, it may turn default times into overrides: see `fairness`.
-            if runs_max or len(shrunk.failure.schedule) <= len(failure.schedule):
+            if not is_kept or len(shrunk.failure.schedule) <= len(failure.schedule):
                 return shrunk.failure
     return failure

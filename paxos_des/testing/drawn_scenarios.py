@@ -3,8 +3,11 @@
 import re
 from collections import deque
 from collections.abc import Callable
-from functools import cache, partial
+from functools import cache, lru_cache, partial
+from operator import itemgetter
+from typing import TypeVar
 
+from hypothesis import assume
 from hypothesis import strategies as st
 
 from paxos_des.cluster.untested import unused_classes
@@ -12,10 +15,12 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.first_release import compat
-from paxos_des.testing.engine import untimed
+from paxos_des.testing.engine import skip_own_constants, untimed
 from paxos_des.testing.property_hooks import property_hooks_of
-from paxos_des.testing.scenario_space import Keys
+from paxos_des.testing.scenario_space import CONTENTION, Aspect, Keys, Space
+from paxos_des.testing.tally import current_tally
 
+Value = TypeVar("Value")
 Picks = dict[str, Keys]
 """An option for each aspect."""
 _ERRORS_MAX = 30
@@ -36,7 +41,17 @@ def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
         fixed = compat("old_strategies").without_maximums(fixed)
     drawn = {key: one for key, one in fixed.items() if isinstance(one, st.SearchStrategy)}
     make = partial(_Fitter, fixed)
-    return _scenarios(drawn, make if drawn else cache(make))
+    skip_own_constants()
+    return independent(_scenarios(drawn, make if drawn else cache(make)))
+
+
+def independent(strategy: st.SearchStrategy[Value]) -> st.SearchStrategy[Value]:
+    """Return a strategy whose examples are all drawn anew.
+
+    Hypothesis makes most examples from an earlier one, by copying one of its choices over another.
+    It does not do so within a list of unique items.
+    """
+    return st.lists(strategy, min_size=1, max_size=1, unique_by=id).map(itemgetter(0))
 
 
 @st.composite
@@ -46,19 +61,38 @@ def _scenarios(
     values = {key: draw(strategy) for key, strategy in drawn.items()}
     with untimed():
         fitter = make(**values)
-        picks = {
-            name: aspect.options[draw(_indexes(name, len(aspect.options)))[1]]
-            for name, aspect in fitter.space.items()
-        }
-        return fitter.nearest(picks)
+        skip_own_constants()
+        indexes = _draw_indexes(draw, fitter.space)
+        assume(current_tally().admits(indexes))  # fitting takes longer than drawing
+        return _fitted(fitter, indexes)
+
+
+def _draw_indexes(draw: st.DrawFn, space: Space) -> tuple[int, ...]:
+    """Draw the option of each aspect, but not of those that contention replaces.
+
+    As with `one_of`, the first choice then decides which others follow. So Hypothesis draws those
+    again when it lowers the first, and a busy cluster can shrink to a quiet one.
+    """
+    options = space[CONTENTION].options if CONTENTION in space else [{}]
+    chosen = draw(_indexes(len(options)))
+    replaced = options[chosen].keys()
+    return tuple(
+        chosen if name == CONTENTION
+        else 0 if replaced & aspect.options[-1].keys()
+        else draw(_indexes(len(aspect.options)))
+        for name, aspect in space.items()
+    )  # fmt: skip
 
 
 @cache
-def _indexes(aspect: str, count: int) -> st.SearchStrategy[tuple[str, int]]:
-    """Return a strategy that equals no other. Between equal ones, Hypothesis copies choices, and
-    most examples would be near repetitions.
-    """
-    return st.sampled_from([(aspect, index) for index in range(count)])
+def _indexes(count: int) -> st.SearchStrategy[int]:
+    return st.sampled_from(range(count))
+
+
+@lru_cache(maxsize=4)  # while Hypothesis shrinks a run, the scenario often stays
+def _fitted(fitter: "_Fitter", indexes: tuple[int, ...]) -> Scenario:
+    pairs = zip(fitter.space.items(), indexes, strict=True)
+    return fitter.nearest({name: aspect.options[index] for (name, aspect), index in pairs})
 
 
 class _Fitter:
@@ -72,6 +106,14 @@ class _Fitter:
         protocol = protocol_named(parsed.get("protocol", usual.protocol))
         self.space = property_hooks_of(protocol).scenario_space(protocol, parsed)
         self._legal = self._first_legal()
+        if CONTENTION in self.space:  # one that does not fit would leave only the simplest options
+            options = self.space[CONTENTION].options
+            fitting = [one for one in options if not one or self._fits({CONTENTION: one})]
+            self.space = self.space | {CONTENTION: Aspect(fitting)}
+
+    def _fits(self, change: Picks) -> bool:
+        found = self._make(self._legal | change)
+        return isinstance(found, Scenario) and not unused_classes(found)
 
     def nearest(self, wanted: Picks) -> Scenario:
         """Return a legal scenario with as many of these options as fit. If it can, it uses the
@@ -122,7 +164,7 @@ class _Fitter:
         """Return the scenario with these options, or why there is none."""
         keys = {
             key: value
-            for option in picks.values()
+            for option in (*picks.values(), picks.get(CONTENTION, {}))  # the last one wins
             for key, value in option.items()
             if key not in self._taken
         }

@@ -7,7 +7,11 @@ from dataclasses import dataclass
 from time import perf_counter
 from typing import Any, TypeVar
 
+from paxos_des.names import is_of_package
+
 State = TypeVar("State")
+_FAILED: dict[object, Any] = {}
+"""The latest test, if it has failed, with its object of `per_test`."""
 
 
 def _context() -> Any:  # noqa: ANN401 - a `BuildContext`, or None
@@ -40,7 +44,11 @@ def after_example(
         __tracebackhide__ = True
         error = sys.exception()
         if error is outer:
-            on_pass()
+            try:
+                on_pass()
+            except failures as late:
+                on_failure(late)
+                raise
         elif error is not None and isinstance(error, failures) and not isinstance(error, rejection):
             on_failure(error)
 
@@ -49,12 +57,13 @@ def after_example(
 
 def per_test(make: Callable[[], State], on_pass: Callable[[State], object]) -> State:
     """Return an object that all trials of the running test share. `on_pass` gets it after the last
-    one, if none has failed.
+    one, if none has failed. Otherwise, the examples that are shown share it too.
     """
+    test = getattr(_context(), "wrapped_test", None)
     if not is_trial():
-        return make()
+        return _FAILED[test] if test in _FAILED else make()
     collector = sys.modules["hypothesis.statistics"].collector
-    test, found = getattr(_context(), "wrapped_test", None), collector.value
+    found = collector.value
     if not isinstance(found, _EndOfTest) or found.test is not test:
         # One of another test is left if that test was aborted.
         previous = found.previous if isinstance(found, _EndOfTest) else found
@@ -77,8 +86,11 @@ class _EndOfTest:
         if self.previous is not None:
             self.previous(statistics)
         phases = (one for name, one in statistics.items() if name.endswith("-phase"))
+        _FAILED.clear()
         if not any(phase["distinct-failures"] for phase in phases):
             self.on_pass(self.state)
+        elif self.test is not None:
+            _FAILED[self.test] = self.state
 
 
 @contextmanager
@@ -95,6 +107,17 @@ def untimed() -> Iterator[None]:
     finally:
         if module is not None:
             module._gc_cumulative_time = before_s + perf_counter() - start_s
+
+
+def skip_own_constants() -> None:
+    """Keep Hypothesis from parsing the modules of this package for constants that it could draw.
+
+    It does so if the package is not in `site-packages`, and that takes seconds.
+    """
+    providers = sys.modules.get("hypothesis.internal.conjecture.providers")
+    seen: set[int] = getattr(providers, "_seen_modules", set())
+    if getattr(providers, "_sys_modules_len", None) != len(sys.modules):
+        seen.update(id(one) for name, one in sys.modules.copy().items() if is_of_package(name))
 
 
 def stop_tracing() -> None:

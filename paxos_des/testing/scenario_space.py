@@ -26,6 +26,8 @@ class Aspect(NamedTuple):
 
 
 Space = dict[str, Aspect]
+CONTENTION = "contention"
+"""The aspect whose keys replace those of all others, to make a cluster small and busy."""
 
 
 def values_of(key: str, options: Sequence[object], spares: Sequence[object] = ()) -> Aspect:
@@ -180,7 +182,29 @@ def space_of_nodes(kinds: Mapping[str, type], fixed: Keys) -> Space:
     if any(declared.values()):
         counts = product(*(sizes or [_USUAL_SIZE] for sizes in declared.values()))
         space["nodes"] = values_of("nodes", [dict(zip(kinds, one, strict=True)) for one in counts])
+    # Only clients that time out and retry ask other nodes anyway.
+    asks_any = "nemesis" not in fixed and fixed.get("client_retries") != "off"
+    if asks_any and not (fixed.get("liveness_deadline_us") or last_fault_us(fixed)):
+        space[CONTENTION] = _busy_clusters(space, declared)
     return space
+
+
+def _busy_clusters(space: Space, sizes: Mapping[str, list[int]]) -> Aspect:
+    """Return a few nodes that clients ask at once, while they crash or are cut off."""
+    busy = {
+        "clients": 3, "requests": 12, "first_contact": "own", **space["arrivals"].options[1],
+    }  # fmt: skip
+    if "nodes" in space:
+        busy["nodes"] = {
+            group: min(allowed, key=lambda one: abs(one - _USUAL_SIZE), default=_USUAL_SIZE)
+            for group, allowed in sizes.items()
+        }
+    nemesis = space["nemesis"].options[1]["nemesis"]
+    faults = [
+        {**nemesis, "kinds": kinds, "every": "100ms"}
+        for kinds in (["partition"], ["crash", "partition"], ["crash", "partition"])
+    ]
+    return Aspect([{}, {}, {}, *({**busy, "nemesis": one} for one in faults)])
 
 
 def request_timeouts(timeout_us: int, fixed: Keys) -> dict[str, Any]:

@@ -2,40 +2,50 @@
 
 from functools import lru_cache, partial
 from time import process_time
-from typing import Any
+from typing import Any, NamedTuple
 
-from hypothesis import note, reject
+from hypothesis import Phase, assume, note, reject, settings
 from hypothesis import strategies as st
 
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, SimulatorError, mismatch, short_repr
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import Failure
 from paxos_des.search.failures.fairness import is_dead, is_stall
 from paxos_des.sim.choices import Choice
 from paxos_des.support.first_release import compat, old_attributes
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,
-    SHRINK_SECONDS,
+    REPORTED,
     SafetyViolation,
     add_to_tally,
-    agreement_run,
+    failure_of_run,
     refuse_gap,
-    smallest_run,
+    unwatched,
 )
-from paxos_des.testing.engine import after_example, is_trial, stop_tracing, untimed
-from paxos_des.testing.step_examples import Example, example_of
+from paxos_des.testing.drawn_scenarios import independent
+from paxos_des.testing.engine import (
+    after_example,
+    is_trial,
+    skip_own_constants,
+    stop_tracing,
+    untimed,
+)
+from paxos_des.testing.examples import Example, example_of
 from paxos_des.testing.tally import Tally, current_tally
 
 GROUPS = 32
-# Hypothesis copies choices of one strategy to others. With three strategies, it draws new runs.
-_FORM = st.sampled_from(range(1_000))
-_SEED = st.integers(0, 2**24 - 1)
+SHRINK_SECONDS = 30.0
+"""For how long Hypothesis may shrink an example."""
+# `integers` repeats small numbers, and shorter bytes are often constants of Hypothesis.
+_SEED = st.binary(min_size=7, max_size=7).map(lambda drawn: int.from_bytes(drawn[-4:]))
+_SIMPLEST_SEEDS = 256
 _KEPT = st.binary(min_size=4 * GROUPS, max_size=4 * GROUPS)
 
-
-_VIOLATIONS = frozenset(("violations", "first_violation"))
+_VIOLATIONS = frozenset(("violations", "first_violation", REPORTED))
 _RESULTS = frozenset(("stats", "client_history", "trace"))
 
 
@@ -49,19 +59,30 @@ def runs(
     test that passes gives an `UntestedWarning` for what it has not tested. Without a scenario, this
     is the function of version 0.1.0, which draws other objects.
 
-    Each example is the run of a random seed. If there is a nemesis, its faults begin at steps of
-    nodes in a third of them. If a test fails, Hypothesis shrinks the example. If the test fails
-    because a check is violated, the example is shrunk as by `paxos-des shrink`, which may also
-    simplify the scenario. Otherwise, overrides that the test does not need are removed from the
-    schedule. Both end after half a minute, so a long run may keep many. It is shown as code for
-    `@example(…)`.
+    Each example is the outcome of a short search as by `fuzz`: a run that violates a check, or else
+    the run of a random seed. If a test fails because a check is violated, and has read at most the
+    `verdict`, the example is shrunk as by `fuzz`, which may also simplify the scenario. Otherwise,
+    Hypothesis shrinks it for half a minute, so a long run may keep many overrides. It is shown as
+    code for `@example(…)`.
     """
     if scenario is None or old:
         cases: st.SearchStrategy[Any] = compat("old_strategies").drawn_cases(scenario, **old)
         return cases
-    if isinstance(scenario, st.SearchStrategy):
-        return _watched_run(scenario)
-    return _watched_run(st.just(_require_scenario(scenario)))
+    if not isinstance(scenario, st.SearchStrategy):
+        scenario = st.just(_require_scenario(scenario))
+    skip_own_constants()
+    # In its first examples, Hypothesis draws only the first choice at random. It has no effect.
+    return _watched_run(independent(st.tuples(_SEED, scenario, _SEED)))
+
+
+class _Draws(NamedTuple):
+    """Hypothesis shrinks the first ones first: it tries simpler scenarios, then lower seeds, then
+    fewer overrides.
+    """
+
+    scenario: Scenario
+    seed: int
+    kept: bytes  # which groups of overrides stay; all, unless bytes are 0
 
 
 def _require_scenario(scenario: object) -> Scenario:
@@ -72,36 +93,48 @@ def _require_scenario(scenario: object) -> Scenario:
 
 
 @st.composite
-def _watched_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario]) -> Run:
+def _watched_run(draw: st.DrawFn, parts: st.SearchStrategy[tuple[int, Scenario, int]]) -> Run:
     stop_tracing()
     tally = current_tally()
     try:
         with untimed():
-            run = _draw_run(draw, scenarios, tally)
+            _, scenario, seed = draw(parts)
+            draws = _Draws(scenario, seed, draw(_KEPT))
+            run = _run_of(draws, tally)
             add_to_tally(run)
-        if "_watch" in vars(run):
-            tally.idle.watches.append(run._watch)
+        skip_own_constants()  # a run may have imported further modules
+        tally.idle.watches.append(run._watch)
         refuse_gap(run)
     except SimulatorError:
-        tally.has_run_away = True  # so Hypothesis gets no other run: there is nothing to shrink
-        tally.add_failure()
+        tally.is_settled = True  # there is nothing to shrink
         raise
     for violation in run._violations:
-        if tally.failed_at_s is None and violation.runaway:
-            tally.has_run_away = True
-        if violation.check == "no-exceptions" and not isinstance(run, SmallestRun):
+        if violation.check == "no-exceptions" and draws not in tally.to_shrink:
             note(f"The run ended with an exception in {violation.message}")
     run._used.clear()
-    after_example(
-        partial(_on_pass, run, tally), partial(_on_failure, run, tally, is_shown=not is_trial())
-    )
+    on_failure = partial(_on_failure, run, draws, tally) if is_trial() else partial(_explain, run)
+    after_example(partial(_on_pass, run, tally), on_failure)
     return run
 
 
-def _on_failure(run: "DrawnRun", tally: Tally, error: BaseException, *, is_shown: bool) -> None:
-    """Add the details of a violation to a test's own error, in the example that is shown."""
-    tally.add_failure()
-    if is_shown and not isinstance(error, SafetyViolation) and run.first_violation is not None:
+def _on_failure(run: "DrawnRun", draws: _Draws, tally: Tally, error: BaseException) -> None:
+    """Decide who shrinks. A test that has seen only which check is violated fails with any run that
+    violates this check, so also with the result of `shrink`.
+    """
+    violation = run._violations[0] if run._violations and "verdict" in run._used else None
+    if isinstance(error, SafetyViolation):
+        violation = error.violation if error.run is run else None
+    if violation and run._used <= {"verdict", REPORTED} and Phase.shrink in settings().phases:
+        tally.to_shrink[draws] = violation.check
+        tally.is_settled = True
+    # Each further run would take seconds.
+    tally.is_settled |= any(one.runaway for one in run._violations)
+    tally.failed_at_s = tally.failed_at_s or process_time()
+
+
+def _explain(run: "DrawnRun", error: BaseException) -> None:
+    """Add the details of a violation to a test's own error."""
+    if not isinstance(error, SafetyViolation) and run.first_violation is not None:
         error.add_note(f"In this run, {SafetyViolation(run, run.first_violation)}")
 
 
@@ -118,54 +151,38 @@ def _on_pass(run: "DrawnRun", tally: Tally) -> None:
     for violation in run._violations:
         is_exception, knows_verdict = violation.check == "no-exceptions", "verdict" in run._used
         if is_exception and not knows_verdict:
-            tally.add_failure()
             raise SafetyViolation(run, violation)
         if is_exception or not knows_verdict:
             tally.add_ignored(violation)
 
 
-def _draw_run(draw: st.DrawFn, scenarios: st.SearchStrategy[Scenario], tally: Tally) -> "DrawnRun":
-    """Draw the run of a seed. Only if some choices are 0, which is rare, it is a smaller one.
-
-    Hypothesis shrinks an example by lowering its choices, and the first ones matter most. So it
-    tries the smallest run with the same violation, then simpler scenarios, lower seeds, and fewer
-    overrides.
-    """
-    form, scenario = draw(_FORM), _require_scenario(draw(scenarios))
-    seed, kept = draw(_SEED), draw(_KEPT)
+def _run_of(draws: _Draws, tally: Tally) -> "DrawnRun":
+    """Return the run of some draws. Only the example that is shown gets the work of `shrink`."""
+    _require_scenario(draws.scenario)
     if tally.failed_at_s is not None and process_time() > tally.failed_at_s + SHRINK_SECONDS:
-        reject()
-    drawn = hash((scenario, seed, kept))
-    if tally.failed_at_s is None:
-        tally.tried.add(drawn)
-    elif tally.has_run_away and drawn not in tally.tried:
-        reject()  # each new run takes seconds; `SmallestRun` needs none
+        tally.is_settled = True
+    assume(tally.admits(draws))
+    run = _run_with_groups(*draws)
+    if is_trial() or draws not in tally.to_shrink:
+        return run
+    failure = failure_of_run(run, tally.to_shrink[draws])
+    if failure is None:
+        return run
+    small = DrawnRun(failure.scenario, None, failure.schedule, "digest", (failure.check,), None)
+    small._failure = failure
+    return small
+
+
+def _run_with_groups(scenario: Scenario, seed: int, kept: bytes) -> "DrawnRun":
+    """Return the example of a seed, with only some groups of its overrides."""
     # Two bytes for each group, as one of them is often 0 by chance.
     is_kept = [one or other for one, other in zip(kept[::2], kept[1::2], strict=True)]
-    example = example_of(scenario, seed)
-    if form > 1:
-        return _run_with_groups(example, is_kept)
-    run = _with_form(form, DrawnRun(*example, "digest", CHECKS, None))
-    if run.first_violation is None and not all(is_kept):  # only a part of its schedule may fail
-        part = _run_with_groups(example, is_kept)
-        run = _with_form(
-            form, DrawnRun(part.scenario, None, part.overrides, "digest", CHECKS, None)
-        )
-    if run.first_violation is None:
-        reject()
-    return SmallestRun(run)
-
-
-def _with_form(form: int, run: Run) -> Run:
-    return agreement_run(run) if form == 1 else run
-
-
-def _run_with_groups(example: Example, is_kept: list[int]) -> "DrawnRun":
-    """Return the run of a seed, with only some groups of its overrides."""
-    if all(is_kept):
-        return _simulate(*example)
-    if not example.seed and not any(is_kept):
+    if seed < _SIMPLEST_SEEDS and not any(is_kept):
         reject()  # Hypothesis begins with several of these
+    example = example_of(scenario, seed)
+    if all(is_kept):
+        with recognising_loops("same moment" if example.seed is None else "same run"):
+            return _simulate(*example)
     schedule = _schedule_of(example)
     # What is left of the first division is divided again: a schedule may have 1,000 overrides.
     for groups in (is_kept[:GROUPS], is_kept[GROUPS:]):
@@ -174,7 +191,7 @@ def _run_with_groups(example: Example, is_kept: list[int]) -> "DrawnRun":
             for index, one in enumerate(schedule)
             if groups[index % GROUPS] or one.key.kind == "failed"  # the nemesis relied on it
         )
-    return _run_of_part(example.scenario, example.seed, schedule)
+    return _run_of_part(example.scenario, seed, schedule)
 
 
 def _run_of_part(scenario: Scenario, seed: int, schedule: tuple[Choice, ...]) -> "DrawnRun":
@@ -211,6 +228,7 @@ class DrawnRun(Run):
 
     def __init__(self, *given: Any) -> None:  # noqa: ANN401 - as in `Run`
         self._used: set[str] = set()
+        self._failure: Failure | None = None  # if the run is the result of shrinking
         with untimed():
             self._watch = SettingsWatch(given[0])
             with self._watch.watching():
@@ -225,41 +243,6 @@ class DrawnRun(Run):
         with untimed():
             return super()._simulate(*given, **options)
 
-
-class SmallestRun(DrawnRun):
-    """The smallest run that violates the same check as another run.
-
-    Hypothesis tries many examples, and shows one. Only for that one, the smallest run is searched
-    for. Before, only the violated check is known. A test that uses anything else rejects the
-    example, and Hypothesis removes overrides instead.
-    """
-
-    def __init__(self, run: Run) -> None:
-        self._used = set()
-        self._larger: Run | None = run
-        self.verdict = run.verdict
-        self._violations = run._violations[:1]
-
-    def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - of the attribute's type
-        if name.startswith("_") or self._larger is None:
-            raise AttributeError(name)
-        self._search()
-        return getattr(self, name)
-
-    @property
-    def first_violation(self) -> Any:  # noqa: ANN401 - as in `Run`
-        self._search()
-        return super().first_violation
-
     def __repr__(self) -> str:
-        if self._larger is not None and is_trial():
-            return repr(self._larger)  # pytest asks for it whenever an assertion fails
-        self._search()
-        return super().__repr__()
-
-    def _search(self) -> None:
-        if self._larger is not None:
-            if is_trial():
-                reject()
-            vars(self).update(vars(smallest_run(self._larger)), _used=self._used)
-            self._larger = None
+        with unwatched(self):  # pytest asks for it whenever an assertion fails
+            return super().__repr__()

@@ -2,9 +2,8 @@
 
 import warnings
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass, field
-from time import process_time
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
@@ -53,8 +52,17 @@ class Tally:
     failed_at_s: float | None = None
     """The CPU time when the first example failed."""
     tried: set[int] = field(default_factory=set)
-    """The hashes of the runs that were drawn until then."""
-    has_run_away: bool = False
+    """The hashes of the draws so far."""
+    is_settled: bool = False
+    """Whether Hypothesis gets no new draws, so that it stops shrinking."""
+    to_shrink: dict[Hashable, str] = field(default_factory=dict)
+    """The draws of runs that fail the test by a violation alone, each with the check."""
+
+    def admits(self, draws: Hashable) -> bool:
+        """Note draws, and return whether they may become an example."""
+        if not self.is_settled:
+            self.tried.add(hash(draws))
+        return hash(draws) in self.tried
 
     def add(
         self,
@@ -88,9 +96,6 @@ class Tally:
     def add_ignored(self, violation: Violation) -> None:
         self.ignored[violation.check] += 1
         self.messages.setdefault(violation.check, violation.message)
-
-    def add_failure(self) -> None:
-        self.failed_at_s = self.failed_at_s or process_time()
 
     def warn(self) -> None:
         if not self.unused:  # there was no run

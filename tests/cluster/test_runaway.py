@@ -228,17 +228,17 @@ def test_a_sweep_counts_endless_loops_as_violated(tmp_path):
 
 @pytest.mark.slow
 def test_hypothesis_reports_an_endless_loop():
-    seeds = set()
+    tried = set()
 
     @settings(max_examples=5)
     @given(runs(scenario(nodes.Catches)))
     def holds(run):
-        seeds.add(run.seed)
+        tried.add((run.seed, run.overrides))
         assert run.verdict != "violated", run.first_violation.message
 
     with pytest.raises(AssertionError, match="RunawayError"):
         holds()
-    assert len(seeds - {None}) == 1  # each other one would take the whole limit
+    assert len(tried) == 1  # each other one would take the whole limit
 
 
 def slow_or_endless(**keys):

@@ -1,5 +1,8 @@
 """`scenarios`: what it reaches, that it keeps fixed keys, and which bugs its runs find."""
 
+from pathlib import Path
+from random import Random
+
 import pytest
 from hypothesis import Phase, find, given, seed, settings
 from hypothesis import strategies as st
@@ -7,8 +10,9 @@ from hypothesis import strategies as st
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.paxos.mutants import MUTANTS
-from paxos_des.testing import SafetyViolation, assert_safe, runs, scenarios
+from paxos_des.testing import SafetyViolation, assert_histories_agree, assert_safe, runs, scenarios
 
+RAFT = f"{Path(__file__).parents[2]}/experiments/raft/raft.py:Raft"
 GENERATE = settings(phases=[Phase.generate])
 
 
@@ -41,14 +45,14 @@ class Silent(Node):
     pass
 
 
-class Odd(Node):
+class Odd(Volatile):
     cluster_sizes = (3, 5)
 
 
 def test_scenarios_differ_in_every_aspect():
     found = examples(scenarios(), 90)
 
-    assert len(set(found)) >= 55
+    assert len(set(found)) >= 85
     assert {one.acceptors for one in found} == {3, 4, 5}
     assert {one.leaders for one in found} == {1, 2, 3}
     for key in ("phase1", "heartbeats", "pump", "drop", "duplicate", "has_disks", "reads"):
@@ -60,6 +64,37 @@ def test_a_scenario_shrinks_to_a_small_one_without_faults():
 
     assert (small.acceptors, small.leaders, small.clients, small.requests) == (3, 2, 1, 2)
     assert (small.nemesis, small.drop, small.duplicate, small.pump) == (None, 0, 0, "plain")
+
+
+def is_duel(scenario):
+    return scenario.leaders == scenario.clients == scenario.requests == 3
+
+
+def test_duels_are_drawn_with_and_without_crashes():
+    duels = filter(is_duel, examples(scenarios(), 25))
+
+    assert {"crash" in one.fault_kinds for one in duels} == {False, True}
+
+
+def test_no_duel_ends_before_a_fixed_fault():
+    found = examples(scenarios(faults=[{"at": "1s", "crash": "acceptor-0"}]), 10)
+
+    assert not any(map(is_duel, found))
+
+
+@pytest.mark.parametrize(("fixed", "sizes"), [({}, {3}), ({"nemesis": "none"}, set())])
+def test_clients_ask_different_nodes_of_a_small_cluster_if_there_are_faults(fixed, sizes):
+    found = examples(scenarios(protocol=Odd, **fixed), 15)
+
+    assert {len(one.roles.servers) for one in found if one.first_contact == "own"} == sizes
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("number", range(4))
+def test_a_duel_shrinks_to_a_quiet_cluster(number):
+    small = find(scenarios(), lambda one: one.leaders == 3, random=Random(number))  # noqa: S311
+
+    assert (small.clients, small.requests, small.drop) == (1, 2, 0)
 
 
 def test_a_keyword_may_be_a_strategy():
@@ -141,22 +176,22 @@ def test_a_drawn_scenario_is_repeated_by_its_code():
         assert eval(repr(one), {"Scenario": Scenario}) == one  # noqa: S307 - our own code
 
 
-def is_found(protocol, count=100):
+def is_found(protocol, check=assert_safe, number=0, **fixed):
     found = []
 
-    @seed(0)
-    @settings(GENERATE, max_examples=count)
-    @given(runs(scenarios(protocol=protocol)))
+    @seed(number)
+    @settings(GENERATE, max_examples=100)
+    @given(runs(scenarios(protocol=protocol, **fixed)))
     def is_safe(run):
         try:
-            assert_safe(run)
+            check(run)
         except SafetyViolation:
             found.append(run)
-            raise LookupError from None  # its message costs no shrinking
+            raise KeyboardInterrupt from None  # an error would be shrunk and described
 
     try:
         is_safe()
-    except LookupError:
+    except KeyboardInterrupt:
         assert found
     return bool(found)
 
@@ -169,16 +204,30 @@ def test_bugs_that_need_a_crash_or_a_takeover_are_found(protocol):
 
 @pytest.mark.deep
 @pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning")
-@settings(GENERATE, max_examples=5_000)
-@given(runs(scenarios()))
-def test_correct_paxos_is_safe(run):
-    assert_safe(run)
+@pytest.mark.parametrize("protocol", ["multi-paxos", RAFT], ids=["paxos", "raft"])
+def test_a_correct_protocol_is_safe(protocol):
+    settings(GENERATE, max_examples=5_000)(given(runs(scenarios(protocol=protocol)))(assert_safe))()
 
 
 @pytest.mark.deep
 def test_most_mutants_are_found():
     """With `-s`, print those that 100 examples miss."""
-    missed = [name for name in MUTANTS if not is_found(name)]
+    missed = [name for name in MUTANTS if not is_found(name, number=1)]
     print(f"{len(missed)} of {len(MUTANTS)} are missed:", *missed)  # noqa: T201 - see above
 
-    assert len(missed) <= len(MUTANTS) // 4
+    assert len(missed) <= len(MUTANTS) // 6
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize("number", [1, 2, 3])
+def test_the_readme_finds_most_mutants_of_agreement(number):
+    """With `-s`, print those that 100 examples miss."""
+    names = [name for name, one in MUTANTS.items() if one.check == "agreement"]
+    missed = [
+        name
+        for name in names
+        if not is_found(name, assert_histories_agree, number, pump="adversarial")
+    ]
+    print(f"{len(missed)} of {len(names)} are missed:", *missed)  # noqa: T201 - see above
+
+    assert len(missed) <= len(names) // 5

@@ -92,6 +92,25 @@ def test_slow_runs_are_no_failure(pytester: pytest.Pytester) -> None:
     pytester.runpytest_subprocess().assert_outcomes(passed=2)
 
 
+@pytest.mark.lengthy
+def test_neither_pytest_nor_hypothesis_parses_the_package(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile("""
+        from hypothesis import given, settings
+        from paxos_des.sim import network
+        from paxos_des.testing import scenarios
+
+        @settings(max_examples=10)
+        @given(scenarios())
+        def test_it(scenario):
+            assert "@pytest_ar" not in vars(network)
+    """)
+
+    pytester.runpytest_subprocess("--hypothesis-seed=0").assert_outcomes(passed=1)
+
+    parsed = "".join(one.read_text() for one in pytester.path.glob(".hypothesis/constants/*"))
+    assert "network.py" not in parsed
+
+
 def test_importing_the_plugin_imports_nothing_that_takes_time(pytester: pytest.Pytester) -> None:
     seen = "import sys, paxos_des.testing.pytest_plugin; print(sorted(sys.modules))"
 

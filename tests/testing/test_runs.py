@@ -6,6 +6,7 @@ from functools import partial
 import pytest
 from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
+from hypothesis.database import InMemoryExampleDatabase
 from hypothesis.strategies import SearchStrategy, integers
 
 from paxos_des import Run, Scenario, simulate
@@ -14,7 +15,15 @@ from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.scenario.protocols import registered
 from paxos_des.sim.describe import describe
-from paxos_des.testing import assert_histories_agree, assert_safe, runs, strategies
+from paxos_des.testing import (
+    assert_histories_agree,
+    assert_safe,
+    assertions,
+    runs,
+    scenarios,
+    strategies,
+)
+from paxos_des.testing.examples import Example
 
 DUEL = Scenario.named("duel")
 BROKEN = DUEL.replace(protocol="ignores-accepted-values")
@@ -35,18 +44,25 @@ def test_every_run_is_repeated_by_its_code(run: Run) -> None:
     assert eval(repr(again), PASTED).digest == run.digest  # noqa: S307 - as above
 
 
-def test_almost_every_example_has_a_seed_of_its_own() -> None:
-    found: list[int | None] = []
+@pytest.mark.parametrize("scenario", [DUEL, scenarios()], ids=["fixed", "drawn"])
+def test_almost_every_example_has_a_seed_of_its_own(scenario, monkeypatch) -> None:
+    found: list[int] = []
+
+    def example_of(_: Scenario, number: int) -> Example:
+        found.append(number)
+        return Example(DUEL, 0)
+
+    monkeypatch.setattr(strategies, "example_of", example_of)
 
     @seed(0)
     @settings(FEW, max_examples=100, derandomize=False)
-    @given(runs(DUEL))
-    def collect(run: Run) -> None:
-        found.append(run.seed)
+    @given(runs(scenario))
+    def is_safe(run: Run) -> None:
+        assert_safe(run)
 
-    collect()
+    is_safe()
 
-    assert len(set(found)) >= 95
+    assert len(set(found)) >= 98
 
 
 @pytest.mark.parametrize(
@@ -101,7 +117,7 @@ def test_the_smallest_run_is_also_shown_if_runs_are_filtered() -> None:
 
 @pytest.mark.slow
 def test_the_smallest_run_is_shown_if_only_a_part_of_a_schedule_fails(monkeypatch):
-    by_verdict = {(run := simulate(BROKEN, seed=seed)).verdict: run for seed in range(1, 100)}
+    by_verdict = {(run := simulate(BROKEN, seed=seed)).verdict: run for seed in range(300, 500)}
     large = by_verdict["violated"].schedule
     monkeypatch.setattr(strategies, "_SEED", st.just(by_verdict["ok"].seed))
     monkeypatch.setattr(strategies, "_KEPT", st.just(bytes(4 * strategies.GROUPS)))
@@ -126,19 +142,46 @@ def test_a_property_of_a_violation_is_not_judged_by_that_of_another_run() -> Non
 @pytest.mark.lengthy
 def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -> None:
     """pytest writes the run into the message of each failing assertion."""
-    shrunk: list[Run] = []
+    shrunk, failed = [], set()
 
-    def smallest_run(run: Run) -> Run:
-        shrunk.append(run)
-        return run
+    def shrink_within_budget(failure):
+        shrunk.append(failure)
+        return None, assertions.shrink(failure, runs_max=0)
 
     def is_safe(run: Run) -> None:
+        if failed or run.verdict == "violated":
+            failed.add(run)
         assert run.verdict != "violated", f"{run!r} is not safe"
 
-    monkeypatch.setattr(strategies, "smallest_run", smallest_run)
+    monkeypatch.setattr(assertions, "shrink_within_budget", shrink_within_budget)
+    monkeypatch.setattr(assertions, "_failure", assertions._failure.__wrapped__)
     failure_of(runs(BROKEN), is_safe)
 
     assert len(shrunk) == 1
+    assert len(failed) == 2  # as it was found, and as it is shown: Hypothesis has tried no other
+
+
+@pytest.mark.lengthy
+def test_the_database_repeats_a_failure_which_is_shown_without_idle_keys() -> None:
+    verdicts, shown = [], []
+
+    @settings(database=InMemoryExampleDatabase(), derandomize=False)
+    @given(runs(scenarios(protocol="learns-from-one-vote", transport_retry="9ms", batch_size=1)))
+    def is_safe(run: Run) -> None:
+        verdicts.append(run.verdict)
+        assert_safe(run)
+
+    for _ in range(2):
+        verdicts.clear()
+        with pytest.raises(AssertionError) as found:
+            is_safe()
+        shown.append(pasted(found.value))
+
+    assert set(verdicts) == {"violated"}
+    assert shown[0].digest == shown[1].digest == found.value.failure.digest
+    assert shown[1].scenario.changes.keys() & {"transport_retry", "batch_wait"} == {
+        "transport_retry"
+    }
 
 
 @pytest.mark.lengthy

@@ -13,6 +13,7 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
 from paxos_des.sim.delays import median_us
 from paxos_des.testing.property_hooks import PropertyHooks
 from paxos_des.testing.scenario_space import (
+    CONTENTION,
     FAULT_PERIOD,
     Aspect,
     Keys,
@@ -42,7 +43,7 @@ def paxos_space(fixed: Keys) -> Space:
     # A lease is safe only within `max_clock_drift`, which the user's faults may exceed.
     may_lease = not any(fixed.get(key) for key in ("clocks", "faults", "nemesis"))
     return space | {
-        "acceptors": _acceptors(fixed, unit_us),
+        "acceptors": _acceptors(fixed, change_every_us=20 * unit_us),
         "standby": Aspect([{}], [{"standby_acceptors": count} for count in (1, 2, 3, 5, 10)]),
         "lag": Aspect([{}], [{"reconfiguration_lag": 3}]),
         "leaders": values_of(
@@ -69,7 +70,55 @@ def paxos_space(fixed: Keys) -> Space:
             "heartbeat_timeout": f"uniform {duration(5 * unit_us)} {duration(10 * unit_us)}",
             "stop_when": "learned",
         }]),
+        CONTENTION: _duels(fixed, unit_us),
     }  # fmt: skip
+
+
+def _duels(fixed: Keys, unit_us: int) -> Aspect:
+    """Return three leaders that compete for a few slots, with and without short crashes.
+
+    Most bugs of Paxos need three ballots in one slot, which independent draws rarely give.
+    """
+    # A duel would be over before the faults and changes that the user has fixed.
+    if _needs_election(fixed) or last_fault_us(fixed) or fixed.get("reconfigurations"):
+        return Aspect([{}])
+    leaders = 3 + fixed.get("failed_leaders", 0)
+    duel = {
+        "leaders": leaders, "clients": leaders, "requests": leaders, "first_contact": "own",
+        "initial_primaries": "all", "heartbeats": "off",
+        "check_quorum": "off", "arrivals": "closed", "max_in_flight": 1,
+        **time_range("think", 0, 0, fixed), "transport": "datagram", "reads": "log",
+        "batch_size": 1, "drop": 0.3, "duplicate": 0.2, "nemesis": "none",
+    }  # fmt: skip
+    sizes = _acceptors(fixed, change_every_us=1).options
+    small = {**duel, **sizes[0]}
+    crashes = {
+        "kinds": ["crash"],
+        "every": duration(max(1_000, unit_us / 2)),
+        "lasts": [duration(unit_us / 10), duration(unit_us / 2)],
+        "until": duration(16 * unit_us),
+        "bounded": "no",
+    }
+    losing = {
+        **crashes,
+        "kinds": ["crash", "fsync-fails", "corrupt"],
+        "lasts": [duration(unit_us / 10), duration(unit_us)],
+    }
+    return Aspect([
+        *[{}] * 4,
+        duel,
+        small,
+        small,
+        # Clients soon ask another leader, so that one has other values after its restart.
+        {**small, "nemesis": crashes, **request_timeouts(3 * unit_us, fixed)},
+        {**small, "nemesis": losing},
+        {**small, "nemesis": crashes, "fsync": f"uniform 1us {duration(4 * unit_us)}"},
+        {**duel, **sizes[-1], "requests": 2 * leaders},
+    ])  # fmt: skip
+
+
+def _needs_election(fixed: Keys) -> bool:
+    return bool(fixed.get("liveness_deadline_us")) or fixed.get("initial_primaries") == "none"
 
 
 def _delay_us(fixed: Keys) -> int:
@@ -89,7 +138,7 @@ def _delay_us(fixed: Keys) -> int:
     )
 
 
-def _acceptors(fixed: Keys, unit_us: int) -> Aspect:
+def _acceptors(fixed: Keys, change_every_us: int) -> Aspect:
     """Return sizes, quorum systems and changes. A majority is left of any failed acceptors."""
     least = max(3, 2 * fixed.get("failed_acceptors", 0) + 1)
     small, even, large = (fixed.get("acceptors", least + more) for more in range(3))
@@ -97,7 +146,7 @@ def _acceptors(fixed: Keys, unit_us: int) -> Aspect:
     options.append({"acceptors": even, "quorums": f"flexible {even // 2 + 1} {(even + 1) // 2}"})
     changes = [
         {
-            "at": duration(20 * (index + 1) * unit_us),
+            "at": duration((index + 1) * change_every_us),
             "replace": [acceptor_name(index), acceptor_name(small + index)],
         }
         for index in range(2)
@@ -117,8 +166,7 @@ def _elections(fixed: Keys) -> Aspect:
     duel = {"initial_primaries": "all", "heartbeats": "off"}
     if fixed.get("heartbeats") == "off":
         return Aspect([takeovers[0], duel, duel, duel])
-    needs_election = fixed.get("liveness_deadline_us") or fixed.get("initial_primaries") == "none"
-    return Aspect(takeovers if needs_election else [*takeovers, duel, duel])
+    return Aspect(takeovers if _needs_election(fixed) else [*takeovers, duel, duel])
 
 
 def _faults(fixed: Keys, unit_us: int) -> list[Keys]:

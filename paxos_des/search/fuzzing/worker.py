@@ -365,7 +365,7 @@ def shrink_within_budget(failure: Failure, deadline_s: float = inf) -> tuple[Shr
         shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S, deadline_s=deadline_s)
     is_late = not shrunk.is_minimal and time.monotonic() >= deadline_s
     report = ShrinkReport(
-        failure.found["seed"],
+        failure.found.get("seed", 0),  # the failure of a test has none
         failure.check,
         signature(shrunk.failure),
         before=len(failure.schedule),

@@ -153,9 +153,16 @@ class CoverageGuided(Strategy):
 
     learns = True
 
-    def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
-        self._checks = checks
-        may_schedule = self.scheduled_runs(scenario) != "none"
+    def __init__(
+        self,
+        scenario: Scenario,
+        checks: tuple[str, ...],
+        *,
+        turn: int = TURN,
+        may_schedule: bool = True,
+    ) -> None:
+        self._checks, self._turn = checks, turn
+        may_schedule = may_schedule and self.scheduled_runs(scenario) != "none"
         self._scenario = limit_requests(scenario) if may_schedule else None
         work = (scenario.total_requests or Scenario.requests) * len(scenario.node_names)
         self.round_size = min(max(ROUND_WORK // work, ROUND_MIN), ROUND_MAX)
@@ -194,8 +201,8 @@ class CoverageGuided(Strategy):
     def attempt(self, seed: int) -> Attempt:
         if self._step_faults is None:
             return self._attempt_by_state(seed)
-        if self._runs % TURN == 0:
-            has_turn = self._runs >= FIRST_TURNS * TURN and self._owed > 0
+        if self._runs % self._turn == 0:
+            has_turn = self._runs >= FIRST_TURNS * self._turn and self._owed > 0
             self._turns_at_steps = (self._turns_at_steps + 1) % (TURNS_IN_A_ROW + 1) * has_turn
         self._runs += 1
         run = (self._step_faults.attempt if self._turns_at_steps else self._attempt_by_state)(seed)

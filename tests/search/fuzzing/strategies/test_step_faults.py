@@ -16,7 +16,7 @@ from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.search.fuzzing.variation import step_kinds
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs
-from paxos_des.testing.step_examples import example_of
+from paxos_des.testing.examples import example_of
 
 OWN = Scenario.named("own")
 RAFT = OWN.replace(protocol=f"{ROOT}/experiments/raft/raft.py:Raft")
@@ -166,9 +166,9 @@ def test_shrinking_finds_a_shorter_run_with_faults_at_the_same_steps():
 
 def test_an_example_that_passes_has_the_scenario_of_the_test():
     scenario = paxos("partition", requests=6)
-    examples = [example_of(scenario, one) for one in range(6)]
+    examples = [example_of(scenario, one) for one in range(2)]
     assert all(one.scenario is scenario for one in examples)
-    assert [bool(one.overrides) for one in examples] == [False, True, False] * 2
+    assert not any(one.overrides for one in examples)
 
 
 @pytest.mark.slow

@@ -1,0 +1,99 @@
+"""The example of a seed: a run of a short search that violates a check, or else the plain run."""
+
+import warnings
+from contextlib import suppress
+from functools import lru_cache
+from itertools import count
+from typing import NamedTuple
+
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.cluster.scheduled_run import limit_requests
+from paxos_des.cluster.untested import UntestedWarning
+from paxos_des.errors import NotSimulatedError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.fuzzing.runaways import runaway_schedule
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
+from paxos_des.search.fuzzing.strategies.pct import is_schedulable
+from paxos_des.sim.choices import Choice
+from paxos_des.testing.assertions import HISTORY_CHECKS
+
+SEARCH_EVENTS = 1_800
+"""The work of one search. It is not counted in seconds, so examples are the same on any machine."""
+FURTHER_EVENTS, FURTHER_FACTOR = 5_000, 12
+"""After another check was violated, the search for a disagreement gets so many events, and so many
+times those of the runs that passed. If most runs violate that check, many examples search anyway.
+"""
+START_EVENTS, PROGRAM_START_EVENTS = 100, 600
+"""Starting a run counts as so many events. A hosted library takes longer."""
+
+
+class Example(NamedTuple):
+    """What determines a run."""
+
+    scenario: Scenario
+    seed: int | None
+    overrides: tuple[Choice, ...] = ()
+
+
+def example_of(scenario: Scenario, seed: int) -> Example:
+    """Search as `fuzz` does. A violation may be in a variant, which has the same given keys."""
+    return _search(scenario, scenario.given_keys, seed) or Example(scenario, seed)
+
+
+@lru_cache(maxsize=16)  # equal scenarios may differ in their given keys
+def _search(scenario: Scenario, _: frozenset[str], seed: int) -> Example | None:
+    found = None
+    with (
+        warnings.catch_warnings(action="ignore", category=UntestedWarning),
+        SettingsWatch(scenario).watching(),  # only examples count for the warnings of a test
+        quiet_nodes(),
+    ):
+        with suppress(NotSimulatedError):  # plain runs report it
+            found, spent = _first_failure(scenario, CHECKS, seed, SEARCH_EVENTS)
+            if found is not None and _may_lead_to_disagreement(found):
+                events = FURTHER_EVENTS + FURTHER_FACTOR * spent
+                found = _first_failure(scenario, HISTORY_CHECKS, seed, events)[0] or found
+        if found is None:
+            return None
+        # A scheduler does without the pump. Unless an override says so, a pump delays nothing.
+        variant = found.scenario.replace(pump=scenario.pump).with_given_keys(scenario.given_keys)
+        has_run_away = found.violation is not None and found.violation.runaway
+        return Example(variant, None, runaway_schedule(found) if has_run_away else found.schedule())
+
+
+def _first_failure(
+    scenario: Scenario, checks: tuple[str, ...], seed: int, events: int
+) -> tuple[Attempt | None, int]:
+    """Return the first run that violates a check, if any, and the work of the runs before."""
+    search = CoverageGuided(scenario, checks, turn=1, may_schedule=_may_schedule(scenario))
+    start = PROGRAM_START_EVENTS if scenario.definition.declared.has_programs else START_EVENTS
+    seeds, spent = count(seed * SEARCH_EVENTS), 0
+    while spent < events:
+        attempt = search.attempt(next(seeds))
+        if attempt.violation is not None:
+            return attempt, spent
+        spent += start + attempt.steps
+    return None, spent
+
+
+def _may_schedule(scenario: Scenario) -> bool:
+    """Whether scheduled runs keep the faults and the given keys: see `limit_requests`."""
+    if scenario.nemesis is not None or not is_schedulable(scenario):
+        return False
+    scheduled, given = limit_requests(scenario), scenario.given_keys - {"pump"}
+    names = (name for name in scenario.fields if name.removesuffix("_us") in given)
+    return all(getattr(scheduled, name) == getattr(scenario, name) for name in names)
+
+
+def _may_lead_to_disagreement(found: Attempt) -> bool:
+    """Whether a longer search pays. A broken rule is far more frequent than the disagreement that
+    it allows, and a correct protocol breaks none.
+    """
+    assert found.violation is not None, found.verdict
+    check = found.violation.check
+    is_other = check in (*HISTORY_CHECKS, "linearizability")
+    return not (is_other or is_final_check(found.scenario, check, found.violation))

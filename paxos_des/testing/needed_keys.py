@@ -1,0 +1,35 @@
+"""Removes the keys that `scenarios` has drawn from a failure that does not need them."""
+
+from collections.abc import Set as AbstractSet
+from contextlib import suppress
+from dataclasses import replace
+
+from paxos_des.cluster.check_selection import is_final_check
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import Failure
+
+_LIMITS = frozenset(("horizon", "requests", "clients", "max_in_flight", "delay", "fsync"))
+"""After a fix the run goes on, and must stay within these."""
+
+
+@quiet_nodes()
+def with_needed_keys(failure: Failure, given_keys: AbstractSet[str]) -> Failure:
+    """Reset each key that was not given to its default, if the trace stays the same."""
+    scenario = failure.scenario
+    # Progress after a fix may depend on any key.
+    is_final = is_final_check(scenario, failure.check, failure.violation)
+    if is_final or failure.violation.runaway or scenario.name in Scenario.names():
+        return failure
+    # The keys `drop` and `duplicate` allow the overrides of these kinds.
+    kept = {*given_keys, *_LIMITS, *(one.key.kind for one in failure.schedule)}
+    drawn = scenario.changes.keys() - kept
+    for name, field in scenario.fields.items():
+        if name.removesuffix("_us") in drawn:
+            with suppress(InputError, NotSimulatedError):
+                simpler = scenario.replace(**{name: field.default})
+                same = Failure.of(simpler, failure.schedule, failure.check)
+                if same and (same.digest, same.schedule) == (failure.digest, failure.schedule):
+                    scenario = simpler
+    return replace(failure, scenario=scenario)
