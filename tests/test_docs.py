@@ -212,7 +212,7 @@ def test_commands_run(name: str, tmp_path: Path) -> None:
 
     for command, code, output in type_all(DOCS[name], tmp_path):
         finds_a_bug = bool(re.search("(fuzz|explore) duel --protocol|replay|--first-seed", command))
-        assert code == int(finds_a_bug), f"{command}: {output}"
+        assert code == int(finds_a_bug and "--without" not in command), f"{command}: {output}"
 
 
 @pytest.mark.slow

@@ -43,14 +43,15 @@ def examples(number: int) -> settings:
 
 
 @pytest.mark.lengthy
-@examples(15)
+@examples(60)
 @given(runs(Scenario.named("duel")))
 def test_histories_agree_in_a_duel(run: Run) -> None:
     assert_histories_agree(run)
     assert_safe(run)
 
 
-@examples(10)
+@pytest.mark.lengthy
+@examples(60)
 @given(runs(STABLE))
 def test_histories_agree_with_partitions_and_crashes(run: Run) -> None:
     assert_histories_agree(run)
