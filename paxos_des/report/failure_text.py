@@ -216,10 +216,14 @@ def _rounds(story: Story) -> list[str]:
         row = (cells.get((label, node), "") for node in voters)
         rows.append((label, *row, "chosen" if label in chosen else ""))
     lines = (
-        f"{first:{_LABEL}}{''.join(f'{cell[: width - 1]:{width}}' for cell in others)}{last}"
+        f"{first:{_LABEL}}{''.join(_cell(cell, width) for cell in others)}{last}"
         for first, *others, last in rows
     )
     return ["", *(line.rstrip() for line in lines)]
+
+
+def _cell(text: str, width: int) -> str:
+    return (text if len(text) < width else f"{text[: width - 2]}…").ljust(width)
 
 
 def labelled(label: str, text: str) -> list[str]:

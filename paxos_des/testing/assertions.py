@@ -92,7 +92,9 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
             difference = why_not_reproducible(request, process)
         if difference is not None:
             text += f"\nThe run is not reproducible: {difference}\n"
-        is_same = failure.message == self.violation.message
+        is_same = failure.message == self.violation.message and (
+            self.run.seed is None and len(failure.schedule) == len(self.run.overrides)
+        )
         intro = "" if is_same else "Shrinking has made the run smaller:\n\n"
         return intro + text
 
