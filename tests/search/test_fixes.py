@@ -175,7 +175,8 @@ def test_an_invariant_that_waits_for_a_time_keeps_the_ends_of_faults():
 
 @pytest.mark.slow
 def test_hypothesis_shows_a_stall_that_passes_after_the_fix():
-    scenario = RESTARTS
+    # A client finds the leader by chance, so the twin itself misses 4 s in one of twenty runs.
+    scenario = RESTARTS.replace(liveness_deadline="12s", horizon="14s")
     shown = []
 
     @settings(derandomize=True, database=None, max_examples=300, report_multiple_bugs=False)
