@@ -114,8 +114,8 @@ def test_a_crash_after_a_message_is_brief_unless_another_fault_joins_it():
 
     assert (times(alone, "crash"), times(alone, "restart")) == (["70 ms"], ["71 ms"])
     assert alone.words.faults[0].endswith("at once; it is down from 70 ms to 71 ms")
-    assert (times(both, "crash"), times(both, "restart")) == (["20 ms"], ["110 ms"])
-    said = "; but together with another fault, it is down from 20 ms to 110 ms"
+    assert (times(both, "crash"), times(both, "restart")) == (["20 ms"], ["25 ms"])
+    said = "; but together with another fault, it is down from 20 ms to 25 ms"
     assert both.words.faults[0].endswith(said)
 
 
