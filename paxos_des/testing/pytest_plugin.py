@@ -24,9 +24,10 @@ _CONFIGS: list["pytest.Config"] = []
 """Those of the running pytest sessions, the innermost last."""
 
 
-def pytest_addoption(parser: "pytest.Parser", pluginmanager: "pytest.PytestPluginManager") -> None:
+def pytest_addoption(parser: "pytest.Parser") -> None:
     # pytest would rewrite the assertions of the plugin's whole package, which takes seconds.
-    getattr(pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("paxos_des")
+    for finder in sys.meta_path:
+        getattr(finder, "_must_rewrite", set()).discard("paxos_des")
     parser.getgroup("paxos_des", "simulations of Paxos").addoption(
         "--paxos-failures",
         metavar="FOLDER",
