@@ -27,6 +27,9 @@ FURTHER_EVENTS, FURTHER_FACTOR = 5_000, 12
 """After another check was violated, the search for a disagreement gets so many events, and so many
 times those of the runs that passed. If most runs violate that check, many examples search anyway.
 """
+AT_STEPS_ONE_IN, RUNS_MIN = 3, 10
+"""A few long runs use up the events before faults at steps have their turn. So some searches go on
+with such faults, until they have made so many runs."""
 START_EVENTS, PROGRAM_START_EVENTS = 100, 600
 """Starting a run counts as so many events. A hosted library takes longer."""
 
@@ -71,9 +74,12 @@ def _first_failure(
     """Return the first run that violates a check, if any, and the work of the runs before."""
     search = CoverageGuided(scenario, checks, turn=1, may_schedule=_may_schedule(scenario))
     start = PROGRAM_START_EVENTS if scenario.definition.declared.has_programs else START_EVENTS
-    seeds, spent = count(seed * SEARCH_EVENTS), 0
-    while spent < events:
-        attempt = search.attempt(next(seeds))
+    at_steps, spent = search.step_faults if seed % AT_STEPS_ONE_IN == 1 else None, 0
+    for number in count():
+        strategy = search if spent < events else at_steps if number < RUNS_MIN else None
+        if strategy is None:
+            break
+        attempt = strategy.attempt(seed * SEARCH_EVENTS + number)
         if attempt.violation is not None:
             return attempt, spent
         spent += start + attempt.steps

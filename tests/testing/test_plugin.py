@@ -3,12 +3,14 @@
 import re
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search.failures import Failure
 from paxos_des.testing import SafetyViolation, assert_safe
+from paxos_des.testing.pytest_plugin import pytest_addoption
 
 pytest_plugins = ["pytester"]
 
@@ -152,3 +154,12 @@ def test_a_missing_package_is_named(monkeypatch):
 
     with pytest.raises(ModuleNotFoundError, match=r"install .*hypothesis$"):
         sys.modules["paxos_des.testing"].__getattr__("runs")
+
+
+def test_pytest_does_not_rewrite_the_assertions_of_the_package(pytestconfig):
+    marked = pytestconfig.pluginmanager.rewrite_hook._must_rewrite
+    marked.add("paxos_des")  # as for a package that is installed from a wheel
+
+    pytest_addoption(Mock())
+
+    assert "paxos_des" not in marked

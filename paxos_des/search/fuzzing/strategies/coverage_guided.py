@@ -167,8 +167,8 @@ class CoverageGuided(Strategy):
         work = (scenario.total_requests or Scenario.requests) * len(scenario.node_names)
         self.round_size = min(max(ROUND_WORK // work, ROUND_MIN), ROUND_MAX)
         self._variation = Variation(scenario, max(SEEDS_PER_VARIANT_MIN, self.round_size // 128))
-        self._step_faults = StepFaults(scenario, checks) if step_kinds(scenario) else None
-        if self._step_faults is not None:
+        self.step_faults = StepFaults(scenario, checks) if step_kinds(scenario) else None
+        if self.step_faults is not None:
             self.round_size *= 2  # the other runs learn from half of the seeds
         self.start_round()
 
@@ -188,8 +188,8 @@ class CoverageGuided(Strategy):
         self._random_runs = self._runs = 0
         self._owed = 0  # events that runs with faults at steps are behind the others
         self._turns_at_steps = 0  # in a row
-        if self._step_faults is not None:
-            self._step_faults.start_round()
+        if self.step_faults is not None:
+            self.step_faults.start_round()
 
     def _attempt_random(self, seed: int) -> Attempt:
         scenario = self._variation.scenario_of(seed, self._random_runs)
@@ -199,13 +199,13 @@ class CoverageGuided(Strategy):
         return RandomDelays(scenario, self._checks).attempt(seed)
 
     def attempt(self, seed: int) -> Attempt:
-        if self._step_faults is None:
+        if self.step_faults is None:
             return self._attempt_by_state(seed)
         if self._runs % self._turn == 0:
             has_turn = self._runs >= FIRST_TURNS * self._turn and self._owed > 0
             self._turns_at_steps = (self._turns_at_steps + 1) % (TURNS_IN_A_ROW + 1) * has_turn
         self._runs += 1
-        run = (self._step_faults.attempt if self._turns_at_steps else self._attempt_by_state)(seed)
+        run = (self.step_faults.attempt if self._turns_at_steps else self._attempt_by_state)(seed)
         self._owed += (START_EVENTS + run.steps) * (-1 if self._turns_at_steps else 1)
         return run
 
