@@ -1,6 +1,7 @@
 """Names and modules: one name stands for one thing."""
 
 import ast
+import re
 import subprocess
 import sys
 from collections import defaultdict
@@ -108,3 +109,21 @@ def test_a_plain_run_imports_only_the_hooks_of_its_summary() -> None:
 
     found = {name for name in names if name.partition(":")[0] in loaded}
     assert found == {Tools().summary, Paxos.tools.summary}
+    assert [name for name in loaded if name.startswith(("paxos_des.hosting", "greenlet"))] == []
+
+
+def test_the_framework_names_nothing_of_hosting_even_in_a_string() -> None:
+    texts = {path: path.read_text(encoding="utf-8") for path in MODULES}
+    inside = "".join(texts.pop(path) for path in MODULES if folder_of(path) == "hosting")
+    del texts[PACKAGE / "__init__.py"], texts[PACKAGE / "support" / "moved_modules.py"]
+    private = set(re.findall(r"def (_[a-z]\w+)", inside))
+    private -= set(re.findall(r"(?:def |self\.|sys\.|os\.)(_\w+)", "".join(texts.values())))
+    found = [
+        (path.name, word)
+        for path, text in texts.items()
+        for word in re.findall(r"hosting|\.of_programs|(?<=[.\"])_\w+", text)
+        if word in private or not word.startswith("_")
+    ]
+
+    assert "_has_threads" in private
+    assert found == [("roster.py", ".of_programs")]

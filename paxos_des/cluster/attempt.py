@@ -24,5 +24,4 @@ class Attempt:
     reached: Mapping[str, int] = field(default_factory=dict)  # likewise
     logged: Mapping[str, int] = field(default_factory=dict)  # likewise
     no_contact: str | None = None  # likewise
-    tcp_senders: Mapping[type, object] = field(default_factory=dict)  # see `HostedState`
-    has_files: bool = False  # likewise
+    usage: object = None  # see `ProgramHooks`

@@ -20,6 +20,7 @@ from paxos_des.node import Node
 from paxos_des.node.runtime.client import ClientConfig
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import NodeFactory
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.costs import FREE, cost_of
 from paxos_des.scenario.faults import TRUE_RATE_PPM
 from paxos_des.scenario.nemesis_config import NemesisConfig
@@ -172,7 +173,7 @@ class Cluster:
         self.choices = choices
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
-        self.roster.hosted.stall_max_us = scenario.stall_max_us
+        program_hooks().prepare(self)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`

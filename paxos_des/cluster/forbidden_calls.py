@@ -19,7 +19,7 @@ from types import ModuleType
 from typing import Any
 
 from paxos_des.errors import refuse
-from paxos_des.hosting.gaps import RUNNING
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.user_code import user_modules
 from paxos_des.support.signals import IN_SIGNAL_HANDLER
 
@@ -51,7 +51,7 @@ _CALLERS: list[set[int]] = []
 @contextmanager
 def forbidden_calls(replacements: Sequence[Replacement]) -> Iterator[None]:
     """Replace the forbidden functions for a time."""
-    # `hosting.stand_ins.switches` counts the references to a function, so they must not change.
+    # A `Program` counts the references to a function, so they must not change.
     replaced = [
         (names, name, guard.__wrapped__)
         for names, guards in replacements
@@ -99,13 +99,13 @@ def _original(function: Any) -> Any:  # noqa: ANN401
 @lru_cache(maxsize=256)  # for the same count
 def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Callable[..., Any]:  # noqa: ANN401
     """Return a function that does the same, but raises an error if one of `_CALLERS` calls it."""
-    real = (function,)  # `hosting.stand_ins.switches` replaces no function in a tuple
+    real = (function,)  # a `Program` replaces no function in a tuple
 
     @wraps(function)
     def guard(*arguments: Any, **options: Any) -> Any:  # noqa: ANN401 - as the function has them
-        if RUNNING.system is not None:
+        if (activity := program_hooks().activity()) in ("running", "ending"):
             return getattr(vars(module)[name], "simulated", real[0])(*arguments, **options)
-        is_allowed = RUNNING.importer is not None or IN_SIGNAL_HANDLER.get()
+        is_allowed = activity == "importing" or IN_SIGNAL_HANDLER.get()
         is_allowed = is_allowed or (name == "uuid8" and _has_all_blocks(*arguments, **options))
         caller = id(sys._getframe(1).f_globals)
         if not is_allowed and any(caller in callers for callers in _CALLERS):

@@ -18,9 +18,9 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.fault_steps import FaultSteps
 from paxos_des.cluster.faults.fault_injector import NEMESIS, FaultInjector
 from paxos_des.cluster.faults.script import Occurrence
-from paxos_des.cluster.readable import Readable
 from paxos_des.errors import raise_if_from_outside
 from paxos_des.names import NodeId
+from paxos_des.program_hooks import ProgramWords, program_hooks
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.choices import Choice, ChoiceKey, canonical_json
@@ -143,7 +143,7 @@ class Narrator:
         self._timed: set[NodeId] = set()
         self._fired: set[tuple[NodeId, str, int]] = set()
         self._steps: FaultSteps | None = None
-        self._readable: Readable | None = None
+        self._readable: ProgramWords | None = None
         self._file_changes: dict[ChoiceKey, str | None] = {}  # with which an fsync begins
 
     def watch(self, cluster: Cluster) -> None:
@@ -161,8 +161,7 @@ class Narrator:
             injector.on_apply = lambda fault: self._on_apply(fault, injector, trace.events)
         if cluster.choices.injected_faults:
             self._steps = FaultSteps(cluster)
-        if cluster.protocol.declared.has_programs:
-            self._readable = Readable(cluster)
+        self._readable = program_hooks().wording(cluster)
         for kind in (*STOPS, *CONTINUES):
             trace.observe(kind, self._on_fault)
         trace.observe(RecoverEvent, self._on_recover)

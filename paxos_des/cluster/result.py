@@ -11,11 +11,11 @@ import msgspec
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
-from paxos_des.cluster.readable import Readable
 from paxos_des.errors import Tolerated
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Command, Slot
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
+from paxos_des.program_hooks import ProgramWords
 from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hashes_of_classes
@@ -49,7 +49,9 @@ class ClientRecord(msgspec.Struct, frozen=True, gc=False):
 class RunTrace:
     """A trace: a sequence of entries, which are dicts. It can be saved to a file."""
 
-    def __init__(self, header: TraceHeader, trace: Trace, readable: Readable | None = None) -> None:
+    def __init__(
+        self, header: TraceHeader, trace: Trace, readable: ProgramWords | None = None
+    ) -> None:
         self.header = header
         self._trace, self._readable = trace, readable
 

@@ -16,7 +16,6 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.idle_settings.watch import WATCH, IdleSettings, SettingsWatch
 from paxos_des.cluster.narrator import Words, narrate
 from paxos_des.cluster.overrides import check_choice, read_schedule
-from paxos_des.cluster.readable import Readable
 from paxos_des.cluster.result import (
     ClientRecord,
     HistoryRecorder,
@@ -39,6 +38,7 @@ from paxos_des.errors import (
 )
 from paxos_des.names import did_you_mean, is_of_package
 from paxos_des.node.runtime.logs import Logs, logs_of
+from paxos_des.program_hooks import ProgramWords, program_hooks
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.scenario import Scenario, as_scenario
@@ -150,7 +150,7 @@ class _Finished(NamedTuple):
     histories: dict[str, LeaderHistory]
     faults: int  # see `_FaultChecksum`
     no_contact: str | None
-    readable: Readable | None
+    readable: ProgramWords | None
 
 
 class _FaultChecksum:
@@ -431,8 +431,7 @@ class Run:
         )
         cluster, suite = simulation.cluster, simulation.suite
         collector = StatsCollector(trace, suite.votes)
-        is_shown = record == "trace" and cluster.protocol.declared.has_programs
-        readable = Readable(cluster) if is_shown else None
+        readable = program_hooks().wording(cluster) if record == "trace" else None
         if self.extend is not None:
             faults.observe(trace)
             self.extend(cluster)

@@ -21,6 +21,7 @@ from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.errors import AT_END, InputError, mismatch
 from paxos_des.names import NodeId
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.environment import DeterministicEnvironment
@@ -236,9 +237,7 @@ class Simulation:
         """
         if self._guard is None or not self._guard.hosts_library:
             return _NO_CONTEXT
-        from paxos_des.hosting.process import whole_run  # noqa: PLC0415 - few runs need it
-
-        return whole_run(self.env.stop)
+        return program_hooks().whole_run(self.env.stop)
 
     def guarded(self) -> AbstractContextManager[None]:
         """Return the context for anything that runs code of the protocol: see `Guard`."""

@@ -2,7 +2,8 @@
 
 `program` is the node. It hands each event to a `system`, which is one life of that node. `process`
 prepares the real process for a run. `gaps` and `blame` end a run without a verdict if the library
-needs something that is not simulated, and `callers` finds the line that needs it.
+needs something that is not simulated, and `callers` finds the line that needs it. The framework
+reaches all this only through `adapter.hooks`.
 
 What a library gets:
 

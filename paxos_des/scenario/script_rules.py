@@ -6,7 +6,7 @@ from paxos_des.checks.linearizability.models import parse_operation
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Operation
-from paxos_des.node.runtime.programs import is_program
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.faults import IT, STEP_KEYS, Fault
 from paxos_des.scenario.parse import reject
 from paxos_des.scenario.protocol.topology import PRIMARY, Names
@@ -88,7 +88,7 @@ def _check_targets(it: "Scenario", fault: Fault) -> None:
         require_known("faults, asks", fault.asks, it.names_asked)
     if fault.rule.needs == "script":
         kinds = it.definition.kinds
-        programs = (group for group, one in kinds.items() if is_program(one))
+        programs = (group for group, one in kinds.items() if program_hooks().is_program(one))
         hosted = {name for group in programs for name in it.groups[group]}
         if hosted.issuperset(it.roles.nodes(fault, it.leader_names[-1])):
             allowed = "a node that is no Program: its library reads the clock (use clock-rate)"

@@ -120,14 +120,6 @@ def versions_of(package: str) -> str:
     )
 
 
-@cache
-def hosting_record(packages: tuple[str, ...]) -> dict[str, str]:
-    """Return what a failure records about hosted packages."""
-    versions = ", ".join(f"{name} {versions_of(name)}".strip() for name in packages)
-    hash_seed = os.environ.get("PYTHONHASHSEED") or "random"
-    return {"libraries": versions, "hash_seed": hash_seed} if packages else {}
-
-
 def homes_of(protocol: str) -> frozenset[str]:
     """Return the names of the user's modules that define a protocol: the one that registers it, and
     those of its classes and functions.

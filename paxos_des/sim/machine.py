@@ -15,9 +15,9 @@ from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node import Write
 from paxos_des.node.runtime.outbox import Outbox
-from paxos_des.node.runtime.programs import is_program
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import NodeFactory, Runtime
+from paxos_des.program_hooks import program_hooks
 from paxos_des.sim import events
 from paxos_des.sim.backlog import Backlog
 from paxos_des.sim.clock import NodeClock, Timers
@@ -375,13 +375,14 @@ class Machine:
         self.crash()
         assert self.stable_storage is not None, self.name
         self.stable_storage.wipe()
-        self.roster.hosted.disks[self.name].notes = []
+        program_hooks().on_wipe(self)
 
     def fail_next_fsync(self) -> None:
         """Crash at the next write. With a seed, a `Program` gets an error from `os.fsync`."""
         disk = self.disk
         assert disk is not None, self.name
-        if is_program(self.node) and self.choices.system(self.name, "fsync-error", "disk", 2, 1):
+        may_report = program_hooks().is_program(self.node)
+        if may_report and self.choices.system(self.name, "fsync-error", "disk", 2, 1):
             disk.report_next_error()
         else:
             disk.has_failed = True

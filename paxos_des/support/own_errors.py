@@ -25,6 +25,7 @@ from paxos_des.errors import (
     refuse,
 )
 from paxos_des.names import is_of_package
+from paxos_des.program_hooks import program_hooks
 from paxos_des.support.failed_code import failed_code, names_read, value_of
 
 _PYTHON = str(Path(ast.__file__).parent)
@@ -33,8 +34,6 @@ _OF_THREADS = ("threading", "concurrent.futures.thread")
 """Their `run` makes a call that the user has put together, so it counts as the user's code."""
 _PROTOCOLS = ("paxos", "compat")
 """These folders have roles, whose exceptions are findings as those of a user's roles are."""
-_DOORS = ("node", "hosting")
-"""These folders take the user's values. Beyond them, only the type of an argument can be wrong."""
 _OF_SYSTEM = ImportError, SyntaxError, Warning
 _SIMULATED = ("sqlite3", "asyncio", "concurrent", "queue", "_queue")
 """A hosted library gets these classes, and those of these modules, as it would from Python."""
@@ -105,7 +104,8 @@ def _own_call(error: BaseException) -> TracebackType | None:
 def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) -> bool:  # noqa: PLR0911 - one for each rule
     """Whether our code has failed because of the user's, which has called `entry`."""
     frame, folder = call.tb_frame, _folder(call.tb_frame)
-    if folder == "hosting" and isinstance(error, OSError):
+    is_system = folder in program_hooks().folders
+    if is_system and isinstance(error, OSError):
         return True
     if not (path := failed_code(call)):
         return entry is not None
@@ -114,11 +114,12 @@ def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) ->
     if isinstance(path[-1], ast.Call) and (found := _is_users_call(path[-1], frame)) is not None:
         return found
     home = type(error).__module__.partition(".")[0]
-    if folder == "hosting" and (isinstance(error, _OF_SYSTEM) or home in _SIMULATED):
+    if is_system and (isinstance(error, _OF_SYSTEM) or home in _SIMULATED):
         return True
     if isinstance(error, AttributeError) and entry is None and _is_self(error.obj, frame):
         return False  # our method of a user's node
-    is_door = folder in _DOORS or (entry is not None and folder == _folder(entry))
+    # These folders take the user's values. Beyond them, only the type of an argument can be wrong.
+    is_door = is_system or folder == "node" or (entry is not None and folder == _folder(entry))
     values, given = _with_parts(_read(error, path, frame)), _with_parts(_arguments(entry))
     is_given = not set(map(id, given)).isdisjoint(map(id, values))
     is_users = is_given or any(map(_is_of_user, values))

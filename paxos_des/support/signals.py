@@ -5,7 +5,6 @@ clocks, and the node could catch its exception, or fail because of it.
 """
 
 import _signal  # type: ignore[import-not-found] # `signal` takes ten times as long, for its enums
-import sys
 import threading
 from collections.abc import Callable
 from contextvars import ContextVar
@@ -13,9 +12,9 @@ from functools import partial
 from itertools import compress
 from traceback import walk_stack
 from types import FrameType
-from typing import Any
 
 from paxos_des.names import is_of_package
+from paxos_des.program_hooks import program_hooks
 
 IN_SIGNAL_HANDLER = ContextVar("in_signal_handler", default=False)
 _NUMBERS: tuple[int, ...] = tuple(_signal.valid_signals())
@@ -69,7 +68,7 @@ class Signals:
         )
         token = IN_SIGNAL_HANDLER.set(True)
         try:
-            _call_outside_of_library(partial(handler, number, frame), is_switching=must_wait)
+            program_hooks().call_outside(partial(handler, number, frame), is_switching=must_wait)
         except BaseException as error:
             if not self._replaced or (not must_wait and _is_at_prompt(stack)):
                 raise
@@ -88,24 +87,3 @@ def package_of(frame: FrameType) -> str:
 def _is_at_prompt(stack: list[FrameType]) -> bool:
     """Return whether a debugger waits for a command. There, Ctrl-C only ends that command."""
     return any(one.f_code.co_name == "interaction" and package_of(one) == "pdb" for one in stack)
-
-
-def running_library() -> Any:  # noqa: ANN401 - of a higher layer
-    """Return the `System` of the hosted library whose code runs, or None."""
-    gaps = sys.modules.get("paxos_des.hosting.gaps")  # few runs import it
-    return getattr(getattr(gaps, "RUNNING", None), "system", None)
-
-
-def _call_outside_of_library(call: Callable[[], object], *, is_switching: bool) -> None:
-    """Use real clocks and files for a call, if a hosted library runs."""
-    system = running_library()
-    if system is None:
-        call()
-    elif is_switching:
-        sys.modules["paxos_des.hosting.gaps"].outside_node(call)
-    else:
-        system.leave()
-        try:
-            call()
-        finally:
-            system.enter()

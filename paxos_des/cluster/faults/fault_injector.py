@@ -12,6 +12,7 @@ from typing import Any, cast
 
 from paxos_des.cluster.faults.effects import Effects, FaultEffect, Hold, Place
 from paxos_des.names import NodeId
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
@@ -547,7 +548,7 @@ class FaultInjector:
                 self._machines[name].wipe()
                 self.damaged.add(name)
             else:
-                self._machines[name].roster.hosted.disks[name].power_losses += 1
+                program_hooks().on_power_loss(self._machines[name])
             self.note(name, None, fault.kind)
 
     def _repeat(self, fault: Fault, number: int) -> bool:

@@ -9,6 +9,7 @@ from typing import Literal, NamedTuple
 
 from paxos_des.cluster.guard.frames import loop_line, users_frames
 from paxos_des.errors import describe_calls
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.signals import package_of
 
@@ -20,8 +21,6 @@ TRACED_WEIGHT = 0.2
 """How much time counts under a tool that follows each line, such as coverage.py."""
 COUNTED_WEIGHT = 0.4
 """How much time counts while a handler sends or writes: `event_limit` stops it exactly."""
-_HOSTED_IMPORTS = ("_code_of", "_begin_anew")
-"""They rewrite a module, and search the process for what an import has stored."""
 
 
 class Occasion(NamedTuple):
@@ -128,7 +127,7 @@ def _is_excused(stack: Sequence[FrameType]) -> bool:
         return True
     return any(
         package_of(frame) in ("bdb", "importlib")
-        or (package_of(frame) == "paxos_des" and frame.f_code.co_name in _HOSTED_IMPORTS)
+        or program_hooks().prepares_import(frame)
         or getattr(frame.f_trace, "__module__", "") == "bdb"
         for frame in stack
     )

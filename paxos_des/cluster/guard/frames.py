@@ -9,13 +9,13 @@ from pathlib import Path
 from types import CodeType, FrameType
 
 from paxos_des.names import NodeId
+from paxos_des.program_hooks import program_hooks
 from paxos_des.sim import network, processes, trace
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.node_process import NodeProcess
 from paxos_des.support.signals import package_of
 
 _PACKAGE = f"{Path(__file__).parents[2]}{os.sep}"
-_SQLITE = "paxos_des.hosting.sqlite.databases"
 HANDLER_CALLERS: list[CodeType] = []
 """Functions that call handlers without a process."""
 
@@ -31,23 +31,17 @@ def handler_stack(frame: FrameType | None) -> list[FrameType]:
     first one is a new object for each event.
     """
     frames: list[FrameType] = []
-    depth = 0
+    depth, hooks = 0, program_hooks()
     while frame is not None:
         if frame.f_globals is vars(processes) or frame.f_code in HANDLER_CALLERS:
             depth = len(frames)
         frames.append(frame)
-        if frame.f_code.co_name == "_on_collection":  # of `hosting.isolation.finalizers`
+        if hooks.lists_garbage(frame):
             frames.clear()  # a sample of these frames would keep alive the garbage that they list
         frame = frame.f_back
-    if frames and frames[-1].f_globals.get("__name__") == "paxos_des.hosting.threads.threads":
+    if frames and hooks.begins_thread(frames[-1]):
         depth = len(frames)  # a simulated thread has a stack of its own
     return frames[:depth][::-1]
-
-
-def above_sqlite(stack: list[FrameType]) -> list[FrameType]:
-    """Return a stack without a call of SQLite. A sample would keep its cursor, and so its lock."""
-    names = [frame.f_globals.get("__name__") for frame in stack]
-    return stack[: names.index(_SQLITE, 1)] if _SQLITE in names[1:] else stack
 
 
 def users_frames(frames: Sequence[FrameType]) -> list[FrameType]:

@@ -14,7 +14,6 @@ from paxos_des.cluster.cluster import Cluster, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.cluster.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
 from paxos_des.cluster.guard.frames import (
-    above_sqlite,
     active_node,
     handler_stack,
     is_adding_event,
@@ -25,10 +24,11 @@ from paxos_des.cluster.guard.storms import COUNT_EVERY, StormDetector
 from paxos_des.cluster.guard.watchdog import WATCHDOG, raise_in
 from paxos_des.errors import RunawayError, describe_calls
 from paxos_des.names import NodeId
+from paxos_des.program_hooks import program_hooks
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent
 from paxos_des.sim.scheduler import ScheduledEnvironment
-from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals, running_library
+from paxos_des.support.signals import IN_SIGNAL_HANDLER, Signals
 from paxos_des.support.unwinding import Unwinding
 
 STALLED_S = 0.25
@@ -51,8 +51,7 @@ class Guard:
     """A context that can be entered many times. If it `is_quiet`, output of nodes is dropped."""
 
     def __init__(self, cluster: Cluster, *, is_quiet: bool) -> None:
-        if (system := running_library()) is not None:
-            system.refuse_simulation()
+        program_hooks().refuse_inner_run()
         self._cluster, self._is_quiet = cluster, is_quiet or _IS_QUIET.get()
         self.signals = Signals(cluster.env.stop)
         self._storms = StormDetector(cluster)
@@ -147,7 +146,7 @@ class Guard:
         if self.hosts_library and not self._is_stalled(cpu_s):
             return False  # a sample keeps local variables alive, so files would be closed later
         cluster, stack = self._cluster, handler_stack(sys._current_frames()[self._thread])
-        stack = above_sqlite(stack)
+        stack = program_hooks().safe_to_keep(stack)
         timer = self._timer = self._timer or HandlerTimer(cluster.scenario, self._recognition)
         if found := timer.sample(stack, cpu_s, self._actions, self._occasion()):
             limit_us = cluster.scenario.handler_cpu_limit_us
@@ -184,8 +183,8 @@ def raise_if_signalled() -> None:
 
 
 def _label() -> str | None:
-    if (system := running_library()) is not None and (system.refusal or not system.is_running):
-        return None  # it cleans up after its end
+    if program_hooks().activity() == "ending":
+        return None
     guard = None if IN_SIGNAL_HANDLER.get() else _active.get(get_ident())
     if guard is None or not (node := active_node(env := guard._cluster.env)):
         return ""

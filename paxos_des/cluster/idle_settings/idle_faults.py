@@ -18,7 +18,7 @@ from paxos_des.cluster.idle_settings.idle_keys import (
     has_stored,
 )
 from paxos_des.node.runtime.client import Client
-from paxos_des.node.runtime.programs import is_program
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
@@ -235,17 +235,12 @@ def _doubts_about_kind(
     """Yield what a kind of fault needs of the nodes that it hits."""
     if RULES[kind].corrupts or RULES[kind].at_write:
         yield Doubt(subject, NOTHING_STORED, partial(has_stored, names))
-        if kind == "fsync-fails":
-            why = "the Program called no fsync while it lasted"
-            yield Doubt(subject, why, partial(_has_failed_fsync, names))
     elif kind == "wipe":
-        is_felt = _either(partial(has_stored, names), _has_streams)
+        is_felt = _either(partial(has_stored, names), program_hooks().has_connections)
         yield Doubt(subject, NOTHING_STORED, is_felt, " beyond a crash")
     elif kind == "power-loss":
-        is_hosted, rest = it.definition.declared.has_programs, " beyond a crash"
-        yield Doubt(subject, "only a Program has files that are not synced", is_hosted, rest)
-        why = "no file was written, and no TCP was used"
-        yield Doubt(subject, why, partial(_has_files_or_streams, names), rest)
+        why = "only a Program has files that are not synced"
+        yield Doubt(subject, why, it.definition.declared.has_programs, " beyond a crash")
     elif kind == "clock-rate":
         why = "no node with that clock set a timer or read the time"
         yield Doubt(subject, why, partial(_uses_rate, names))
@@ -256,6 +251,8 @@ def _doubts_about_kind(
     elif kind != "request" and not it.total_requests and set(names) <= set(it.client_names):
         links = [(name, other) for name in names for other in it.leader_names]
         yield Doubt(subject, "no client sends a request", partial(has_carried, links))
+    if it.definition.declared.has_programs:
+        yield from program_hooks().doubts_about_fault(kind, names, subject)
 
 
 def _doubts_about_clock(it: Scenario, place: int) -> Iterator[Doubt]:
@@ -386,25 +383,6 @@ def _reads_no_other_clock(names: Names, cluster: Cluster) -> bool:
 def _uses_rate(names: Names, cluster: Cluster) -> bool:
     clocks = (one for clock in _clocks(names, cluster) for one in (clock, clock.steady))
     return any(clock.is_read or clock.has_timers for clock in clocks)
-
-
-def _has_failed_fsync(names: Names, cluster: Cluster) -> bool:
-    machines = [cluster.machines[name] for name in names]
-    disks = [one.disk for one in machines if is_program(one.node)]
-    return not disks or any(one.disk is not None and one.disk.has_failed for one in machines)
-
-
-def _has_files_or_streams(names: Names, cluster: Cluster) -> bool:
-    nodes = (cluster.machines[name].node for name in names)
-    logs = (one.storage.get("files", ()) for one in nodes if is_program(one))
-    return any(logs) or _has_streams(cluster)
-
-
-def _has_streams(cluster: Cluster) -> bool:
-    """Whether a `Program` has accepted a connection of TCP, even one without data."""
-    if cluster.roster.hosted.tcp_senders:
-        return True
-    return cluster.scenario.definition.declared.has_programs and _was_sent("Connected", cluster)
 
 
 def _was_sent(name: str, cluster: Cluster) -> bool:

@@ -8,13 +8,12 @@ from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.untested import UNDECIDED
-from paxos_des.errors import short_repr
 from paxos_des.names import NodeId, is_of_package
 from paxos_des.node import Node
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime.messages import Request
 from paxos_des.node.runtime.own_methods import eventually_of, uses_name
-from paxos_des.node.runtime.programs import is_program
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.costs import patterns_of
 from paxos_des.scenario.faults import NEEDS_DISK
 from paxos_des.scenario.protocol.nodes_needed import declaration_of, declared_count
@@ -34,6 +33,7 @@ _OF_MESSAGES = (
 )  # fmt: skip
 _OF_LINKS = ("delay", "drop", "duplicate", "bandwidth")
 NOTHING_STORED = "nothing was written to storage"
+NEEDS_THREADS = "it needs a Program with threads = True"
 _OF_CLASSES_TOO = {"name", "params", "operations", "stall_max"}
 
 
@@ -90,12 +90,8 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _doubts_about_files(it, asked)
     yield from _doubts_about_attributes(it)
     yield from _doubts_about_nodes_needed(it)
-    yield from _doubts_about_splits_sends(it)
-    yield from _doubts_about_threads(it, asked)
-    why = "no two tasks or sockets of asyncio were ready together"
-    yield from _doubts_about_switch(it, "shuffles_tasks", why, _has_shuffled)
-    why = "no node sent to a port of localhost that another had bound"
-    yield from _doubts_about_switch(it, "shares_localhost", why, _has_shared_localhost)
+    yield from _doubts_about_stalls(it, asked)
+    yield from program_hooks().doubts_about_classes(it)
     for kind in it.definition.classes:
         if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
             yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
@@ -160,45 +156,12 @@ def _doubts_about_nodes_needed(it: Scenario) -> Iterator[Doubt]:
             yield Doubt(subject, why, rest=" on faults")
 
 
-def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
-    for kind in filter(is_program, it.definition.classes):
-        subject, value = f"{kind.__name__}.splits_sends", getattr(kind, "splits_sends", None)
-        if type(value) is bool:
-            why = "it sent no data to another node over TCP"
-            yield Doubt(subject, why, partial(_has_used_tcp, kind))
-        elif value is not None and not hasattr(value, "__get__"):  # a method is the adapter's own
-            yield Doubt(subject, f"it needs True, False or None, not {short_repr(value)}")
-
-
-def _doubts_about_switch(
-    it: Scenario, name: str, why: str, has_effect: Callable[[type, Cluster], bool]
-) -> Iterator[Doubt]:
-    """Doubt an attribute of a `Program` that is True or False."""
-    for kind in filter(is_program, it.definition.classes):
-        subject, value = f"{kind.__name__}.{name}", getattr(kind, name, False)
-        if value is True:
-            yield Doubt(subject, why, partial(has_effect, kind))
-        elif value is not False and not hasattr(value, "__get__"):
-            yield Doubt(subject, f"it needs True or False, not {short_repr(value)}")
-
-
-def _doubts_about_threads(it: Scenario, asked: Asked) -> Iterator[Doubt]:
-    programs: list[Any] = [*filter(is_program, it.definition.classes)]
-    needs, unused = (
-        "it needs a Program with threads = True",
-        "packages has no function that could stall",
-    )
+def _doubts_about_stalls(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     if "stall_max" in asked.keys:
-        has_threads = any(one._has_threads() for one in programs)
-        yield Doubt("stall_max", f"{needs}, or with an executor", has_threads or _may_stall)
-        yield Doubt("stall_max", unused, not (has_threads and it.stall_max_us) or _may_stall)
-    for kind in programs:
-        value = getattr(kind, "threads", False)
-        if isinstance(value, int | str) and not isinstance(value, bool):
-            yield Doubt(f"{kind.__name__}.threads", f"it needs True, not {short_repr(value)}")
-        owns = (vars(one).get("stall_max") for one in kind.__mro__)
-        if any(isinstance(one, int | float) for one in owns):
-            yield Doubt(f"{kind.__name__}.stall_max", needs, kind._has_threads())
+        has_threads, may_stall = program_hooks().has_threads(it), program_hooks().may_stall
+        yield Doubt("stall_max", f"{NEEDS_THREADS}, or with an executor", has_threads or may_stall)
+        why = "packages has no function that could stall"
+        yield Doubt("stall_max", why, not (has_threads and it.stall_max_us) or may_stall)
 
 
 def _doubts_about_files(it: Scenario, asked: Asked) -> Iterator[Doubt]:
@@ -319,22 +282,6 @@ def has_carried(links: Iterable[Link], cluster: Cluster) -> bool:
 def has_stored(names: Iterable[NodeId], cluster: Cluster, since_us: int = 0) -> bool:
     storages = (cluster.machines[name].stable_storage for name in names)
     return any(one is not None and one.used_us >= since_us for one in storages)
-
-
-def _has_used_tcp(kind: type, cluster: Cluster) -> bool:
-    return kind in cluster.roster.hosted.tcp_senders
-
-
-def _has_shuffled(kind: type, cluster: Cluster) -> bool:
-    return kind in cluster.roster.hosted.shuffled
-
-
-def _has_shared_localhost(_: type, cluster: Cluster) -> bool:
-    return cluster.roster.hosted.has_shared_localhost
-
-
-def _may_stall(cluster: Cluster) -> bool:
-    return cluster.roster.hosted.may_stall
 
 
 def _is_bounded(cluster: Cluster) -> bool:

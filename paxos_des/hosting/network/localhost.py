@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING
 from weakref import ref
 
 from paxos_des.hosting.gaps import gap_unless_caught, os_error
+from paxos_des.hosting.hosted_state import HostedState
 from paxos_des.hosting.network.host_names import LOOPBACK, Address
-from paxos_des.node.runtime.programs import HostedState
 
 if TYPE_CHECKING:
     from paxos_des.hosting.network.sockets import SocketTable

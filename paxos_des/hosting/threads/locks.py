@@ -21,8 +21,8 @@ from weakref import WeakSet
 from paxos_des.errors import refuse
 from paxos_des.hosting.callers import callers, first_foreign, module_of
 from paxos_des.hosting.gaps import RUNNING, gap, running_system
+from paxos_des.hosting.hosted_state import is_program
 from paxos_des.hosting.threads.threads import Strand, Threads
-from paxos_des.node.runtime.programs import is_program
 from paxos_des.node.runtime.roster import LockedError, Roster
 
 WAIT = "a wait for another thread"

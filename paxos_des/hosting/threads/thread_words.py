@@ -2,12 +2,13 @@
 
 from pathlib import Path
 from types import FrameType
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from paxos_des.hosting.callers import first_foreign
 from paxos_des.hosting.threads.locks import WAIT
 from paxos_des.hosting.threads.threads import Strand
 from paxos_des.hosting.time_functions import UPTIME_US
+from paxos_des.program_hooks import ThreadState
 
 if TYPE_CHECKING:
     from paxos_des.hosting.system import System
@@ -28,23 +29,6 @@ _BY_CALL = {
 }
 """By function of the standard library. The outermost one counts: a queue uses a condition."""
 _BY_REASON = {"a blocking time.sleep": "sleeps", "a busy loop": "runs", "a stall": "is stalled"}
-
-
-class ThreadState(NamedTuple):
-    """What a thread does between two events."""
-
-    name: str
-    activity: str
-    place: str
-    """The innermost line outside the standard library, and its function; or empty."""
-    stalled_until_us: int | None
-
-    @property
-    def subject(self) -> str:
-        return f"thread {self.name} ({self.place})".removesuffix(" ()")
-
-    def __str__(self) -> str:
-        return f"{self.subject} {self.activity}"
 
 
 def thread_states(system: "System") -> list[ThreadState]:

@@ -469,7 +469,7 @@ class Threads:
             me.stalled_us += stall_us
             is_inside = any(holder is me for holder, _ in self._system.locks.held.values())
             machine = self._system.machine
-            stalled: list[Any] = self._system.hosted.stalled_in_locks if is_inside else []
+            stalled: list[Any] = machine.roster.half_changed if is_inside else []
             stalled.append(machine)
             try:
                 self._stand_still(me, line, stall_us)

@@ -15,7 +15,6 @@ from paxos_des.names import NodeId, did_you_mean, invariant_name
 from paxos_des.node.runtime.events import ErrorEvent
 from paxos_des.node.runtime.mistakes import refuse_result
 from paxos_des.node.runtime.platform import Platform
-from paxos_des.node.runtime.programs import HostedState
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.own_errors import raise_unless_users
 
@@ -37,7 +36,8 @@ class Roster:
         self.horizon_us = horizon_us
         self.has_long_timer = False  # a node has set one that a shorter horizon would refuse
         self.has_early_output = False  # a node has sent with `waits=False`
-        self.hosted = HostedState()
+        self.of_programs: Any = None  # only the `ProgramHooks` know what it is
+        self.half_changed: list[Platform] = []  # no invariant is called while one of these is up
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.
@@ -101,7 +101,7 @@ class Roster:
         """Record which invariants do not hold, once all nodes have started that can. `left_out`
         has names of invariants, and `when` follows the text of each error.
         """
-        if (stalled := self.hosted.stalled_in_locks) and any(one.is_up for one in stalled):
+        if self.half_changed and any(one.is_up for one in self.half_changed):
             return
         nodes = []
         for name in self.names:

@@ -5,11 +5,10 @@ from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.hosting.threads.thread_words import ThreadState
 from paxos_des.names import NodeId, group_of
 from paxos_des.node import Node
 from paxos_des.node.runtime.commands import Slot
-from paxos_des.node.runtime.programs import is_program
+from paxos_des.program_hooks import ThreadState, program_hooks
 from paxos_des.report.snapshots import ObjectCopy, snapshot_of
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
 from paxos_des.report.value_text import describe_change, describe_data
@@ -37,9 +36,7 @@ class AttributeRecorder(Recorder):
     def watch(self, cluster: Cluster) -> None:
         super().watch(cluster)
         changes = self._file_changes
-        cluster.roster.hosted.on_file_change.append(
-            lambda node, _, words: changes[node].append(words)
-        )
+        program_hooks().watch_files(cluster, lambda node, _, words: changes[node].append(words))
 
     def state_of(self, node: Node, slot: Slot | None) -> tuple[Line, ...]:
         if slot is not None or group_of(node.name) == "client":
@@ -48,9 +45,8 @@ class AttributeRecorder(Recorder):
         stored = {f"storage[{key}]": one for key, one in node.storage.items() if key not in known}
         files: dict[str, str] = {}
         threads: list[ThreadState] = []
-        if is_program(node):
-            program: Any = node
-            files, threads, stored = program._files_in_words(), program._threads_in_words(), {}
+        if shown := program_hooks().files_and_threads(node):
+            (files, threads), stored = shown, {}
         life, old = self._last.get(node.name, (None, {}))
         none = _Attribute()
         new = {

@@ -10,11 +10,11 @@ from paxos_des.checks.suite import CHECKS, Suite
 from paxos_des.cluster.check_selection import make_check_suite
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.narrator import Narrator
-from paxos_des.hosting.threads.thread_words import ThreadState
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.node.runtime.client import Client
 from paxos_des.node.runtime.commands import Slot
+from paxos_des.program_hooks import ThreadState
 from paxos_des.sim.choices import ChoiceKey
 from paxos_des.sim.events import (
     CONTINUES,

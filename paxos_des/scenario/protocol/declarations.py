@@ -7,7 +7,7 @@ from typing import Any
 from paxos_des.names import invariant_name
 from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import eventually_of, must_reach_of
-from paxos_des.node.runtime.programs import is_program
+from paxos_des.program_hooks import program_hooks
 
 
 @dataclass(frozen=True)
@@ -48,10 +48,9 @@ class Declarations:
     @property
     def has_programs(self) -> bool:
         """Whether one of the classes is a `Program`, even one without packages."""
-        return any(map(is_program, self.classes))
+        return any(map(program_hooks().is_program, self.classes))
 
     @property
     def hosted_packages(self) -> tuple[str, ...]:
         """The packages that the `Program` classes run."""
-        programs: list[Any] = [*filter(is_program, self.classes)]
-        return tuple(sorted({name for kind in programs for name in kind._hosted_packages()}))
+        return program_hooks().packages(self.classes)

@@ -36,9 +36,10 @@ from paxos_des.cluster.overrides import check_choice
 from paxos_des.cluster.run import Run, require_simulated, simulate
 from paxos_des.errors import FailureError, ScenarioError, short_repr
 from paxos_des.names import did_you_mean
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.scenario.user_code import hosting_record, is_library_file
+from paxos_des.scenario.user_code import is_library_file
 from paxos_des.search.failures.edits import checksum_of, with_code
 from paxos_des.search.failures.saved_scenario import scenario_with_code
 from paxos_des.search.failures.size_limits import check_lists, check_size, limit_trace
@@ -125,7 +126,7 @@ class Failure:
             if override not in unused
         ]
         assert run.digest is not None, "a replay has a digest"
-        found = (found or {}) | hosting_record(scenario.definition.declared.hosted_packages)
+        found = (found or {}) | program_hooks().failure_record(scenario)
         found[MADE_WITH] = made_with(scenario.protocol)
         if run._is_mistimed and not allows_any_timing(scenario):
             found |= _ANY_TIMES

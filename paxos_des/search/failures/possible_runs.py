@@ -7,7 +7,6 @@ leases, or one that is made for reliable links, may then fail although it has no
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import lru_cache
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -16,7 +15,7 @@ from paxos_des.cluster.faults.failed_nodes import FailedNodes
 from paxos_des.cluster.faults.nemesis import FaultBudget
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import NotSimulatedError
-from paxos_des.node.runtime.programs import is_program
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure, allows_any_timing
@@ -47,9 +46,7 @@ def _could_be_drawn(scenario: Scenario, override: Choice) -> bool:
         case "fsync":
             return override.answer in range_of(scenario.fsync)
         case "system" if category_of(override.key.what) in ('"stall"', '"job-start"', '"job-end"'):
-            programs: list[Any] = [*filter(is_program, scenario.definition.classes)]
-            limits = (one._stall_max_us(scenario.stall_max_us) for one in programs)
-            return int(override.answer) <= max(limits, default=0)
+            return int(override.answer) <= program_hooks().longest_stall_us(scenario)
     return True
 
 

@@ -1,21 +1,21 @@
 """Which faults a search has not tried, so that its "ok" is not taken for more than it says."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
 from paxos_des.search.failures.shell_commands import quote_setting
 from paxos_des.search.fuzzing.strategies import strategy_class
 
-_OF_FILES = frozenset(("power-loss", "fsync-fails"))
 _LEAVES = 'nemesis.leaves=["crash","isolated","mute"]'
 
 
 def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
     """Yield a sentence for each kind, with the way to try it."""
-    yield from _untried_power_losses(scenario)
+    yield from program_hooks().untried_in_scenario(scenario)
     is_own, nemesis = bool(scenario.definition.kinds), scenario.nemesis
     is_scheduled = strategy_class(strategy).scheduled_runs(scenario) != "none"
     has_faults = any(one.kind != "request" for one in scenario.faults)
@@ -42,40 +42,7 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
 
 def untried_of_programs(attempt: Attempt, scenario: Scenario) -> Iterator[str]:
     """Yield a sentence for each fault that is off, although a `Program` has used its subject."""
-    yield from _untried_sends(attempt.tcp_senders)
-    if attempt.has_files and (off := sorted(_OF_FILES - scenario.fault_kinds)):
-        own = scenario.nemesis.may_draw if scenario.nemesis else ()
-        kinds = ",".join(f'"{kind}"' for kind in (*own, *off))
-        yield (
-            f"{' and '.join(off)}: nodes wrote files, but a crash alone needs no fsync. "
-            f"Add --set {quote_setting(f'nemesis.kinds=[{kinds}]')}"
-        )
-
-
-def _untried_sends(tcp_senders: Mapping[type, object]) -> Iterator[str]:
-    """Yield a sentence for each `Program` that has used TCP without `splits_sends`."""
-    for kind, splits in tcp_senders.items():
-        advice = f"Set splits_sends = True in {kind.__name__}"
-        if splits is False:
-            yield f"split and joined sends: each send of TCP arrived whole and alone. {advice}"
-        elif splits is not True:
-            joined = "and only sends of one event were joined"
-            yield f"split sends: each send of TCP arrived whole, {joined}. {advice}"
-
-
-def _untried_power_losses(scenario: Scenario) -> Iterator[str]:
-    if not scenario.may_lose_power_of_files:
-        return
-    if not scenario.disk_faults.torn:
-        yield (
-            "torn writes: each loss of power took all that was not synced. "
-            "Add --set disk_faults.torn=0.5"
-        )
-    if not scenario.disk_faults.lost_names:
-        yield (
-            "lost renames: new, changed and removed names of files survived each loss of power, "
-            "even without an fsync of their folder. Add --set disk_faults.lost_names=0.3"
-        )
+    yield from program_hooks().untried_in_run(attempt.usage, scenario)
 
 
 def lacks_lasting_faults(scenario: Scenario) -> bool:

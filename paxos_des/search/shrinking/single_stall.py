@@ -5,12 +5,11 @@ override can be removed alone. In the default schedule, the same threads often m
 """
 
 from itertools import islice, product
-from typing import Any
 
 import msgspec
 
 from paxos_des.errors import InputError
-from paxos_des.node.runtime.programs import is_program
+from paxos_des.program_hooks import program_hooks
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import WatchedChoices
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
@@ -32,9 +31,8 @@ def with_single_stall(
     oracle: Oracle, found: FailingSchedule, failing: FailingSchedule
 ) -> FailingSchedule:
     """Try a long stall at each node and at early times, at the lines where runs have had one."""
-    faults, classes = tuple(filter(fault_of, failing.schedule)), found.scenario.definition.classes
-    programs: list[Any] = [*filter(is_program, classes)]
-    has_threads = any(one._has_threads() for one in programs)
+    faults = tuple(filter(fault_of, failing.schedule))
+    has_threads = program_hooks().has_threads(found.scenario)
     if not has_threads or len(failing.schedule) <= len(faults) + 2:
         return failing
     stalls = _stalls(failing.schedule) + _stalls(found.schedule)

@@ -8,6 +8,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.node.runtime.roster import Roster
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
 from paxos_des.sim.choices import Choice
@@ -53,6 +54,5 @@ class RandomDelays(Strategy):
             run.reached,
             run.logged,
             run.no_contact,
-            rosters[0].hosted.tcp_senders,
-            rosters.pop().hosted.has_files,
+            program_hooks().usage(rosters.pop()),
         )

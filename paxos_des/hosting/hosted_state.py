@@ -1,18 +1,23 @@
-"""What the simulator knows of nodes that host a library. Only runs with such a node import the
-class `Program`, as that takes long.
-"""
+"""What the programs of a run keep beyond one life of one node."""
 
 from collections import defaultdict
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any
 
 from paxos_des.names import NodeId
-from paxos_des.node.runtime.platform import Platform
+from paxos_des.node.runtime.roster import Roster
+
+if TYPE_CHECKING:
+    from paxos_des.hosting.program import Program
 
 
 def is_program(node: object) -> bool:
     """Return whether a node, or a class of nodes, is a `Program`."""
     return hasattr(node, "_hosted_packages")
+
+
+def programs_among(classes: Iterable[type]) -> "list[type[Program]]":
+    return [*filter(is_program, classes)]
 
 
 class HostedDisk:
@@ -45,4 +50,9 @@ class HostedState:
         self.shuffled: set[type] = set()  # each class whose `shuffles_tasks` had a choice
         self.stall_max_us: int | None = None  # of the scenario
         self.may_stall = False  # a node has a job, or a line before which a thread can stall
-        self.stalled_in_locks: list[Platform] = []  # for each such thread: its data may be changing
+
+
+def hosted_state(roster: Roster) -> HostedState:
+    state: HostedState = roster.of_programs or HostedState()
+    roster.of_programs = state
+    return state

@@ -13,6 +13,7 @@ import msgspec
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.errors import printable
+from paxos_des.hosting.hosted_state import hosted_state
 from paxos_des.hosting.network.packets import Packet, default_description, message_for, packet_of
 from paxos_des.hosting.network.stream_reader import Shown, StreamReader
 from paxos_des.names import NodeId
@@ -40,7 +41,7 @@ class Readable:
         # By the words for a message in the trace: its readable ones, each with its type.
         self._meanings: defaultdict[str, dict[str, str]] = defaultdict(dict)
         observe_all_data(cluster.trace.observers, self._on_data)
-        cluster.roster.hosted.on_file_change.append(self._on_file_change)
+        hosted_state(cluster.roster).on_file_change.append(self._on_file_change)
 
     def entries(self, entries: Iterable[dict[str, Any]]) -> Iterator[dict[str, Any]]:
         """Yield the entries of the run's trace. That of a change of a file has words in `says`."""
