@@ -120,12 +120,12 @@ def _write(
 ) -> None:
     scenario, seeds = report.scenario, f"seeds {report.seeds.start}:{report.seeds.stop}"
     tried = f"{short_name(scenario.protocol)} · {report.strategy}, {seeds}"
-    print_text(f"{scenario.name} · {tried} · {report.verdict}", "")
+    print_text(f"scenario {scenario.name} · {tried} · {report.verdict}", "")
     print_table(_counts(report))
     for bug in report.bugs:
         print_text("", f"{bug.failure.check} is violated: {bug.failure.message}")
         print_table([*_schedule(bug), *_origin(bug, report, folder)])
-        print_page(printable(f"as found  {_command(bug, report, words)}"))
+        print_page(printable(f"unshrunk  {_command(bug, report, words)}"))
         if has_tokens:
             token = token_of(bug.failure, ARGUMENT_MAX)
             command = token and f"paxos-des replay {token}"
@@ -167,7 +167,7 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     ok = done - report.violated - report.unknown
     early = f" of {asked:,}" if done < asked else ""
     early += (
-        ", stopped at the last failure"
+        ", stopped by --max-failures"
         if early and report.ended in ("max-failures", "runaway")
         else ""
     )
@@ -252,7 +252,7 @@ def _origin(bug: Bug, report: FuzzReport, folder: Path | None) -> Iterator[Row]:
     if "nemesis" in varied and found["nemesis"] != "none":
         old, new = varied.pop("nemesis")
         varied |= {f"nemesis.{key}": (old[key], new[key]) for key in old if old[key] != new[key]}
-    yield from rows_of_changes("variant", varied)
+    yield from rows_of_changes("scenario", varied, "the search has varied ")
     yield from changed_rows(failure)
     if folder is not None:
         file = folder / bug.report.file
@@ -272,7 +272,7 @@ def _schedule(bug: Bug) -> Iterator[Row]:
     if failure.scenario.may_break_timing:
         yield "", MOVED_TIMERS
     is_as_found = bug.report.is_unfinished and failure.original is None
-    before = "as found" if is_as_found else f"{bug.report.before:,} before shrinking"
+    before = "not shrunk" if is_as_found else f"{bug.report.before:,} before shrinking"
     more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"
     yield "schedule", f"{pluralize(len(failure.schedule), 'override')}, {before}{more}"
     yield from (("", f"- {override}") for override in schedule[:OVERRIDES_SHOWN])

@@ -124,9 +124,7 @@ SCENARIO = Argument(
     "for a protocol of your own]",
 )
 JSON = Option(["--json", "as_json"], is_flag=True, help="Print one JSON document.")
-JOBS = Option(
-    ["--jobs"], type=count, metavar="N", help="Number of processes.  [default: all cores]"
-)
+JOBS = Option(["--jobs"], type=count, metavar="N", help="Number of processes.  [default: all CPUs]")
 PROTOCOL = Option(
     ["--protocol"],
     metavar="NAME",

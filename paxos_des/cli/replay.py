@@ -101,7 +101,7 @@ def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
 
 def _write(path: Path, replayed: Replayed, notes: Notes, what_if: WhatIf) -> None:
     failure, run = replayed.failure, replayed.run
-    print_text(f"{path}: {variation(failure.scenario)}", "")
+    print_text(f"{path}: scenario {variation(failure.scenario)}", "")
     rows: list[Row] = [("result", f"{replayed.verdict}: {replayed.reason}"), *notes]
     if run is not None:
         if replayed.similar is not None:
@@ -130,7 +130,7 @@ def _next_steps(
     if replayed.verdict == "violated" and replayed.similar is None:
         yield "To see how it happens", show
         if not (what_if.words or "as found" in dict(notes)) and shell_commands.as_found(failure):
-            yield "To repeat it as it was found", replay_as_found(failure, path)
+            yield "To repeat the run before shrinking", replay_as_found(failure, path)
     elif failure.is_edited:
         yield "To see this run", show
     elif what_if.settings or (what_if.changes and replayed.similar is not None):

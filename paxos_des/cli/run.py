@@ -112,8 +112,8 @@ def run(  # noqa: PLR0913 - one for each option
     else:
         which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
         which = "default schedule" if default_schedule else which
-        print_text(f"{given.name} · {which} · {short_name(given.protocol)} · {verdict}")
-        print_text(done.scenario.summary, "")
+        print_text(f"scenario {given.name} · {which} · {short_name(given.protocol)} · {verdict}")
+        print_text(done.scenario.summary_of_run(has_seed=not default_schedule), "")
         print_table(_rows(done, wall_s))
         _print_findings(done, difference, twice=twice)
         for saved in filter(None, (html, svg)):

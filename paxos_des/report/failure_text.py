@@ -58,7 +58,7 @@ def failure_page(
         *_explanation(run),
         "",
         *labelled("scenario", variation(failure.scenario)),
-        *labelled("", failure.scenario.summary),
+        *labelled("", failure.scenario.summary_of_run(has_seed=False)),
     ]
     if found := [
         f"{key} {short_repr(one)}" for key, one in failure.found.items() if key != MADE_WITH
@@ -122,7 +122,7 @@ def _commands(failure: Failure, file: str) -> Iterator[str]:
     protocol, page = failure.scenario.protocol, path_word(Path(file).stem + ".html")
     yield f"replay     {file_command('replay', file, protocol)}"
     if as_found(failure) is not None:
-        yield f"as found   {replay_as_found(failure, file)}"
+        yield f"unshrunk   {replay_as_found(failure, file)}"
     yield f"shrink     {file_command('shrink', file, protocol)}"
     yield f"show       {file_command('show', file, protocol)}"
     yield f"page       {file_command('show', file, protocol, '--html', page)}"

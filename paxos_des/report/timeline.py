@@ -286,7 +286,7 @@ def _describe_nemesis(entry: Entry, *, has_primary: bool) -> str:
     elif fault == "timeout":
         fault = f"fire the timer {detail}"
     elif fault == OUTSIDE_CORE:
-        fault = f"stays outside the core ({detail})"
+        fault = f"keeps a fault for good ({detail})"
     elif fault in ("bounded", "unbounded") and isinstance(detail, dict):
         kinds = detail.get("kinds")
         names = kinds if isinstance(kinds, list | tuple) else (kinds,)

@@ -81,7 +81,7 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     groups: tuple[tuple[Text, ...], ...] = ()  # of a `partition`
     shape: str = ""  # the name of a `partition`, instead of its groups
     draw: Annotated[int, Meta(ge=0, le=2**53)] = 0
-    """Number that selects a variant of a partition with a name."""
+    """Number that selects one form of a partition with a name."""
     state: LastingState = "crash"
     """`crash`: the node is down. `isolated`: it exchanges no messages with other nodes. `mute`: its
     messages to them are lost. `deaf`: their messages to it are lost. `one-link`: only the link to

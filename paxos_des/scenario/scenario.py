@@ -440,6 +440,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     @cached_property
     def summary(self) -> str:
         """The nodes, the network and the faults, in one line."""
+        return self.summary_of_run(has_seed=True)
+
+    def summary_of_run(self, *, has_seed: bool) -> str:
+        """Return the summary. Without a seed, no message is lost or duplicated at random."""
         nodes = [pluralize(len(names), group) for group, names in self.groups.items()]
         requests = self.requests + self.scripted_requests
         nodes += [pluralize(self.clients, "client"), pluralize(requests, "request")]
@@ -447,7 +451,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         if self.latency_matrix is None:
             network = [f"delay {shorten(format_delay(self.delay), 60, placeholder=' …')}"]
         for share, outcome in ((self.drop, "lost"), (self.duplicate, "duplicated")):
-            if share:
+            if share and has_seed:
                 network.append(f"{100 * share:.3g} % {outcome}")
         if self.bandwidth.bits_per_s is not None:
             network.append(f"bandwidth {self.bandwidth.text}")
@@ -461,7 +465,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             at = unparse_duration(self.failed_at_us)
             faults.append(f"nodes fail at {at} with a probability of {100 * share:.3g} %")
         if self.random_failures:
-            faults.append("random failures")
+            faults.append("random outages")
         if self.nemesis is not None:
             faults.append(f"random faults until {unparse_duration(self.nemesis.until_us)}")
             faults += ["then lasting ones"] if self.nemesis.leaves else []

@@ -166,9 +166,9 @@ class Exponential:
     def __post_init__(self) -> None:
         _require_us("delay, mean", self.mean_us)
         _require_us("delay, minimum", self.minimum_us)
-        top_us = self.minimum_us + 17 * self.mean_us
-        if top_us > DELAY_US_MAX:
-            _refuse("delay", f"a tail up to {top_us}us", f"up to {DELAY_US_MAX}us")
+        mean_us_max = (DELAY_US_MAX - self.minimum_us) // 17  # the tail has to fit
+        if self.mean_us > mean_us_max:
+            _refuse("delay", f"{self.mean_us / 1e6}s", f"a mean of up to {mean_us_max / 1e6}s")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

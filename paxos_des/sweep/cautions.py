@@ -82,7 +82,7 @@ def _short_run(point: Point, means: Means) -> str | None:
         if rule.start is None and missed > MISSED_MAX * (until_us - from_us):
             return (
                 f"{_where(point)}all nodes start up, and a run of "
-                f"{_rounded(means['simulated_us'])} is too short for failures after "
+                f"{_rounded(means['simulated_us'])} is too short for outages after "
                 f"{_rounded(up_us)} and repairs after {_rounded(down_us)} "
                 '(set start = "stationary" in random_failures)'
             )

@@ -94,7 +94,7 @@ def sweep(
         stopped continues there with the points that are not finished. The table and the figure of
         another sweep move to `earlier/`.
     jobs
-        Number of processes. None: this process starts alone, and all cores join in a long sweep.
+        Number of processes. None: this process starts alone, and all CPUs join in a long sweep.
     executor
         What runs the tasks instead, for example that of a Dask client.
     on_progress

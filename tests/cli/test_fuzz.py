@@ -28,7 +28,7 @@ def test_without_a_failure_it_says_how_much_that_proves() -> None:
     code, printed, complaint = in_process(*RIGHT, "--seeds", "0:20")
 
     assert (code, complaint) == (0, "")
-    assert printed.startswith("duel · multi-paxos · random-delays, seeds 0:20 · ok\n")
+    assert printed.startswith("scenario duel · multi-paxos · random-delays, seeds 0:20 · ok\n")
     assert "schedules    20: 20 ok, 0 violated, 0 unknown" in printed
     assert "a probability of at most 0.139 (95% confidence; rule of three)" in printed
 

@@ -94,9 +94,9 @@ def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
     note = "`run --seed 5` may differ without --strategy coverage-guided --first-seed 3"
 
     assert in_process("run", *DUEL, "--seed", "5")[0] == 0
-    assert "first with seed 5\nas found  paxos-des run " in printed
+    assert "first with seed 5\nunshrunk  paxos-des run " in printed
     assert note in told.splitlines()[0]
-    assert_repeats(command_after("as found", printed), first_found())
+    assert_repeats(command_after("unshrunk", printed), first_found())
 
 
 @pytest.mark.usefixtures("_without_shrinking")
@@ -105,7 +105,7 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
         arguments = (*DUEL, "--set", "drop=0.1", "--set", "duplicate=0.1", "--strategy", strategy)
         _, printed, _ = in_process("fuzz", *arguments, "--seeds", "0:1")
 
-        assert command_after("as found", printed).endswith("--seed 0")
+        assert command_after("unshrunk", printed).endswith("--seed 0")
         assert "may differ" not in printed
 
 
@@ -178,13 +178,13 @@ def test_every_place_has_a_command_that_a_shell_understands(name):
         assert_fixed(file)
 
     commands = {
-        command_after("as found", printed),
-        command_after("To repeat it as it was found", in_process("replay", file)[1]),
+        command_after("unshrunk", printed),
+        command_after("To repeat the run before shrinking", in_process("replay", file)[1]),
         json.loads(in_process("replay", file, "--json")[1])["command"],
-        command_after("as found", in_process("show", file)[1]),
-        command_after("as found", at_a_terminal(40, "show", file, NO_COLOR="1")),
-        command_after("as found", in_process("shrink", file)[1]),
-        command_after("as found", str(test.value)),
+        command_after("unshrunk", in_process("show", file)[1]),
+        command_after("unshrunk", at_a_terminal(40, "show", file, NO_COLOR="1")),
+        command_after("unshrunk", in_process("shrink", file)[1]),
+        command_after("unshrunk", str(test.value)),
         html.unescape(page[1]),
     }
     assert Failure.load(file).digest != found.digest
@@ -196,10 +196,10 @@ def test_every_place_has_a_command_that_a_shell_understands(name):
 def test_after_the_fix_the_commands_end_with_0():
     printed = in_process("fuzz", *OWN, "--seeds", "0:99", *ONE, "--out", "found")[1]
     (file,) = Path("found").glob("*.json")
-    as_found = command_after("as found", in_process("show", str(file))[1])
+    as_found = command_after("unshrunk", in_process("show", str(file))[1])
     Path("counter.py").write_text(re.sub(".*# BUG\n", "", COUNTER.format(base="Node")))
 
-    assert in_a_shell(command_after("as found", printed))[0] == 0
+    assert in_a_shell(command_after("unshrunk", printed))[0] == 0
     code, printed, _ = in_a_shell(as_found)
     assert (code, "that run no longer has this bug" in printed) == (0, True)
 
@@ -245,7 +245,7 @@ def test_tests_whose_runs_shrink_to_the_same_one_keep_their_own_files(monkeypatc
     for seed in range(4):
         with pytest.raises(AssertionError) as error:
             assert_safe(simulate(scenario, seed=seed))
-        errors.append((error.value, command_after("as found", str(error.value))))
+        errors.append((error.value, command_after("unshrunk", str(error.value))))
 
     assert len({error.failure.digest for error, _ in errors}) < len(errors)
     for error, command in errors:
@@ -325,10 +325,10 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
     named = json.loads(Path(out, "small.json").read_text())["protocol"]
     assert named == f"{protocol or Path('counter.py').resolve()}:Counter"
     assert "protocol" not in re.search("^changed .*", printed, re.MULTILINE)[0]
-    assert_repeats(command_after("as found", printed), first_found(), in_a_shell)
+    assert_repeats(command_after("unshrunk", printed), first_found(), in_a_shell)
     assert in_a_shell("paxos-des replay small.json --trust", out)[0] == 1
     tested = in_a_shell("pytest -p no:cacheprovider test_small.py", out)[1]
     assert f"{first_found().check} is again violated" in tested
     assert_repeats(
-        command_after("E +as found", tested), first_found(), lambda it: in_a_shell(it, out)
+        command_after("E +unshrunk", tested), first_found(), lambda it: in_a_shell(it, out)
     )

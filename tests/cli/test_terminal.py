@@ -48,7 +48,7 @@ def test_letters_that_the_output_cannot_hold_are_escaped() -> None:
         [sys.executable, "-m", "paxos_des", "run", "duel"],
         env={**os.environ, "PYTHONIOENCODING": "ascii"}, capture_output=True, check=True,
     )  # fmt: skip
-    assert done.stdout.startswith(rb"duel \xb7 seed 0")
+    assert done.stdout.startswith(rb"scenario duel \xb7 seed 0")
 
 
 @pytest.mark.lengthy
@@ -56,7 +56,7 @@ def test_fuzz_shows_its_progress_in_one_line_and_removes_it() -> None:
     printed = at_a_terminal(80, "fuzz", "duel", "--strategy", "random-delays", "--seeds", "0:400")
 
     assert re.search(r"0 failures, [\d,]+ schedules/s, \d+ of 400", printed)
-    assert printed.rpartition("\x1b[2K")[2].startswith("duel · multi-paxos")
+    assert printed.rpartition("\x1b[2K")[2].startswith("scenario duel · multi-paxos")
 
 
 def test_fuzz_reports_its_progress_in_lines_without_a_terminal(

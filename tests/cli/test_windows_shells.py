@@ -62,7 +62,7 @@ def test_a_file_may_have_the_name_of_a_pattern(found):
 @pytest.mark.parametrize("name", ["*", "~", "%PATH%", "$PATH"])
 def test_the_value_of_an_option_is_not_expanded(name, found):
     (found.parent / "name=other").touch()
-    assert in_process("run", "duel", "--set", f"name={name}")[1].startswith(f"{name} ")
+    assert in_process("run", "duel", "--set", f"name={name}")[1].startswith(f"scenario {name} ")
 
 
 @pytest.mark.parametrize(

@@ -139,7 +139,7 @@ OFFSET = {"node": "node-1", "offset": "1s"}
          faults({"corrupt": "node-1", "duration": "1ms"}), "no such record"),
         (faults({"power-loss": "node-1"}), faults(CRASH), "only a Program"),
         (faults({"partition": "primary-alone", "draw": 3}),
-         faults({"partition": "isolate", "draw": 3}), "no variants"),
+         faults({"partition": "isolate", "draw": 3}), "only one form"),
         ({"disk_faults": {"torn": 1}}, {"disk_faults": {"torn": 1}, **faults(CRASH)}, "no node cr"),
         ({"clocks": [OFFSET, OFFSET | {"node": "*"}]}, {"clocks": [OFFSET | {"node": "*"}, OFFSET]},
          "later rules"),

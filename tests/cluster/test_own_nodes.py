@@ -658,7 +658,7 @@ def test_the_command_line_takes_a_class_in_a_file(
     monkeypatch.chdir(tmp_path)
 
     assert in_process("run", "2009", "--protocol", "echo.py:Echo")[0] == 0
-    assert in_process("run", "--set", "protocol=echo.py:Echo")[1].startswith("own · ")
+    assert in_process("run", "--set", "protocol=echo.py:Echo")[1].startswith("scenario own · ")
     code, printed, _ = in_process("run", "--protocol", "echo.py:Echo", "--set", "nemesis=none")
     assert code == 0
     assert "own · seed 0 · echo.py:Echo · ok\n3 nodes, 3 clients, 30 requests" in printed

@@ -193,4 +193,4 @@ def test_a_page_says_if_its_command_repeats_the_run_before_shrinking():
     run = simulate(Scenario.named("duel"))
 
     assert "To repeat it: <code>" in page_of(run, command="paxos-des replay x.json")
-    assert "as it was found: <code>" in page_of(run, command="paxos-des replay x.json --as-found")
+    assert "before shrinking: <code>" in page_of(run, command="paxos-des replay x.json --as-found")

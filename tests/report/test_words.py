@@ -32,8 +32,7 @@ slot 0     acceptor-0    acceptor-1    acceptor-2
 (1, 1)     put x 1       put x 1       put x 1       chosen
 
 scenario   duel, protocol accept-below-promise
-           3 acceptors, 2 leaders, 2 clients, 2 requests; delay uniform 1ms 10ms, 10 %
-           lost, 10 % duplicated
+           3 acceptors, 2 leaders, 2 clients, 2 requests; delay uniform 1ms 10ms
 found      seed 0, strategy 'random-delays'
            `run --seed` may give another run; the file has only this one
 

@@ -63,7 +63,7 @@ def doubts_about_faults(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield from _doubts_about_script(it, fault, subject)
         yield from _doubts_about_fault(it, fault, subject)
     for _, rule in asked.items("random_failures"):
-        subject = f"the rule for random failures of {rule.node}"
+        subject = f"the rule in random_failures for {rule.node}"
         names = tuple(
             one for one in it.node_names if life_of(it.random_failures, it.roles, one) is rule
         )
@@ -188,7 +188,7 @@ def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Do
     if fault.draw:
         others = (replace(fault, draw=draw) for draw in range(_DRAWS_TRIED))
         cuts = {it.roles.links(one, it.leader_names[-1]) for one in (fault, *others)}
-        yield Doubt(f"draw of {subject}", "the partition has no variants", len(cuts) > 1)
+        yield Doubt(f"draw of {subject}", "the partition has only one form", len(cuts) > 1)
     named = (*fault.nodes, *(name for group in fault.groups for name in group))
     if (PRIMARY in named or fault.shape == "primary-alone") and len(it.leader_names) > 1:
         why = f"no node named a leader with believes, so it hit {it.leader_names[-1]}"

@@ -93,7 +93,7 @@ def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str]:
             gc.enable()
     encoded = b64encode(compress(data, COMPRESSION, mtime=0)).decode()
     here = files(__package__)
-    label = "To repeat it as it was found" if "--as-found" in command else "To repeat it"
+    label = "To repeat the run before shrinking" if "--as-found" in command else "To repeat it"
     parts = {
         "style": (here / "page.css").read_text("utf-8"),
         "data": encoded,

@@ -157,7 +157,7 @@ class Scope:
         if self.budget.duplicates and len(allowed_actions(scenario).duplicating) < links:
             yield "duplicates on links that have none in the scenario"
         if any(kind.on_resume is not Node.on_resume for kind in kinds):
-            yield "pauses and failures that end, which call on_resume"
+            yield "paused or failed nodes that run again, and so call on_resume"
         if any(kind.on_nothing is not None for kind in kinds):
             yield "the adversarial pump, which calls on_nothing"
         if scenario.has_user_code:
