@@ -430,3 +430,29 @@ def test_a_saved_trace_gets_the_verdict_of_its_run(tmp_path):
 
         assert run.verdict == ("ok", "violated")[code]
         assert in_process("check", str(tmp_path / "trace.jsonl"), "--trust")[0] == code
+
+
+def larger_each_time(state, _, result):
+    if result is UNKNOWN:
+        yield state
+    elif state is None or result > state:
+        yield result
+
+
+class Ids(Node):
+    operations = (("next",),)
+    model = larger_each_time
+    last = 0
+
+    def on_request(self, request):
+        self.last += 1
+        self.reply(request, self.last)
+
+
+@pytest.mark.parametrize("duplicate", [0, 0.5])
+def test_many_concurrent_requests_are_tried_in_the_order_of_their_answers(duplicate, monkeypatch):
+    monkeypatch.delattr("paxos_des.checks.linearizability.checker.check_linearizability")
+    keys = {"clients": 3, "requests": 60, "max_in_flight": "all", "delay": "uniform 1ms 50ms"}
+    run = simulate(Scenario(protocol=Ids, nodes=1, duplicate=duplicate, **keys), seed=1)
+
+    assert run.verdicts["linearizability"] == "ok"

@@ -7,9 +7,12 @@ executed at any time after its invocation, or never. With `timed_out = "ended"`,
 its client gave up.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import ClassVar, NamedTuple
+
+from msgspec.structs import replace
 
 from paxos_des.checks.check import Check, Observers, Verdict
 from paxos_des.checks.linearizability.counterexample import (
@@ -19,12 +22,18 @@ from paxos_des.checks.linearizability.counterexample import (
 from paxos_des.checks.linearizability.models import Action, Model, ObjectModel, parse_operation
 from paxos_des.checks.linearizability.search import ClientOperation, Search
 from paxos_des.checks.linearizability.witness import LinearizationWitness
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.events import ApplyEvent
-from paxos_des.sim.events import CompleteEvent, InvokeEvent
+from paxos_des.node.runtime.messages import Reply
+from paxos_des.node.values import same_value
+from paxos_des.sim.events import CompleteEvent, InvokeEvent, SendEvent
 
 STEPS_MAX = 300_000
 """Maximum number of search steps for a history. A step takes 20 to 100 µs."""
+
+_STEPS_PER_ANSWER = 32
+"""Steps for each operation, in the search that follows the order in which answers were sent."""
 
 HISTORY_MAX = 50_000
 """Maximum number of operations that are kept for a search."""
@@ -68,16 +77,10 @@ def check_objects(
     steps_max: int,
 ) -> LinearizabilityResult:
     """Check a history, given the key and the action of each operation, and each key's model."""
-    by_key: dict[str, list[int]] = {}
-    actions = []
-    for index, (key, action) in enumerate(parsed):
-        actions.append(action)
-        by_key.setdefault(key, []).append(index)
     steps, is_unknown = 0, False
-    for key, indices in sorted(by_key.items()):
+    for key, indices, own_actions in _by_key(parsed):
         model = model_of(key)
         own = [operations[index] for index in indices]
-        own_actions = [actions[index] for index in indices]
         found = Search(model, own_actions, own).run(steps_max - steps)
         steps += found.steps
         if found.verdict == "violated":
@@ -92,6 +95,15 @@ def check_objects(
     return LinearizabilityResult("unknown" if is_unknown else "ok", steps=steps)
 
 
+def _by_key(parsed: Iterable[tuple[str, Action]]) -> Iterator[tuple[str, list[int], list[Action]]]:
+    """Yield each key, with the indices and the actions of its operations."""
+    by_key: dict[str, dict[int, Action]] = {}
+    for index, (key, action) in enumerate(parsed):
+        by_key.setdefault(key, {})[index] = action
+    for key, actions in sorted(by_key.items()):
+        yield key, list(actions), list(actions.values())
+
+
 @dataclass(slots=True)
 class _Operation:
     """The trace entries of an operation."""
@@ -99,6 +111,7 @@ class _Operation:
     invoke: InvokeEvent
     complete: CompleteEvent | None = None
     """Its outcome is `info` only if operations end when they time out."""
+    replies: tuple[SendEvent, ...] = ()  # that were sent before it completed
 
 
 class Linearizability(Check):
@@ -129,6 +142,7 @@ class Linearizability(Check):
         return {
             InvokeEvent: self._on_invoke,
             ApplyEvent: self._witness.on_apply,
+            Reply: self._on_reply,
             CompleteEvent: self._on_complete,
         }
 
@@ -144,6 +158,9 @@ class Linearizability(Check):
         history = [
             one for one in self._history if one.complete is None or one.complete.outcome != "fail"
         ]
+        if _fits_order_of_answers(history, self._model):
+            self._result = LinearizabilityResult("ok")
+            return
         operations = [_client_operation(one) for one in history]
         self._result = check_linearizability(operations, self._model)
         if self._result.verdict == "violated":
@@ -173,6 +190,11 @@ class Linearizability(Check):
         operation = self._open[command_id] = _Operation(entry)
         self._history.append(operation)
 
+    def _on_reply(self, entry: SendEvent) -> None:
+        for client in entry.to:
+            if operation := self._open.get((client, entry.message.sequence)):
+                operation.replies += (entry,)
+
     def _on_complete(self, entry: CompleteEvent) -> None:
         self._witness.on_complete(entry)
         if self.violation is None:
@@ -194,6 +216,31 @@ class Linearizability(Check):
         if operation.complete is not None:
             operation.complete = None
             self._witness.holds = False
+
+
+def _fits_order_of_answers(history: Sequence[_Operation], model: Model) -> bool:
+    """Whether a short search finds an order in which each operation takes effect before its answer
+    is sent. Such an order also explains what the clients saw later. The network mixes the answers
+    to concurrent requests, so the clients' view alone may leave too many orders to try.
+    """
+    operations = [_until_answered(one) for one in history]
+    parsed = (parse_operation(model, it.operation) for it in operations)
+    with suppress(ScenarioError):  # the exact search may never ask the model the same
+        for _, indices, actions in _by_key(parsed):
+            search = Search(ObjectModel(model), actions, [operations[index] for index in indices])
+            if search.run(min(_STEPS_PER_ANSWER * len(indices), STEPS_MAX)).verdict != "ok":
+                return False
+        return True
+    return False
+
+
+def _until_answered(operation: _Operation) -> ClientOperation:
+    """Return an operation as if it had completed when a node first sent its result."""
+    it = _client_operation(operation)
+    for reply in operation.replies if it.completed is not None else ():
+        if reply is operation.replies[-1] or same_value(reply.message.result, it.result):
+            return replace(it, completed=reply.index)
+    return it
 
 
 def _client_operation(operation: _Operation) -> ClientOperation:
