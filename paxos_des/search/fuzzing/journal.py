@@ -210,6 +210,8 @@ class Journal:
                 self.has_other_code |= written != wanted or wanted is None
             elif written in {"version": (4, 5, 6, 7), "varied": (None,)}.get(name, ()):
                 continue  # other code wrote it, so its results are computed again
+            elif name == "varied" and header.get("code") != self._header["code"]:
+                continue  # likewise: another release may vary other keys
             elif written != wanted:
                 values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"
                 self._reject(f" was written with {values}: use another folder")

@@ -289,3 +289,16 @@ def test_a_folder_that_cannot_be_used_is_rejected(
             InputError, match=r"^cannot write .*journal\.jsonl|expected a regular file"
         ):
             run(folder)
+
+
+def test_a_journal_of_a_release_that_varied_other_keys_is_begun_again(
+    run: Callable[..., FuzzReport], tmp_path: Path
+) -> None:
+    run()
+    path = tmp_path / "found" / JOURNAL
+    path.write_bytes(path.read_bytes().replace(b'"varied":[]', b'"varied":["drop"]'))
+    with pytest.raises(InputError, match="was written with varied"):
+        run()
+
+    path.write_bytes(path.read_bytes().replace(b'"code":"', b'"code":"0'))
+    assert run().before == 0
