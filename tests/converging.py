@@ -68,6 +68,22 @@ class Ring(Gossip):
         return self.nodes[(self.nodes.index(self.name) + 1) % len(self.nodes)]
 
 
+class Evicts(Gossip):
+    """Ignores a peer that was silent for 3 s, until a restart. Only a long fault shows that."""
+
+    def on_start(self):
+        super().on_start()
+        self.heard = dict.fromkeys(self.peers, self.now)
+
+    def partner(self):
+        return self.peers
+
+    def on_message(self, sender, message):
+        if self.now - self.heard[sender] < 3:
+            self.heard[sender] = self.now
+            super().on_message(sender, message)
+
+
 class Register(Node):
     """The last writer wins, by a Lamport clock and the writer's name."""
 

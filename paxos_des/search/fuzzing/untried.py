@@ -5,10 +5,12 @@ from collections.abc import Iterator
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
 from paxos_des.search.failures.shell_commands import quote_setting
 from paxos_des.search.fuzzing.strategies import strategy_class
+from paxos_des.search.fuzzing.variation import long_faults
 
 _LEAVES = 'nemesis.leaves=["crash","isolated","mute"]'
 
@@ -38,6 +40,25 @@ def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
         if not spare_nodes(scenario):
             advice = "The protocol needs all its nodes"
         yield f"faults during the deadline: no node was down or cut off then. {advice}"
+    else:
+        yield from _untried_long_faults(scenario, strategy)
+
+
+def _untried_long_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
+    """Yield a sentence if progress is judged, and the nemesis has time for far longer faults."""
+    nemesis = scenario.nemesis
+    if nemesis is None or nemesis.bounded == "no" or scenario.liveness_deadline_us is None:
+        return
+    is_varied = "nemesis" in strategy_class(strategy).varied_keys(scenario)
+    longest_us = ((is_varied and long_faults(scenario)) or nemesis).lasts_us[1]
+    span_us = nemesis.until_us - nemesis.from_us
+    if 2 * longest_us < span_us:
+        every, low, high = map(unparse_duration, (max(span_us // 4, 1_000), span_us // 2, span_us))
+        lasts = quote_setting(f'nemesis.lasts=["{low}","{high}"]')
+        yield (
+            f"long faults: none that the nemesis ended took over {unparse_duration(longest_us)}. "
+            f"Search again with --set nemesis.every={every} --set {lasts}"
+        )
 
 
 def untried_of_programs(attempt: Attempt, scenario: Scenario) -> Iterator[str]:

@@ -10,6 +10,7 @@ sooner, only if they can time out anyway. Faults last longer only if they can ov
 """
 
 from contextlib import suppress
+from functools import cached_property
 from typing import Any
 
 from msgspec.structs import replace
@@ -35,6 +36,8 @@ __getattr__ = lazy_getattr(__name__, {"varied_keys": "paxos_des.search.fuzzing.s
 SMALL_FIRST = 8
 """So many runs at the start of a search have the fewest requests."""
 UNCHANGED_ONE_IN = 8
+WITH_LONG_FAULTS = (2, 6)
+"""Of so many runs in a row, the first has the scenario as it is, and these have `long_faults`."""
 REQUESTS_PER_CLIENT = (2, 2, 3, 4, 8)
 RATES = (0.05, 0.1, 0.2, 0.3)
 """Of loss and of duplication."""
@@ -100,6 +103,21 @@ def varies_fsync(scenario: Scenario) -> bool:
     return is_free and bool(step_kinds(scenario)) and median_us(scenario.fsync) > 0
 
 
+def long_faults(scenario: Scenario) -> NemesisConfig | None:
+    """Return a nemesis with a few long faults, for a user's nodes with a deadline; None if they may
+    not get one. Faults last up to half of the deadline: a node that doubles its back-off during a
+    fault may wait as long again after it.
+    """
+    nemesis, deadline_us = scenario.nemesis, scenario.liveness_deadline_us
+    if nemesis is None or deadline_us is None or "nemesis" in scenario.given_keys:
+        return None
+    longest_us = min(deadline_us // 2, nemesis.until_us - nemesis.from_us)
+    may_stretch = nemesis.every_us <= nemesis.lasts_us[1] < longest_us // 2
+    if not (may_stretch and scenario.definition.kinds):
+        return None
+    return replace(nemesis, every_us=longest_us // 4, lasts_us=(longest_us // 2, longest_us))
+
+
 def _think_until_faults_last(scenario: Scenario) -> int:
     """Return a `think_max` with which clients are still at work when the nemesis leaves its faults:
     some bugs need a node that is lost in the middle of a request. 0 if it leaves none.
@@ -162,16 +180,28 @@ class Variation:
         self._scenario = scenario
         self._seeds_each = seeds_each
         self._alternatives = alternatives(scenario)
+        self._long_faults = long_faults(scenario)
         self._latest: tuple[tuple[int, bool], Scenario] | None = None
 
     def scenario_of(self, seed: int, earlier_runs: int) -> Scenario:
         is_small = earlier_runs < SMALL_FIRST and "requests" in self._alternatives
-        if not self._alternatives or (not is_small and earlier_runs % UNCHANGED_ONE_IN == 0):
+        place = earlier_runs % UNCHANGED_ONE_IN
+        if self._long_faults and not is_small and place in WITH_LONG_FAULTS:
+            return self._with_long_faults
+        if not self._alternatives or (not is_small and place == 0):
             return self._scenario
         key = seed // self._seeds_each, is_small
         if self._latest is None or self._latest[0] != key:
             self._latest = key, self._draw(Random(key[0], "variant"), is_small=is_small)
         return self._latest[1]
+
+    @cached_property
+    def _with_long_faults(self) -> Scenario:
+        keys: dict[str, Any] = {"nemesis": self._long_faults}
+        if "think_max_us" in self._alternatives:  # requests go on when the first faults begin
+            usual_us, longest_us = self._alternatives["think_max_us"]
+            keys["think_max_us"] = max(usual_us, longest_us // 3)
+        return self._scenario.replace(**keys)
 
     def _draw(self, random: Random, *, is_small: bool) -> Scenario:
         keys = {key: random.choice(values) for key, values in self._alternatives.items()}

@@ -349,7 +349,8 @@ def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
 def test_correct_protocols_make_progress(protocol):
     report = fuzz(LASTING.replace(protocol=protocol), range(60), strategy="random-delays")
 
-    assert (report.violated, report.unknown, report.not_tried) == (0, 0, [])
+    assert (report.violated, report.unknown) == (0, 0)
+    assert [one.partition(":")[0] for one in report.not_tried] == ["long faults"]
 
 
 @pytest.mark.parametrize(

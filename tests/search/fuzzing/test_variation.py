@@ -2,11 +2,17 @@
 
 import pickle
 
+import pytest
+from converging import Evicts, Gossip
+
 from paxos_des import Scenario
+from paxos_des.search import fuzz
+from paxos_des.search.fuzzing.untried import untried_faults
 from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation, alternatives
 from paxos_des.sim.delays import ALL, quantile_function
 
 OWN = Scenario.named("own")
+LASTING = Scenario.named("lasting").replace(protocol=Gossip)
 
 
 def variants(scenario):
@@ -68,3 +74,28 @@ def test_no_fault_is_added_and_no_delay_leaves_its_range():
 
 def test_with_a_deadline_only_the_number_of_requests_varies():
     assert list(alternatives(OWN.replace(liveness_deadline="2s"))) == ["requests"]
+
+
+@pytest.mark.parametrize(
+    ("keys", "longest_us", "said"),
+    [
+        ({}, 5_000_000, []),
+        ({"liveness_deadline": "4s"}, 2_000_000, ["2s"]),
+        ({"nemesis.every": "50ms"}, 500_000, ["500ms"]),
+    ],
+)
+def test_faults_last_up_to_half_of_a_deadline_and_a_low_limit_is_named(keys, longest_us, said):
+    scenario = LASTING.replace(**keys)
+    sentences = untried_faults(scenario, "coverage-guided")
+
+    assert max(one.nemesis.lasts_us[1] for one in variants(scenario)) == longest_us
+    assert [one.partition(". ")[0].split()[-1] for one in sentences] == said
+    assert "over 500ms" in next(untried_faults(scenario, "random-delays"))
+
+
+@pytest.mark.lengthy
+def test_a_stall_after_a_long_fault_is_found_and_its_twin_passes():
+    (bug,) = fuzz(LASTING.replace(protocol=Evicts), range(100), max_failures=1, shrink=False).bugs
+
+    assert bug.failure.scenario.nemesis.lasts_us[1] > 3_000_000
+    assert fuzz(LASTING, range(bug.failure.found["seed"] + 1)).verdict == "ok"

@@ -28,7 +28,13 @@ from paxos_des.search.fuzzing.strategies.pct import is_schedulable
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.step_faults import StepFaults
 from paxos_des.search.fuzzing.strategies.strategy import Share, Strategy
-from paxos_des.search.fuzzing.variation import Variation, alternatives, step_kinds, varies_fsync
+from paxos_des.search.fuzzing.variation import (
+    Variation,
+    alternatives,
+    long_faults,
+    step_kinds,
+    varies_fsync,
+)
 from paxos_des.sim.choices import Random
 from paxos_des.sim.event_kinds import EnabledEvent
 from paxos_des.sim.scheduler import Action
@@ -175,6 +181,7 @@ class CoverageGuided(Strategy):
     @staticmethod
     def varied_keys(scenario: Scenario) -> list[str]:
         varied = [key.removesuffix("_us") for key in alternatives(scenario)]
+        varied += ["nemesis"] if long_faults(scenario) else []
         return [*varied, "fsync"] if varies_fsync(scenario) else varied
 
     @staticmethod
