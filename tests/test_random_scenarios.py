@@ -78,6 +78,7 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "event_limit",
         "handler_cpu_limit_us",
         "stall_max_us",
+        "program_rules",
         "timed_out",  # it may choose a command after its timeout
     }  # Paxos does not use them
     kinds = {fault.kind for one in drawn for fault in one.faults}

@@ -157,12 +157,29 @@ class Simulation:
         """End the trace, and run the checks that need the whole run."""
         self._require_nodes()
         self.check_invariants()
+        self._judge_undecided()
         self.cluster.end()
         self.suite.finish(self.env.now)
         if (watch := WATCH.get()) is not None and watch.open:
             watch.look(self.cluster, is_whole=self._is_whole)
         if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
             self.no_contact = why
+
+    def _judge_undecided(self) -> None:
+        undecided = self.cluster.roster.undecided
+        for name, judge in list(undecided.items()):
+            if self.cluster.machines[name].is_up and not self._is_cut_short:
+                with self.guarded():
+                    judge()
+        undecided.clear()
+
+    @property
+    def _is_cut_short(self) -> bool:
+        """Whether a violation or a gap has ended the run."""
+        violated = {check.name for check in self.suite.checks if check.violation is not None}
+        if self._stop_at is not None:
+            violated &= {*self._stop_at, NoErrors.name}
+        return bool(violated) or self.suite.gap is not None
 
     @property
     def _is_whole(self) -> bool:
@@ -178,13 +195,10 @@ class Simulation:
         a gap has ended it. Since the last event of a node, time has passed, and nodes may have
         crashed.
         """
-        roster, stop_at = self.cluster.roster, self._stop_at
-        if not roster.is_watched or self.suite.gap is not None:
+        roster = self.cluster.roster
+        if not roster.is_watched or self._is_cut_short:
             return
         is_violated = {check.name: check.violation is not None for check in self.suite.checks}
-        stopping = is_violated if stop_at is None else (*stop_at, NoErrors.name)
-        if any(map(is_violated.get, stopping)):
-            return
         if self.cluster.eventually is not None:
             checks = {one.name: one for one in self.suite.checks if isinstance(one, Eventually)}
             with self.guarded():

@@ -3,7 +3,8 @@
 `program` is the node. It hands each event to a `system`, which is one life of that node. `process`
 prepares the real process for a run. `gaps` and `blame` end a run without a verdict if the library
 needs something that is not simulated, and `callers` finds the line that needs it. The framework
-reaches all this only through `adapter.hooks`.
+reaches all this only through `adapter.hooks`. `open_errors` and `overtime` wait to see whether the
+library deals with a failed task or a cycle of locks.
 
 What a library gets:
 

@@ -1,25 +1,23 @@
 """Recognises exceptions that a library would not have raised in plain Python."""
 
-import ast
 import dis
 import gc
 import re
 from collections.abc import Container
 from itertools import chain, pairwise
 from traceback import walk_tb
-from types import FrameType, FunctionType, MethodType, ModuleType, TracebackType
+from types import FrameType, FunctionType, ModuleType
 
 from paxos_des.errors import NotSimulatedError
 from paxos_des.hosting.callers import causes_of, raised_at
-from paxos_des.hosting.gaps import gap_error
+from paxos_des.hosting.gaps import gap_behind, gap_error
 from paxos_des.hosting.imports.module_copies import ModuleCopies
 from paxos_des.hosting.imports.rewriting import is_rewritten
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.node import Node
-from paxos_des.support.failed_code import UNREADABLE, failed_code, names_read, value_of
+from paxos_des.support.own_errors import own_error
 
 _OF_REAL_CLOCK = re.compile(r"type=date(time)?_(future|past)")
-_CLOCKS = re.compile(r"(perf_counter|process_time|monotonic|time)(_ns)?")
 _DEPTH = 3
 """A set counts as used by a call if so many references lead to it from the local variables."""
 
@@ -54,35 +52,13 @@ def _missing_module(error: BaseException, left_out: list[str]) -> str | None:
     return next((name for name in left_out if f"{name}.".startswith(f"{module}.")), None)
 
 
-def _may_divide_by_time(call: TracebackType | None) -> bool:
-    """Whether the last call of a traceback reads a clock, and its divisor may come from that."""
-    while call is not None and call.tb_next is not None:
-        call = call.tb_next
-    if call is None or not any(map(_CLOCKS.fullmatch, call.tb_frame.f_code.co_names)):
-        return False
-    match failed_code(call):
-        case [*_, ast.BinOp(right=divisor) | ast.AugAssign(value=divisor)]:
-            return any(_may_be_time(name, call.tb_frame) for name in names_read(divisor))
-    return True
-
-
-def _may_be_time(name: ast.expr, frame: FrameType) -> bool:
-    if _CLOCKS.fullmatch(ast.unparse(name).rpartition(".")[2]):
-        return True
-    if (value := value_of(name, frame)) is UNREADABLE or type(value) in (FunctionType, MethodType):
-        return True
-    return any(type(one) is float for one in (value, *gc.get_referents(value)))
-
-
 def _real_thing(error: BaseException) -> str | None:
-    """Return what compiled code or a measurement has missed, by the error that follows."""
+    """Return what compiled code has missed, by the error that follows."""
     kind, text = type(error), str(error.args[:1])
     if kind is OSError and "FILE*" in text:  # of NumPy
         return "a file of the node in compiled code"
     if kind.__module__.startswith("pydantic_core") and _OF_REAL_CLOCK.search(str(error)):
         return "a type of pydantic that reads the real clock"
-    if kind is ZeroDivisionError and _may_divide_by_time(error.__traceback__):
-        return "the time that its own code takes"
     return None
 
 
@@ -110,6 +86,8 @@ def gap_of_hosting(
     error: BaseException, program: Node, modules: ModuleCopies
 ) -> NotSimulatedError | None:
     """Return what ends the run without a verdict, if the error is no bug of the library."""
+    if known := own_error(error) or gap_behind(error):
+        return known
     adapters = {base.__module__ for base in type(program).__mro__}
     for one in causes_of(error):
         if what := _cause_of(one, modules, adapters):

@@ -34,6 +34,8 @@ class HostedState:
 
     def __init__(self) -> None:
         self.disks: defaultdict[NodeId, HostedDisk] = defaultdict(HostedDisk)
+        self.has_old_rules = False  # see the key `program_rules`
+        self.fsync_us = 0  # the shortest time that one takes
         self.has_files = False  # a node has changed one
         # Called with a node, the place of a change in its log of files, and its words.
         self.on_file_change: list[Callable[[NodeId, int, str], object]] = []

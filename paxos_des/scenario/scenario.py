@@ -66,6 +66,7 @@ _WRITTEN_IF_SET = (
     "check_quorum",
     "bandwidth",
     "stall_max_us",
+    "program_rules",
     "timed_out",
 )
 """Keys that earlier versions cannot read."""
@@ -245,6 +246,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         for name in _WRITTEN_IF_SET:
             if name in fields and getattr(self, name) == fields[name].default:
                 keys.pop(name.removesuffix("_us"), None)
+        if self.definition.declared.has_programs:  # in a saved run, its absence means "v1"
+            keys["program_rules"] = self.program_rules
         if self._has_overlapping_regions:  # later rules win, and a table in JSON has no order
             keys["regions"] = list(map(list, self.regions))
         return keys

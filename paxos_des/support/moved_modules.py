@@ -31,6 +31,7 @@ MOVED = {
     "hosting.event_loop": "hosting.loops.event_loop",
     "hosting.file_objects": "hosting.files.file_objects",
     "hosting.file_system": "hosting.files.file_system",
+    "hosting.loops.late_awaits": "compat.old_late_awaits",
     "hosting.module_copies": "hosting.imports.module_copies",
     "hosting.packets": "hosting.network.packets",
     "hosting.polling": "hosting.network.polling",

@@ -2,7 +2,7 @@
 
 from itertools import count, takewhile
 
-from paxos_des.checks.check import Violation
+from paxos_des.checks.check import NoErrors, Violation
 from paxos_des.cluster.faults.fault_injector import NOTHING, injection
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.cluster.run import Run, simulate
@@ -90,6 +90,8 @@ class LiveCluster:
         """
         if not self._is_busy:
             self._simulation.check_invariants()
+            if self.cluster.roster.undecided and not self._suite.violations:  # only an end tells
+                return tuple(one for one in self.to_run().violations if one.check == NoErrors.name)
         return self._suite.violations
 
     def to_run(self) -> Run:

@@ -146,7 +146,6 @@ def test_a_lock_ends_with_a_crash_and_waiting_for_one_is_unknown():
         (lambda: (logging.FileHandler("log"), os.rename("log.1", "b")), "the content of a log"),
         (lambda: open("/proc/self/stat"), "the real file /proc/self/stat"),
         (lambda: np.zeros(1).tofile(open("a", "wb")), "a file of the node in compiled code"),
-        (lambda: 1 / (time.monotonic() - time.monotonic()), "the time that its own code takes"),
     ],
 )
 def test_what_files_cannot_do_is_unknown_with_its_line(call, what):

@@ -67,8 +67,8 @@ def test_stored_functions_are_simulated(write, is_imported):
     if is_imported:
         import_module("dependency")
     first = results_of(read, nodes=2)
-    start = dt.datetime(2023, 11, 14, 22, 13, 20)  # noqa: DTZ001
-    assert first[0][0] == (1000, 1000, 1000, 1_700_000_000, start, start.date())
+    start = dt.datetime(2023, 11, 14, 22, 13, 20, 1)  # noqa: DTZ001
+    assert first[0][0] == (1000, 1000.000000001, 1000.000000002, 1_700_000_000, start, start.date())
     assert first[0][1] != first[1][1]
     assert results_of(read, nodes=2) == first
     draws = [one[2] for one in first + results_of(read, seed=1)]

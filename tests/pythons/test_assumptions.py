@@ -15,10 +15,11 @@ from importlib.util import find_spec
 import pytest
 from shell import ROOT
 
+from paxos_des.compat import old_late_awaits
 from paxos_des.hosting import blame
 from paxos_des.hosting.files.file_system import FileSystem
 from paxos_des.hosting.isolation.known_calls import unknown_functions
-from paxos_des.hosting.loops import late_awaits, loop_functions, task_order
+from paxos_des.hosting.loops import loop_functions, task_order
 from paxos_des.hosting.stable_set import StableSet
 from paxos_des.hosting.stand_ins.standard_library import SIMULATED
 from paxos_des.hosting.stand_ins.switches import names_of
@@ -147,9 +148,9 @@ def test_an_await_of_a_task_differs_from_one_of_a_call():
             await function(1, key=2)
             await function(*lock)
 
-    assert late_awaits._asks_tasks(of_task.__code__)
-    assert not late_awaits._asks_tasks(of_calls.__code__)
-    assert late_awaits._unread_names(of_task.__code__) == {"unread"}
+    assert old_late_awaits._asks_tasks(of_task.__code__)
+    assert not old_late_awaits._asks_tasks(of_calls.__code__)
+    assert old_late_awaits._unread_names(of_task.__code__) == {"unread"}
 
 
 def test_a_call_under_an_if_differs_from_another_one():

@@ -72,17 +72,22 @@ def share(node):
     return time.monotonic() / len(node.peers)
 
 
+def mean(node):
+    node.since, weight = time.time(), 0.0
+    return 5 / weight
+
+
 def turn(node):
     node.since, node.alive = time.time(), 0
     return 5 % node.alive
 
 
 @pytest.mark.parametrize("main", [rate, rate_in_ns, rate_of_sum, rate_in_place])
-def test_a_division_by_the_time_that_code_takes_is_unknown(main):
-    assert "the time that its own code takes" in run_of(main).gap
+def test_a_division_by_the_time_that_code_takes_passes(main):
+    assert run_of(main).verdict == "ok"
 
 
-@pytest.mark.parametrize("main", [share, turn])
+@pytest.mark.parametrize("main", [share, turn, mean])
 def test_another_division_by_zero_beside_a_clock_is_violated(main):
     assert "ZeroDivisionError" in run_of(main).first_violation.message
 

@@ -91,6 +91,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "nodes",
         "default_seed",
         "stall_max_us",
+        "program_rules",
         "timed_out",
         "failure_probability",
         "failed_at_us",

@@ -215,6 +215,7 @@ def _general_rules(it: Scenario) -> list[_Rule]:
         (("handler_cpu_limit", "event_limit", "default_random"),
          "it needs a protocol of your own", bool(homes_of(it.protocol))),
         (("default_random",), "no node used self.random", _has_drawn),
+        (("program_rules",), "it needs a Program", it.definition.declared.has_programs),
         (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),
         (("state_machine",), "the protocol has its own model and operations",
          not (has_model and it.definition.declared.operations) or bool(it.operations.weights)),

@@ -21,6 +21,7 @@ from paxos_des.names import NodeId, is_of_package
 from paxos_des.program_hooks import Activity, ProgramHooks, ThreadState
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import versions_of
+from paxos_des.search.failures.possible_runs import range_of
 from paxos_des.sim.machine import Machine
 
 if TYPE_CHECKING:
@@ -59,7 +60,11 @@ class Hosting(ProgramHooks):
         return _record_of(scenario.definition.declared.hosted_packages)
 
     def prepare(self, cluster: Cluster) -> None:
-        hosted_state(cluster.roster).stall_max_us = cluster.scenario.stall_max_us
+        state, scenario = hosted_state(cluster.roster), cluster.scenario
+        state.stall_max_us = scenario.stall_max_us
+        state.has_old_rules = scenario.program_rules == "v1"
+        if scenario.has_disks and cluster.protocol.declared.has_programs:
+            state.fsync_us = range_of(scenario.fsync).start
 
     def whole_run(self, stop: Callable[[], object]) -> AbstractContextManager[None]:
         return whole_run(stop)
@@ -90,7 +95,8 @@ class Hosting(ProgramHooks):
     def activity(self) -> Activity | None:
         if (system := RUNNING.system) is None:
             return None if RUNNING.importer is None else "importing"
-        return "running" if system.is_running and not system.refusal else "ending"
+        is_in_run = system.is_running and not (system.refusal or system.overtime_us)
+        return "running" if is_in_run else "ending"
 
     def refuse_inner_run(self) -> None:
         if RUNNING.system is not None:  # its guard would take a simulated thread for a real one

@@ -56,6 +56,7 @@ _OWNER = (os.getuid(), os.getgid()) if hasattr(os, "getuid") else (0, 0)
 _SHARED, _EXCLUSIVE, _NOT_BLOCKING, _UNLOCKED = 1, 2, 4, 8
 _CLONE = 0x40049409  # `FICLONE` of Linux
 _FILE_BYTES_MAX = 2**31
+_SYNCS = ("fsync", "msync", "sync", "failed-fsync", "commit")
 _ORDERS = 2**20
 _SECOND_NS = 10**9
 
@@ -110,6 +111,8 @@ class FileSystem:
             self._system.later(self._tell, change, *(name_and_size(inode) if inode else ()))
         self._tree.apply(change)
         self._system.later(self._log.append, change)
+        if change[0] in _SYNCS and (change[0] != "commit" or change[4]):  # it has synced files
+            self._system.clock.note_fsync()
 
     def _tell(self, change: FileChange, *before: Any) -> None:
         words = change_in_words(change, *before)

@@ -11,13 +11,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from heapq import heappush
 from math import inf
+from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import raise_if_from_outside, refuse
 from paxos_des.hosting.gaps import do_nothing, gap, gap_function, running_system, stand_in
 from paxos_des.hosting.isolation.finalizers import finalize
 from paxos_des.hosting.isolation.node_logging import note_logged
-from paxos_des.hosting.loops.late_awaits import coroutines_of, may_be_awaited
 from paxos_des.hosting.loops.task_order import shuffle_round
 from paxos_des.hosting.network.polling import Selector
 from paxos_des.hosting.network.socket_objects import no_ipv6
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from paxos_des.hosting.threads.threads import Strand
 
 _CLOSE_ATTEMPTS = 10
+_OF_LOOPS = ("asyncio", __package__)
+"""Their own reads of the clock take no time."""
 
 
 class _Timer(asyncio.TimerHandle):
@@ -48,6 +50,14 @@ def _is_waiter(callback: Any) -> bool:
         return False
     is_wakeup = isinstance(getattr(callback, "__self__", None), asyncio.Task)
     return is_wakeup or module in ("asyncio.tasks", "asyncio.taskgroups", "asyncio.base_events")
+
+
+def _coroutines_of(task: asyncio.Task[Any]) -> Iterator[Any]:
+    """Yield the coroutine of a task, and those for which it waits."""
+    coroutine: Any = task.get_coro()
+    while isinstance(coroutine, CoroutineType):
+        yield coroutine
+        coroutine = coroutine.cr_await
 
 
 class _Selector(Selector):
@@ -74,7 +84,7 @@ class NodeLoop(BaseSelectorEventLoop):
         self.is_kept = self.was_stopped = self._is_in_kept_round = False
         # The garbage collector must not end a task. With each: whether its end had a waiter.
         self.tasks: dict[asyncio.Task[Any], bool] = {}
-        self._late: set[asyncio.Task[Any]] = set()  # they have failed, and may be awaited
+        self.of_handlers: set[asyncio.Task[Any]] = set()  # nobody will ask for their results
         self._jobs: list[asyncio.Future[Any]] = []
         self._errors: list[tuple[BaseException, bool | None]] = []
         self._timers = 0
@@ -85,7 +95,10 @@ class NodeLoop(BaseSelectorEventLoop):
         self._loops.all.append(self)
 
     def time(self) -> float:
-        return self._system.clock.steady_us / 1e6
+        clock = self._system.clock
+        if clock.moves and sys._getframe(1).f_globals.get("__package__") not in _OF_LOOPS:
+            return clock.next_steady_ns() / 1e9
+        return clock.steady_us / 1e6
 
     # Control.
 
@@ -181,7 +194,7 @@ class NodeLoop(BaseSelectorEventLoop):
     def has_work(self) -> bool:
         if self._ready or self._stopping:
             return True
-        now = self.time() + self._clock_resolution
+        now = self._system.clock.steady_us / 1e6 + self._clock_resolution
         return bool(self._scheduled and self._scheduled[0].when() < now) or self.has_events()
 
     def run_kept(self, goes_on: Callable[["NodeLoop"], bool]) -> None:
@@ -225,41 +238,41 @@ class NodeLoop(BaseSelectorEventLoop):
         due = [timer.when() for timer in self._scheduled if not timer.cancelled()]
         return round(min(*due, self.time() + 3600) * 1e6) if due else None
 
-    def take_errors(self) -> list[tuple[BaseException, bool | None]]:
+    def take_errors(
+        self, may_stay_open: Callable[..., bool]
+    ) -> list[tuple[BaseException, bool | None]]:
         """Return the exceptions of callbacks, and of tasks whose result nobody has asked for. With
         each: whether something waits for its task, and so may still ask. That is None if it is
-        judged later.
+        left to `OpenErrors`.
         """
         for task in [task for task in self.tasks if task.done()] if self.tasks else ():
-            is_awaited, was_late = self.tasks.pop(task), task in self._late
-            self._late.discard(task)
-            if not task._log_traceback:
-                continue
-            error: Any = task._exception  # `exception` would count as asking
-            if (
-                is_awaited
-                or isinstance(error, AssertionError)
-                or not may_be_awaited(task, self.tasks)
-            ):
-                self._errors.append((task.exception() or error, is_awaited))
-                continue
-            self.tasks[task] = False
-            self._late.add(task)
-            if not was_late:
-                self._errors.append((error, None))
+            is_awaited, is_handler = self.tasks.pop(task), task in self.of_handlers
+            self.of_handlers.discard(task)
+            if task._log_traceback:
+                self._take_error(task, None if is_handler else may_stay_open, is_awaited=is_awaited)
         for job in [job for job in self._jobs if job.done()] if self._jobs else ():
             self._jobs.remove(job)
-            if job._log_traceback and (error := job.exception()):
-                self._errors.append((error, True))  # its future may be awaited at any time
+            if job._log_traceback:  # its future may be awaited at any time
+                self._take_error(job, may_stay_open, is_awaited=True)
         errors, self._errors = self._errors, []
         return errors
+
+    def _take_error(
+        self, failed: Any, may_stay_open: Callable[..., bool] | None, *, is_awaited: bool
+    ) -> None:
+        error = failed._exception  # `exception` would count as asking
+        if may_stay_open is not None and may_stay_open(error, is_awaited=is_awaited):
+            self._system.open_errors.add_task(failed)
+            self._errors.append((error, None))
+        else:
+            self._errors.append((failed.exception(), is_awaited))
 
     def end_tasks(self) -> None:
         """Run the `finally` clauses of all tasks now, while files and sockets are simulated."""
         waiting: list[weakref.ref[Any]] = []
         for _ in range(_CLOSE_ATTEMPTS):  # a clause may wait again, or start a task
             for task in list(self.tasks):
-                waiting += map(weakref.ref, coroutines_of(task))
+                waiting += map(weakref.ref, _coroutines_of(task))
                 try:
                     task.get_coro().close()
                     del self.tasks[task]
@@ -279,8 +292,10 @@ class NodeLoop(BaseSelectorEventLoop):
         if isinstance(task, asyncio.Task):
             self.tasks.setdefault(task, False)
         ended = arguments[0] if arguments else None
-        if isinstance(ended, asyncio.Task) and ended in self.tasks and _is_waiter(callback):
-            self.tasks[ended] = True
+        if isinstance(ended, asyncio.Task) and ended._log_traceback:
+            is_unjudged = ended in self.tasks or self._system.hosted.has_old_rules
+            if is_unjudged and _is_waiter(callback):
+                self.tasks[ended] = True
         return super().call_soon(callback, *arguments, context=context)
 
     def call_at(self, when: float, callback: Any, *arguments: Any, context: Any = None) -> Any:  # type: ignore[override]
@@ -313,7 +328,7 @@ class NodeLoop(BaseSelectorEventLoop):
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         system, errors = self._system, len(self._errors)
-        if system.is_running:
+        if system.is_running and context.get("exception", self) is not system.open_errors.dropping:
             logged = system.logged_count
             super().call_exception_handler(context)
             if (logged, errors) == (system.logged_count, len(self._errors)):  # else it is listed

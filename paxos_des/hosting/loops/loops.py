@@ -90,6 +90,7 @@ class Loops:
     def create_task(self, coroutine: Any) -> asyncio.Task[Any]:
         self._keep(loop := self.own())
         task: asyncio.Task[Any] = loop.create_task(coroutine)
+        loop.of_handlers.add(task)
         return task
 
     def call_handler(self, handler: Callable[[], object]) -> None:
@@ -315,11 +316,13 @@ class Loops:
 
     # Errors, and the end.
 
-    def take_errors(self) -> list[tuple[BaseException, bool | None]]:
+    def take_errors(
+        self, may_stay_open: Callable[..., bool]
+    ) -> list[tuple[BaseException, bool | None]]:
         """See `NodeLoop.take_errors`."""
         errors = []
         for loop in [*self.all]:
-            errors += loop.take_errors()
+            errors += loop.take_errors(may_stay_open)
             if loop._closed and not loop.tasks:
                 self.all.remove(loop)
         return errors

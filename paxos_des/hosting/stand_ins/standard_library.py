@@ -56,7 +56,7 @@ from paxos_des.hosting.stand_ins.identifiers import uuid_functions
 from paxos_des.hosting.stand_ins.switches import Functions, Table, names_of
 from paxos_des.hosting.threads.thread_functions import THREAD_FUNCTIONS
 from paxos_des.hosting.threads.thread_locals import Local
-from paxos_des.hosting.time_functions import time_functions
+from paxos_des.hosting.time_functions import shared_steady_ns, shared_wall_us, time_functions
 from paxos_des.support.shell_words import is_windows
 
 _FIND_AND_LOAD = vars(import_module("importlib._bootstrap"))["_find_and_load"]
@@ -230,10 +230,7 @@ def _functions() -> Table:
         os.name: of_os | {name: _real_for_python(name) for name in ("stat", "listdir", "getcwd")},
         "fcntl": {name: _of_system(f"files.{name}") for name in ("flock", "lockf", "ioctl")},
         "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
-        # These reads take no time, as the level of `logging` must not change a run.
-        "time": time_functions(
-            lambda: running_system().clock.steady_us, lambda: running_system().clock.wall_us
-        ),
+        "time": time_functions(shared_steady_ns, shared_wall_us),
         "timeit": {"default_timer": lambda: time.perf_counter()},  # noqa: PLW0108 - the replaced one
         "importlib.metadata": {"version": partial(outside_node, metadata.version)},
         "logging": {

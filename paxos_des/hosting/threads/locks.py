@@ -22,6 +22,7 @@ from paxos_des.errors import refuse
 from paxos_des.hosting.callers import callers, first_foreign, module_of
 from paxos_des.hosting.gaps import RUNNING, gap, running_system
 from paxos_des.hosting.hosted_state import is_program
+from paxos_des.hosting.open_errors import OpenErrors
 from paxos_des.hosting.threads.threads import Strand, Threads
 from paxos_des.node.runtime.roster import LockedError, Roster
 
@@ -45,8 +46,8 @@ class DeadlockError(Exception):
 class Locks:
     """The locks of one life of a node."""
 
-    def __init__(self, threads: Threads) -> None:
-        self.threads = threads
+    def __init__(self, threads: Threads, open_errors: OpenErrors) -> None:
+        self.threads, self._open_errors = threads, open_errors
         self.held: dict[Any, tuple[Strand | None, int]] = {}  # the holder, and `_MUTEX` or so
         self.depths: dict[Any, int] = {}  # of an `RLock`: further acquisitions by its holder
         self.waiters: dict[Any, list[Strand]] = {}
@@ -64,7 +65,7 @@ class Locks:
                 return False
             deadline_us = threads.deadline_us(None if timeout < 0 else timeout)
             while lock in self.held:
-                if not self.wait_for(lock, self.waiters.setdefault(lock, []), deadline_us):
+                if not self.wait_for(lock, self.waiters.setdefault(lock, []), deadline_us, use):
                     return False
         self.held[lock] = threads.current, use
         return True
@@ -84,7 +85,9 @@ class Locks:
     def owns(self, lock: Any) -> bool:
         return lock in self.held and self.held[lock][0] is self.threads.current
 
-    def wait_for(self, awaited: Any, waiters: list[Strand], deadline_us: int | None) -> bool:
+    def wait_for(
+        self, awaited: Any, waiters: list[Strand], deadline_us: int | None, use: int = _MUTEX
+    ) -> bool:
         """Wait for a lock or for the end of a thread."""
         holds_it = self.threads.current is None and self.owns(awaited)
         me = self.threads.running("a wait for a lock that it holds" if holds_it else WAIT)
@@ -92,11 +95,13 @@ class Locks:
         try:
             if deadline_us is None:
                 me.awaited = awaited
-                self._report_cycle(me)
+                self._report_cycle(me, use)
             return self.threads.wait(WAIT, deadline_us)
         finally:
             me.awaited = None
             waiters.remove(me)
+            if self._open_errors.cycles:
+                self._open_errors.note_end_of_wait(me)
 
     def _blocker(self, strand: Strand) -> Strand | None:
         """Return the thread for which one waits without a timeout, or the holder of its lock."""
@@ -114,7 +119,7 @@ class Locks:
             return _UNSURE
         return _MUTEX if awaited in self._mutexes else self.held[awaited][1]
 
-    def _report_cycle(self, me: Strand) -> None:
+    def _report_cycle(self, me: Strand, wanted: int) -> None:
         cycle = [me]
         while (blocker := self._blocker(cycle[-1])) is not None and blocker not in cycle:
             cycle.append(blocker)
@@ -123,7 +128,12 @@ class Locks:
         use = min(self._use_of(one.awaited) for one in cycle)
         is_of_locks = len(cycle) > 1 and not any(type(one.awaited) is Strand for one in cycle)
         if use == _MUTEX or (use == _LIKELY and is_of_locks):
-            self.threads.errors.append((_deadlock(cycle), True))
+            # A thread may wait at its own lock for a signal, but not in two nested `with`.
+            is_signal = len(cycle) == 1 and min(wanted, self.held[me.awaited][1]) != _MUTEX
+            if (is_signal or use != _MUTEX) and not self._open_errors.has_old_rules:
+                self._open_errors.cycles.append((cycle, _deadlock(cycle)))
+            else:
+                self.threads.errors.append((_deadlock(cycle), True))
         elif len(cycle) == len(self.threads.alive):  # only a later request could release it
             gap("a wait for a lock that no running thread can release")
 

@@ -38,6 +38,8 @@ class Roster:
         self.has_early_output = False  # a node has sent with `waits=False`
         self.of_programs: Any = None  # only the `ProgramHooks` know what it is
         self.half_changed: list[Platform] = []  # no invariant is called while one of these is up
+        # By node, what is called at the end of the run to judge an error that is still open.
+        self.undecided: dict[NodeId, Callable[[], object]] = {}
         self.params = params
         self.runtimes: dict[NodeId, Runtime] = {}  # of the present life of each node
         # What each node has reported with `learned`, in any of its lives.

@@ -150,6 +150,7 @@ def tell(run: Run, schedule: Sequence[Any] | None = None, until_us: int | None =
 
     def stop(cluster: Cluster) -> None:
         cluster.roster.invariants.clear()  # this is not the end of the run
+        cluster.roster.undecided.clear()
         cluster.env.stop()
 
     again = simulate(

@@ -20,6 +20,8 @@ def scenario_with_code(
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
     admit_code(_checked_protocol(keys, where), where, folder, trust=trust)
     scenario = Scenario.from_dict(keys, where=where)
+    if "program_rules" not in keys and scenario.definition.declared.has_programs:
+        scenario = scenario.replace(program_rules="v1")
     if "default_random" in keys or all(map(is_of_package, scenario.definition.classes)):
         return scenario  # the nodes of this package do not use `Node.random`
     return scenario.replace(default_random="same")  # as it was before the key existed

@@ -1,6 +1,6 @@
-"""Tells whether a coroutine may still ask for the exception of a task that has failed.
+"""How `program_rules = "v1"` guesses whether the exception of a failed task will be asked for.
 
-`for task in tasks: await task` gets each exception, but later than it was raised.
+Failures that were saved with these rules need the same guess for their digests.
 """
 
 import asyncio
@@ -8,12 +8,11 @@ import dis
 import gc
 from collections import deque
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from functools import lru_cache
 from itertools import pairwise
 from types import CellType, CodeType, CoroutineType, FunctionType, GeneratorType, ModuleType
 from typing import Any
-
-from paxos_des.hosting.aliases import attributes_of
 
 _ASKING = {"result", "exception", "gather", "wait_for", "shield"}
 _HOLDERS = list, tuple, set, dict, deque, CellType, GeneratorType, asyncio.Queue
@@ -46,13 +45,20 @@ def _unread_names(code: CodeType) -> set[str]:
     return set(code.co_varnames) - read - set(code.co_cellvars)
 
 
+def _attributes_of(holder: object) -> dict[str, Any]:
+    with suppress(AttributeError):
+        if type(names := object.__getattribute__(holder, "__dict__")) is dict:
+            return names
+    return {}
+
+
 def _values_of(coroutine: "CoroutineType[Any, Any, Any]") -> list[Any]:
     """Return what it may await: its stack, the variables that it reads, and their attributes."""
     values, code = gc.get_referents(coroutine), coroutine.cr_code
     if _asks_tasks(code):
         cells = gc.get_referents(*(one for one in values if type(one) is CellType))
         objects = (one for one in (*values, *cells) if type(one) not in _NOT_DATA)
-        tables = [*map(attributes_of, objects)]
+        tables = [*map(_attributes_of, objects)]
         values += (table[name] for table in tables for name in code.co_names if name in table)
     elif "cancel" in code.co_names:  # it passes them to no other coroutine
         return []
@@ -79,3 +85,8 @@ def may_be_awaited(failed: asyncio.Task[Any], tasks: Iterable[asyncio.Task[Any]]
             return True
         holders = list(filter(_is_holder, found.values()))
     return False
+
+
+def is_lost(failed: asyncio.Task[Any]) -> bool:
+    tasks = vars(failed.get_loop())["tasks"]
+    return isinstance(failed._exception, AssertionError) or not may_be_awaited(failed, tasks)
