@@ -100,7 +100,7 @@ browser: .venv/browser.stamp $(AXE)  ## test the run pages in Chromium, which ha
 	@echo "browser: how large and how fast the pages are"
 	@$(BIN)/python -m pytest -q -m browser tests/browser/test_budgets.py
 
-picture: .venv/browser.stamp  ## take the picture for the README again, in Chromium
+picture: .venv/browser.stamp .venv/sweeps.stamp  ## make the pictures of the manual again; needs Chromium
 	@PYTHONPATH=. $(BIN)/python docs/take_picture.py
 
 sweeps: .venv/sweeps.stamp  ## install the packages for sweeps and figures

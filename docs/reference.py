@@ -2,6 +2,7 @@
 
 import ast
 import inspect
+import re
 from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from types import NoneType, UnionType
@@ -41,7 +42,7 @@ them are optional.
 
 A duration has a unit: `500us`, `2ms`, `1.5s` or `1m`. Python also accepts whole microseconds if the
 key ends in `_us`: `horizon_us=60_000_000` is the same as `horizon="60s"`. A delay is a duration or
-a distribution: see [Scenarios and faults](../scenarios-and-faults.md#delays).
+a distribution: see [Delays](scenarios.md#delays).
 
 ## Every protocol
 
@@ -112,7 +113,7 @@ apply them to a saved trace. [Limits](../limits.md) says what a result proves.
 
 With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state_machine`, and
 `liveness` needs a `liveness_deadline`, and a nemesis has to be bounded.
-[Nodes](../nodes.md#checks) has the checks of your own protocol.
+[Nodes](nodes.md#checks) has the checks of your own protocol.
 
 {_table(("check", "what must hold"), rows)}
 
@@ -141,8 +142,8 @@ def trace_events() -> str:
 
 Each line of a trace after the first is an event: a JSON object with its name (`event`), its number
 from 0 (`index`), the simulated time in µs (`time_us`), and the node where it happened (`node`). The
-other fields depend on the event. Fields with their default value are left out. See [Run, check and
-read traces](../traces.md) for an example.
+other fields depend on the event. Fields with their default value are left out. See [Read a
+trace](../traces.md) for an example.
 
 {_table(("event", "fields", "what happened"), rows)}"""
 
@@ -154,11 +155,15 @@ def commands() -> str:
 
 ```text
 {PROGRAM.get_help(program)}
-```"""
+```
+
+Each command also takes `--help`, and `--json` to print one JSON document."""
     ]
     for name, command in PROGRAM.commands.items():
         context = command.make_context(name, [], parent=program, resilient_parsing=True)
-        parts.append(f"## {name}\n\n```text\n{command.get_help(context)}\n```")
+        text = re.sub(r"\n  (--json|-h, --help) .*", "", command.get_help(context))
+        text = text.replace("Options:\n\n", "")
+        parts.append(f"## {name}\n\n```text\n{text}\n```")
     parts.append("""## Exit codes
 
 | code | meaning |
@@ -170,7 +175,7 @@ def commands() -> str:
 | 125 | `replay --bisect` cannot test this commit. |
 | 130 | Interrupted. |
 
-`show` and `shrink` end with 0 whenever they succeed.""")
+`show` and `shrink` exit with 0 whenever they succeed.""")
     return "\n\n".join(parts)
 
 

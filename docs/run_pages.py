@@ -37,12 +37,9 @@ def on_files(files: "Files", config: "MkDocsConfig") -> "Files":
 
 
 def on_page_markdown(markdown: str, page: "Page", **_: object) -> str:
-    """Link to the interactive pages, and turn links to files outside the site into text."""
-    path = page.file.src_uri
-    if path == GALLERY:
+    """Link to the interactive pages."""
+    if page.file.src_uri == GALLERY:
         markdown = re.sub(r"\*\*([\w-]+)\*\*", r"[\1](runs/\1.html)", markdown)
-    outside = r"\.\./" * (path.count("/") + 1)
-    markdown = re.sub(rf"\[([^]]+)\]\({outside}([^)]+)\)", r"\1 (`\2`)", markdown)
     return _DIAGRAM.sub(_frame, markdown)
 
 
@@ -109,6 +106,7 @@ bug, use `--check agreement`."""
 def _row(mutant: Mutant, run: Run) -> str:
     broken = next(one for one in tell(run).steps if one.kind.endswith("broken"))
     first = "".join(broken.text).partition(". ")[0]
+    first = re.sub(r"^check (\S+) is violated", r"`\1`", first)
     cells = f"**{mutant.name}**", mutant.summary, escape(first, quote=False)
     return f"| {' | '.join(cell.replace('|', '&#124;') for cell in cells)} |"
 

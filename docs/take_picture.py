@@ -1,4 +1,4 @@
-"""Take the README's picture: the run page of the 2009 program's disagreement, in a browser.
+"""Make the pictures of runs and sweeps in `docs/images`.
 
 `make picture` calls this. It needs Chromium.
 """
@@ -13,13 +13,14 @@ from paxos_des import Scenario, simulate
 from paxos_des.paxos import schedule_path
 from paxos_des.report.page.page import write_page
 from paxos_des.search import Failure
+from paxos_des.sweep import plot_service, sweep
 
 PICTURE = Path(__file__).with_name("images") / "run-page.png"
 TITLE = "The Paxos program of 2009: one slot, two values"
 
 
 def take_picture() -> None:
-    """Write the picture, and the overview in `run-pages.md`."""
+    """Write the README's run page, and the overview in `scenarios-and-faults.md`."""
     with TemporaryDirectory() as folder, sync_playwright() as playwright:
         page = Path(folder) / "page.html"
         write_page(Failure.load(schedule_path("paxos-2009")).replay(), page, TITLE)
@@ -34,5 +35,13 @@ def take_picture() -> None:
     simulate(scenario).picture(PICTURE.with_name("overview.svg"))
 
 
+def draw_sweep() -> None:
+    """Write the figure of the first command in `sweeps.md`."""
+    varied = {"acceptors": [3, 5], "failed_acceptors": [0, 1, 2, 3]}
+    figure = plot_service(sweep(varied, replications=5), list(varied), details=True)
+    figure.savefig(PICTURE.with_name("sweep.png"), dpi=150)
+
+
 if __name__ == "__main__":
     take_picture()
+    draw_sweep()

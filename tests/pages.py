@@ -9,7 +9,11 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
-DOCS = {path.name: path.read_text(encoding="utf-8") for path in (ROOT / "docs").glob("*.md")}
+DOCS = {
+    path.relative_to(ROOT / "docs").as_posix(): path.read_text(encoding="utf-8")
+    for path in sorted((ROOT / "docs").rglob("*.md"))
+}
+_BLOCK = re.compile(r"(?ms)(?:\sas\s`(\w+\.\w+)`:\n\n)?^```(\w+)\n(.*?)^```$")
 
 
 class Done(NamedTuple):
@@ -25,19 +29,21 @@ def blocks(kind: str, text: str) -> list[str]:
     return re.findall(rf"^```{kind}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
 
 
+def _side(diff: str, sign: str) -> str:
+    return "".join(f"{line[1:]}\n" for line in diff.splitlines() if line[:1] in (sign, " ", ""))
+
+
 def changed(source: str, diff: str) -> str:
     """Return a file after the change that a page shows."""
-    old, new = (
-        "".join(line[1:] for line in diff.splitlines(keepends=True) if line[0] == sign)
-        for sign in "-+"
-    )
+    old, new = _side(diff, "-"), _side(diff, "+")
     assert source.count(old) == 1, old
     return source.replace(old, new)
 
 
 def commands(text: str) -> list[str]:
-    """Return the commands that a page tells its reader to type."""
-    lines = "".join(blocks("console", text)).splitlines()
+    """Return the commands that a page tells its reader to type; an exit code as a comment."""
+    joined = "".join(blocks("console", text)).replace("\\\n", "")
+    lines = re.sub(r"\n\[(exits with \d+)]", r"  # \1", joined).splitlines()
     assert all(line.startswith("$ ") for line in lines), lines
     return [line.removeprefix("$ ") for line in lines]
 
@@ -78,3 +84,34 @@ def run_python(snippet: str, folder: Path) -> str:
     )
     assert ran.returncode == 0, f"{snippet}\n{ran.stderr}"
     return ran.stdout
+
+
+def assert_shown(excerpt: str, printed: str) -> None:
+    """The lines of an excerpt are in the output, in their order. `…` stands for any text."""
+    rest = " ".join(printed.split())
+    for part in filter(None, map(str.split, re.split("[\n…]", excerpt))):
+        _, found, rest = rest.partition(" ".join(part))
+        assert found, f"the page shows {' '.join(part)!r}, but the output is: {printed}"
+
+
+def follow(page: str, folder: Path) -> None:
+    """Do what a page says, block by block. CONTRIBUTING.md says what each kind of block means."""
+    (folder / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=1\n")
+    files, printed = dict[str, str](), ""
+    for name, kind, text in _BLOCK.findall(page):
+        if name:
+            files[name] = text
+            (folder / name).write_text(text, encoding="utf-8")
+        if kind == "diff":
+            [file] = [one for one, source in files.items() if _side(text, "-") in source]
+            files[file] = changed(files[file], text)
+            (folder / file).write_text(files[file], encoding="utf-8")
+        elif kind == "python":
+            printed = run_python(text, folder)
+        elif kind == "console":
+            done = type_all(f"```console\n{text}```", folder)
+            for command, code, output in done:
+                assert code == int(command.partition("# exits with")[2] or 0), (command, output)
+            printed = " ".join(one.output for one in done)
+        elif kind == "text":
+            assert_shown(text, printed)

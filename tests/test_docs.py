@@ -10,9 +10,8 @@ from pkgutil import resolve_name
 from textwrap import indent
 from typing import NamedTuple
 
-import pandas as pd
 import pytest
-from pages import DOCS, README, ROOT, blocks, changed, commands, run_python, type_all
+from pages import DOCS, README, ROOT, blocks, commands, follow, run_python, type_all
 from shell import in_process
 
 from docs import reference
@@ -20,14 +19,12 @@ from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
 from paxos_des.scenario.faults import OPTIONS
-from paxos_des.sim.delays import Constant, Empirical
 from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sweep.plan import PlanFile
 from tests.scenario_keys import FIELDS
 
 pytest_plugins = ["pytester"]
-WAYS_IN = "getting-started.md"
-"""Its reader edits files between the commands, so it has a test of its own."""
+WITH_EXAMPLES = [name for name, text in DOCS.items() if commands(text) or blocks("python", text)]
 
 
 class Message(NamedTuple):
@@ -36,7 +33,7 @@ class Message(NamedTuple):
 
 
 class Base(Node):
-    """Has what the fragments in `nodes.md` take for granted."""
+    """Has what the fragments in `reference/nodes.md` take for granted."""
 
     def __init__(self) -> None:
         self.log, self.term = self.storage.log("log"), 1
@@ -123,7 +120,7 @@ def test_the_reference_has_the_help_of_every_command() -> None:
 
 
 @pytest.mark.lengthy
-@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "built-in-paxos.md"])
+@pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "reference/scenarios.md"])
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
     for text in blocks("toml", DOCS[page]):
         path = tmp_path / "scenario.toml"
@@ -132,7 +129,9 @@ def test_scenarios_run(page: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
-@pytest.mark.parametrize("fragment", blocks("py", DOCS["nodes.md"]), ids=lambda text: text[:10])
+@pytest.mark.parametrize(
+    "fragment", blocks("py", DOCS["reference/nodes.md"]), ids=lambda text: text[:10]
+)
 def test_fragments_of_nodes_run(fragment: str) -> None:
     """A fragment is a class, a member of a class, or lines of a handler."""
     if fragment.startswith("self."):
@@ -146,18 +145,6 @@ def test_fragments_of_nodes_run(fragment: str) -> None:
     run = simulate(Scenario(protocol=names[re.findall(r"class (\w+)", fragment)[0]], horizon="1s"))
 
     assert run.verdicts["no-exceptions"] == "ok", run.first_violation
-
-
-def test_measured_networks_can_be_read(tmp_path: Path) -> None:
-    page = DOCS["measured-networks.md"]
-    for kind, name in (("csv", "mine.csv"), ("text", "pings.txt"), ("toml", "measured.toml")):
-        (tmp_path / name).write_text(blocks(kind, page)[0], encoding="utf-8")
-
-    measured = Scenario.load(tmp_path / "measured.toml")
-
-    assert simulate(measured, seed=0).verdict == "ok"
-    assert measured.link_model("leader-0", "acceptor-0").delay == Constant(30_250)
-    assert measured.link_model("client-0", "leader-0").delay == Empirical((4_550, 6_150, 52_000))
 
 
 def test_the_reference_explains_all_events_and_fields_of_a_trace() -> None:
@@ -175,61 +162,24 @@ def test_all_keys_of_a_plan_are_explained() -> None:
 
 
 @pytest.mark.slow
-def test_the_first_sweep_gives_its_figure(tmp_path: Path) -> None:
-    install, first = blocks("text", DOCS["sweeps.md"])[0].splitlines()
-    arguments = first.removeprefix("$ .venv/bin/paxos-des ").split()
-    arguments[arguments.index("--out") + 1] = str(tmp_path / "out")
+@pytest.mark.parametrize("name", WITH_EXAMPLES)
+def test_a_reader_who_follows_a_page_sees_what_it_shows(name: str, tmp_path: Path) -> None:
+    follow(DOCS[name], tmp_path)
 
-    done = in_process(*arguments, "--replications", "1")
-
-    assert install == "$ make sweeps"
-    assert done[0] == 0, done
-    assert (tmp_path / "out" / "service.pdf").is_file()
+    named = re.findall(r"^(?:table|figure) +(\S+)$", DOCS[name], re.MULTILINE)
+    assert all((tmp_path / file).is_file() for file in named)
 
 
-@pytest.mark.slow
-def test_a_plan_runs(tmp_path: Path) -> None:
-    (tmp_path / "lost.toml").write_text(blocks("toml", DOCS["sweeps.md"])[0], encoding="utf-8")
-
-    done = in_process(
-        "sweep", str(tmp_path / "lost.toml"), "--quick", "--out", str(tmp_path / "out")
-    )
-
-    assert (done[0], len(pd.read_parquet(tmp_path / "out" / "table.parquet"))) == (0, 36)
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize(
-    "name", [name for name, text in DOCS.items() if commands(text) and name != WAYS_IN]
+    ("command", "shown"),
+    [("echo a b", "c"), ("echo a b", "b\na"), ("false", ""), ("true\n[exits with 1]", "")],
 )
-def test_commands_run(name: str, tmp_path: Path) -> None:
-    if name == "scenarios-and-faults.md":
-        (tmp_path / "three-leaders.toml").write_text(
-            blocks("toml", DOCS[name])[0], encoding="utf-8"
-        )
-        script = blocks("toml", DOCS[name].partition("## Scripts")[2])[0]
-        (tmp_path / "script.toml").write_text(script, encoding="utf-8")
+def test_a_page_that_is_wrong_is_noticed(command: str, shown: str, tmp_path: Path) -> None:
+    page = "```console\n$ {}\n```\n\n```text\n{}\n```\n"
+    follow(page.format("echo a b c", "a … c"), tmp_path)
 
-    for command, code, output in type_all(DOCS[name], tmp_path):
-        finds_a_bug = bool(re.search("(fuzz|explore) duel --protocol|replay|--first-seed", command))
-        assert code == int(finds_a_bug and "--without" not in command), f"{command}: {output}"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name, text in DOCS.items() if blocks("python", text)])
-def test_snippets_run(name: str, tmp_path: Path) -> None:
-    printed = {
-        "nodes.md": ["returned"],
-        "replaying.md": ["violated True", "and a core of 18 events"],
-        "sweeps.md": ["client_retry_us"],
-    }
-    snippets = blocks("python", DOCS[name])
-    if name == "hypothesis.md":  # its snippets are parts of one test file
-        snippets = ["\n\n".join(snippets)]
-
-    output = "".join(run_python(one, tmp_path) for one in snippets)
-
-    assert [part for part in printed.get(name, []) if part not in output] == []
+    with pytest.raises(AssertionError):
+        follow(page.format(command, shown), tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -238,7 +188,8 @@ def test_snippets_run(name: str, tmp_path: Path) -> None:
 def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
     pytester: pytest.Pytester, seeds: int
 ) -> None:
-    pytester.makepyfile("\n\n".join(blocks("python", DOCS["hypothesis.md"])))
+    tests = "\n\n".join(blocks("python", DOCS["hypothesis.md"]))
+    pytester.makepyfile(tests.replace("ignores-accepted-values", "multi-paxos"))
 
     for seed in range(seeds):
         # The profile that Hypothesis selects in CI ignores the seed.
@@ -250,9 +201,9 @@ def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
 @pytest.mark.slow
 def test_the_page_about_hypothesis_shows_what_pytest_prints(pytester: pytest.Pytester) -> None:
     tests, *_ = blocks("python", DOCS["hypothesis.md"])
-    pytester.makepyfile(tests.replace("multi-paxos", "ignores-accepted-values"))
+    pytester.makepyfile(tests.replace("assert_histories_agree", "assert_safe"))
 
-    done = pytester.runpytest_subprocess("--hypothesis-seed=0", "-k", "all_checks")
+    done = pytester.runpytest_subprocess("--hypothesis-seed=0")
 
     for part in (
         "run=simulate(Scenario(protocol='ignores-accepted-values', ",
@@ -260,103 +211,19 @@ def test_the_page_about_hypothesis_shows_what_pytest_prints(pytester: pytest.Pyt
         "    ], checks=('proposals',)),",
     ):
         assert part in done.stdout.str()
-        assert part in blocks("text", DOCS["hypothesis.md"])[0]
-
-
-def follow(heading: str, folder: Path, file: str = "") -> list[int]:
-    """Do what a section of the ways in says, block by block, and return the exit codes."""
-    section = DOCS[WAYS_IN].split(f"## {heading}")[1].split("\n## ")[0]
-    codes, printed = [], ""
-    for block in re.finditer(r"^```(\w+)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL):
-        kind, text = block.groups()
-        if kind == "python":
-            (folder / file).write_text(text, encoding="utf-8")
-        elif kind == "diff":
-            (folder / file).write_text(changed((folder / file).read_text(), text))
-        elif kind == "console":
-            done = type_all(block[0], folder)[1:]
-            codes += [one.code for one in done]
-            printed = " ".join(one.output for one in done)
-        else:
-            assert all(" ".join(line.split()) in printed for line in text.splitlines()), printed
-    return codes
+        assert part in blocks("txt", DOCS["reference/hypothesis.md"])[0]
 
 
 @pytest.mark.slow
-def test_a_reader_finds_a_bug_fixes_it_and_tests_the_fix_with_hypothesis(tmp_path: Path) -> None:
-    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=1\n")
+def test_the_first_test_with_hypothesis_fails_without_the_fix(tmp_path: Path) -> None:
+    acceptor, test = blocks("python", DOCS["getting-started.md"])
+    (tmp_path / "my_acceptor.py").write_text(acceptor, encoding="utf-8")
+    (tmp_path / "test_agreement.py").write_text(test, encoding="utf-8")
 
-    *with_bug, replayed, tested = follow("Replay a failing", tmp_path, "my_acceptor.py")
-    assert (with_bug, replayed, tested) == ([0, 1, 1, 1, 1, 0], 0, 0)
-    assert follow("Check that leader", tmp_path, "test_agreement.py") == [0, 0]
+    _, done = type_all("```console\n$ pytest -q --hypothesis-seed=1\n```\n", tmp_path)
 
-    (tmp_path / "my_acceptor.py").write_text(blocks("python", DOCS[WAYS_IN])[0], encoding="utf-8")
-    _, again = type_all("```console\n$ pytest -q test_agreement.py\n```\n", tmp_path)
-    assert again.code == 1
-    assert "paxos-des replay" in again.output
-
-
-@pytest.mark.slow
-def test_a_reader_sweeps_over_failed_acceptors(tmp_path: Path) -> None:
-    assert follow("Sweep over", tmp_path) == [0, 0]
-    assert (tmp_path / "timeouts" / "service.png").is_file()
-
-
-@pytest.mark.slow
-def test_a_registered_variant_runs_by_its_name(tmp_path: Path) -> None:
-    section = DOCS["built-in-paxos.md"].partition("## Give a variant a name")[2]
-    (tmp_path / "my_protocol.py").write_text(blocks("python", section)[0], encoding="utf-8")
-
-    _, done = type_all(f"```console\n{blocks('text', section)[0]}```\n", tmp_path)
-
-    assert done.code == 0
-    assert "silent-primary · ok" in done.output
-
-
-@pytest.mark.slow
-def test_the_first_protocol_passes_and_its_bug_is_found(tmp_path: Path) -> None:
-    page = DOCS["own-protocols.md"]
-    source = blocks("python", page)[0]
-    (tmp_path / "election.py").write_text(source, encoding="utf-8")
-    as_typed = f"```console\n{blocks('text', page)[0]}```\n"
-    assert {done.code for done in type_all(as_typed, tmp_path)} == {0}
-
-    forgetful = source.replace('        self.storage["term"] = term\n', "")
-    (tmp_path / "election.py").write_text(forgetful, encoding="utf-8")
-    fuzz = f"{commands(as_typed)[-1]} --max-failures 1 --out two-leaders"
-    *_, found = type_all(f"```console\n$ {fuzz}\n```\n", tmp_path)
-    assert found.code == 1
-    for line in blocks("text", page)[1].replace("…", "").splitlines():
-        assert " ".join(line.split()) in found.output
-
-    (tmp_path / "election.py").write_text(source, encoding="utf-8")
-    again = "```console\n$ paxos-des replay two-leaders/*.json\n$ pytest two-leaders\n```\n"
-    assert {done.code for done in type_all(again, tmp_path)} == {0}
-
-
-@pytest.mark.slow
-def test_gossip_converges_and_a_ring_does_not_if_a_fault_lasts(tmp_path: Path) -> None:
-    section = DOCS["nodes.md"].split("## What must come true")[1]
-    (tmp_path / "gossip.py").write_text(blocks("python", section)[0], encoding="utf-8")
-    typed, printed = blocks("text", section)[:2]
-
-    *passed, found = type_all(f"```console\n{typed}```\n", tmp_path)
-
-    assert ({done.code for done in passed}, found.code) == ({0}, 1)
-    assert " ".join(printed.split()).removesuffix(" …") in found.output
-
-
-@pytest.mark.slow
-def test_a_new_mutant_is_explained_found_and_replayed(tmp_path: Path) -> None:
-    page = DOCS["built-in-paxos.md"].partition("## Add a mutant")[2]
-    (tmp_path / "starts_afresh.py").write_text(blocks("python", page)[0], encoding="utf-8")
-    as_typed = f"```console\n{blocks('text', page)[0]}```\n"
-
-    _, shown, found, replayed = type_all(as_typed, tmp_path)
-
-    assert (shown.code, found.code, replayed.code) == (0, 1, 1)
-    assert "self.votes.clear()" in shown.output
-    assert "agreement" in replayed.output
+    assert done.code == 1
+    assert "paxos-des replay" in done.output
 
 
 @pytest.mark.slow
@@ -370,6 +237,10 @@ def test_the_site_is_built_and_needs_no_other_host(tmp_path: Path) -> None:
     styles = "\n".join(path.read_text(encoding="utf-8") for path in tmp_path.rglob("*.css"))
 
     assert "<h1" in pages
+    assert 'href="raft.py.html"' in pages
+    assert 'src="results/failures.png"' in pages
+    for notebook in ROOT.glob("notebooks/*.ipynb"):
+        assert b'src="data:image/' in (tmp_path / f"notebooks/{notebook.name}.html").read_bytes()
     assert 'src="runs/one-leader.html#0"' in pages
     assert 'href="runs/volatile-vote.html"' in pages
     assert not re.findall(

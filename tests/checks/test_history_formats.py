@@ -6,7 +6,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from pages import DOCS, blocks
+from pages import DOCS, blocks, changed
 from shell import assert_refuses, in_process
 
 from paxos_des import Scenario, simulate
@@ -277,5 +277,5 @@ def test_the_examples_of_the_documentation_work(check):
     Path("models.py").write_text(blocks("python", page)[0])
     model = ("--model", "models.py:counter", "--initial", "0")
 
-    assert check(blocks("text", page)[0])[0] == 0
+    assert check(changed(blocks("txt", page)[0], blocks("diff", page)[0]))[0] == 0
     assert [check(2 * done("add", 2) + done("read", result=n), *model)[0] for n in (4, 2)] == [0, 1]

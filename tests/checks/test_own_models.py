@@ -351,7 +351,7 @@ def taken(value, kind="ok", process=0):
     ],
 )
 def test_the_pool_of_the_documentation_judges_files(text, code, tmp_path):
-    (tmp_path / "models.py").write_text(blocks("python", DOCS["histories.md"])[1])
+    (tmp_path / "models.py").write_text(blocks("python", DOCS["reference/histories.md"])[0])
     (tmp_path / "h.edn").write_text(text)
 
     said = in_process("check", str(tmp_path / "h.edn"), "--model", f"{tmp_path}/models.py:pool")

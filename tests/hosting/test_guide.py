@@ -1,14 +1,15 @@
 """The example of the guide, with every command."""
 
 import json
+from functools import reduce
 from pathlib import Path
 
 import pytest
-from pages import blocks, changed, run_python, type_all
+from pages import blocks, changed, commands, run_python, type_all
 
 PAGE = (Path(__file__).parents[2] / "docs" / "libraries.md").read_text(encoding="utf-8")
 LIBRARY, ADAPTER = blocks("python", PAGE)
-PASSING, FAILING = blocks("text", PAGE)[0].splitlines()
+PASSING, FAILING = (f"$ {command}" for command in commands(PAGE)[:2])
 OPTIONS = "--protocol adapter.py:Tickets --set transport=ordered --set requests=4"
 pytestmark = pytest.mark.slow
 
@@ -26,7 +27,7 @@ def test_the_missing_fsync_is_found_shown_and_mended(tmp_path):
     [file] = tmp_path.glob("twice/*.json")
     assert json.loads(file.read_text())["found"]["libraries"] == "tickets"
 
-    mended = "import os\n" + changed(LIBRARY, blocks("diff", PAGE)[0])
+    mended = reduce(changed, blocks("diff", PAGE), LIBRARY)
     [again] = typed(tmp_path, mended, FAILING.replace("twice", "again"))
     assert again.code == 0, again
     assert not (tmp_path / "issued").exists()

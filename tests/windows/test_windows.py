@@ -86,7 +86,7 @@ def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
         assert " ".join(line.split()) in printed
     assert SAME in outputs[-1]
     assert "not the same" not in printed
-    assert list(tmp_path.glob("failures/**/*.png")) + list(tmp_path.glob("failures/**/*.svg"))
+    assert list(tmp_path.glob("measured/**/*.png")) + list(tmp_path.glob("measured/**/*.svg"))
 
 
 def test_what_a_search_with_two_jobs_prints_and_saves_can_be_used(tmp_path):

@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import subprocess
 import sys
 import time
@@ -10,6 +9,7 @@ from itertools import product
 from typing import NamedTuple
 
 import pytest
+from pages import blocks, changed
 from shell import ROOT, assert_refuses, in_process
 
 from paxos_des import Node, Program, Scenario
@@ -61,7 +61,9 @@ def test_a_counterexample_has_a_file_a_page_and_a_replay(protocol, crashes, tmp_
 def test_the_election_of_the_guide_needs_its_stored_term(removed, code, tmp_path):
     guide = (ROOT / "docs/own-protocols.md").read_text(encoding="utf-8")
     file = tmp_path / "election.py"
-    file.write_text(re.findall(r"```python\n(.*?)```", guide, re.DOTALL)[0].replace(removed, ""))
+    file.write_text(
+        changed(blocks("python", guide)[0], blocks("diff", guide)[0]).replace(removed, "")
+    )
     command = "explore", "--protocol", f"{file}:Member", "--out", str(tmp_path)
 
     assert in_process(*command)[0] == 3  # nobody is elected without a timeout
