@@ -324,7 +324,7 @@ def test_a_failure_that_is_shrunk_into_another_folder_opens_there(out, protocol)
 
     named = json.loads(Path(out, "small.json").read_text())["protocol"]
     assert named == f"{protocol or Path('counter.py').resolve()}:Counter"
-    assert "protocol" not in re.search("^changed .*", printed, re.MULTILINE)[0]
+    assert "protocol" not in re.search("shrinking has simplified .*", printed)[0]
     assert_repeats(command_after("unshrunk", printed), first_found(), in_a_shell)
     assert in_a_shell("paxos-des replay small.json --trust", out)[0] == 1
     tested = in_a_shell("pytest -p no:cacheprovider test_small.py", out)[1]
