@@ -81,6 +81,10 @@ class ProgramHooks:
     def on_wipe(self, machine: Any) -> None:
         """Drop what is known about the files of a node."""
 
+    def gap_behind(self, cluster: Any, violation: Any, repeat: Callable[..., Any]) -> str | None:
+        """Return why the violation of a finished run is no bug, if a repetition shows that."""
+        return None
+
     # What a run has not tested.
 
     def doubts_about_classes(self, scenario: Any) -> Iterable[Any]:

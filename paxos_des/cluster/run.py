@@ -245,8 +245,13 @@ class Run:
         self.logs: Logs = logs_of(roster.learned, roster.names) if roster.has_logs else {}
         self.digest = cluster.trace.digest()
         self.verdicts: dict[str, Verdict] = suite.verdicts
-        self.verdict: Verdict = worst(self.verdicts.values())
         self.gap: str | None = suite.gap
+        if "violated" in self.verdicts.values():
+            repeat = partial(self._simulate, "nothing")
+            if gap := program_hooks().gap_behind(cluster, suite.violations[0], repeat):
+                judged = [name for name, one in self.verdicts.items() if one != "not checked"]
+                self.gap, self.verdicts = gap, self.verdicts | dict.fromkeys(judged, "unknown")
+        self.verdict: Verdict = worst(self.verdicts.values())
         self.tolerated: dict[str, int] = collector.exceptions.tolerated
         self.logged: dict[str, int] = collector.exceptions.logged
         self.no_contact: str | None = done.no_contact

@@ -14,15 +14,15 @@ C_FUNCTION: Any = vars(ctypes)["_CFuncPtr"]
 """Its `__call__` reaches a function of C also in a node: see `real_objects`."""
 _TYPE_MODIFIED = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 _IMMUTABLE = 1 << 8  # a flag of classes that are written in C
-_ABSENT = object()
+ABSENT = object()
 _UNDO = ExitStack()
 
 
 def patch(owner: Any, members: Mapping[Any, object]) -> None:
     """Set attributes of a class, a module or another object, or items of a dict."""
     names = owner if type(owner) is dict else vars(owner)
-    _UNDO.callback(_set, owner, {name: names.get(name, _ABSENT) for name in members})
-    _set(owner, members)
+    _UNDO.callback(set_members, owner, {name: names.get(name, ABSENT) for name in members})
+    set_members(owner, members)
 
 
 def patch_alias(alias: Alias, value: object) -> None:
@@ -35,7 +35,7 @@ def undo_patches() -> None:
     _UNDO.close()
 
 
-def _set(owner: Any, members: Mapping[Any, object]) -> None:
+def set_members(owner: Any, members: Mapping[Any, object]) -> None:
     if not isinstance(owner, type):
         _set_items(owner if type(owner) is dict else vars(owner), members)
     elif owner.__flags__ & _IMMUTABLE:
@@ -43,12 +43,12 @@ def _set(owner: Any, members: Mapping[Any, object]) -> None:
         C_FUNCTION.__call__(_TYPE_MODIFIED, owner)  # Python caches the attributes of classes
     else:
         for name, value in members.items():
-            delattr(owner, name) if value is _ABSENT else setattr(owner, name, value)
+            delattr(owner, name) if value is ABSENT else setattr(owner, name, value)
 
 
 def _set_items(names: dict[Any, Any], members: Mapping[Any, object]) -> None:
     for name, value in members.items():
-        if value is _ABSENT:
+        if value is ABSENT:
             names.pop(name, None)
         else:
             names[name] = value

@@ -21,7 +21,6 @@ from paxos_des.hosting.isolation.finalizers import (
     mark,
 )
 from paxos_des.hosting.isolation.known_calls import watch_real_calls
-from paxos_des.hosting.isolation.node_logging import LOG_WATCH
 from paxos_des.hosting.isolation.process_settings import SETTINGS, Values
 from paxos_des.hosting.stand_ins.standard_library import FUNCTIONS
 from paxos_des.support.signals import Signals
@@ -50,7 +49,6 @@ class _Process:
         if self._depth == 1:
             watch_real_calls()
             SETTINGS.save(changed)
-            LOG_WATCH.start()
             self._changed = changed
             if len(GROWN) >= FREE_EVERY and sys.getallocatedblocks() >= self._blocks * GROWTH:
                 with without_effect():
@@ -70,7 +68,6 @@ class _Process:
         if not self._depth:
             keep_remains()
             FUNCTIONS.restore()
-            LOG_WATCH.stop()
             changed, self._changed = self._changed, {}
             changed.clear()
             changed.update(SETTINGS.restore())

@@ -125,14 +125,14 @@ def test_requests_ticks_and_coroutines_may_wait():
 def test_no_line_runs_after_a_crash(guest):
     source = """
         import os, threading, time
-        def stubborn():
+        def stubborn(adapter):
             while True:
                 try: time.sleep(9)
-                except BaseException: os.environ["LATE"] = "except"
+                except BaseException: adapter.late = "except"
                 finally: open("late", "w").close()
         def main(node):
-            threading.Thread(target=stubborn).start()
-            return os.path.exists("late"), os.environ.get("LATE")
+            threading.Thread(target=stubborn, args=[type(node)]).start()
+            return os.path.exists("late"), getattr(node, "late", None)
     """
     assert results_of(*guest(source), faults=CRASH) == [(False, None)] * 2
 

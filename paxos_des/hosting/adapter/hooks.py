@@ -8,7 +8,7 @@ from types import FrameType
 from typing import TYPE_CHECKING
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.hosting.adapter import doubts, untried_settings
+from paxos_des.hosting.adapter import doubts, sharing, untried_settings
 from paxos_des.hosting.adapter.readable import Readable
 from paxos_des.hosting.callers import module_of
 from paxos_des.hosting.gaps import RUNNING, gap, outside_node
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from paxos_des.hosting.program import Program
 
 _SQLITE = "paxos_des.hosting.sqlite.databases"
-_OF_IMPORTS = ("_code_of", "_begin_anew")
+_OF_IMPORTS = ("_code_of", "_begin_anew", "note_import")
 """They rewrite a module, and search the process for what an import has stored."""
 
 
@@ -41,6 +41,7 @@ class Hosting(ProgramHooks):
     doubts_about_fault = staticmethod(doubts.doubts_about_fault)
     has_connections = staticmethod(doubts.has_connections)
     why_unreached = staticmethod(doubts.why_unreached)
+    gap_behind = staticmethod(sharing.gap_of_sharing)
     usage = staticmethod(untried_settings.usage_of)
     untried_in_run = staticmethod(untried_settings.untried_in_run)
     untried_in_scenario = staticmethod(untried_settings.untried_power_losses)

@@ -28,6 +28,8 @@ from paxos_des.hosting.gaps import (
     stand_in,
 )
 from paxos_des.hosting.linux_names import NULL_DEVICE, text_newline
+from paxos_des.hosting.network import descriptors
+from paxos_des.hosting.network.socket_objects import SharedReader
 
 _FLAGS = {
     "r": 0,
@@ -50,7 +52,9 @@ class RawFile(io.RawIOBase):
 
     def __init__(self, number: int, name: object, mode: str, *, closes: bool) -> None:
         self._system = running_system()
-        self._files, self._number, self._closes = self._system.files, number, closes
+        self._is_stream = number in self._system.sockets.by_number
+        self._files: Any = descriptors if self._is_stream else self._system.files
+        self._number, self._closes = number, closes
         self.name, self.mode = name, mode
 
     def fileno(self) -> int:
@@ -66,12 +70,15 @@ class RawFile(io.RawIOBase):
         return self.mode != "rb"
 
     def seekable(self) -> bool:
-        return True
+        return not self._is_stream
 
-    def readinto(self, buffer: Any) -> int:
+    def readinto(self, buffer: Any) -> int | None:
         self._checkReadable()  # type: ignore[attr-defined]
         view = memoryview(buffer).cast("B")
-        data = self._files.read(self.fileno(), len(view))
+        try:
+            data = self._files.read(self.fileno(), len(view))
+        except BlockingIOError:
+            return None
         view[: len(data)] = data
         return len(data)
 
@@ -81,7 +88,7 @@ class RawFile(io.RawIOBase):
         return self._files.write(self.fileno(), data) if self._system.is_running else len(data)
 
     def seek(self, offset: int, whence: int = 0) -> int:
-        return self._files.lseek(self.fileno(), offset, whence)
+        return int(self._files.lseek(self.fileno(), offset, whence))
 
     def truncate(self, size: int | None = None) -> int:
         self._checkWritable()  # type: ignore[attr-defined]
@@ -155,13 +162,14 @@ def open_simulated(  # noqa: C901, PLR0917
             refuse(ValueError(message))
         access = os.O_RDWR if plus else os.O_RDONLY if kind == "r" else os.O_WRONLY
         number = (opener or partial(files.open, mode=0o666))(file, _FLAGS[kind] | access)
-    if files.descriptor(number).inode.is_folder:
+    is_stream = not files.has_open(number) and number in running_system().sockets.by_number
+    if not is_stream and files.descriptor(number).inode.is_folder:
         if number is not file:
             files.close(number)
         raise os_error(errno.EISDIR, file)
     shown = "r" if kind + plus == "w+" and sys.version_info < (3, 15) else kind
     raw = RawFile(number, file, f"{shown}b{plus}", closes=closefd)
-    if kind == "a":
+    if kind == "a" and not is_stream:
         raw.seek(0, os.SEEK_END)
     if not buffering:
         if "b" in mode:
@@ -172,6 +180,8 @@ def open_simulated(  # noqa: C901, PLR0917
     buffered = (
         io.BufferedRandom if plus else io.BufferedReader if kind == "r" else io.BufferedWriter
     )
+    if is_stream and buffered is io.BufferedReader:
+        buffered = SharedReader
     binary: Any = buffered(raw, buffering if buffering > 1 else _BUFFER_BYTES)
     if "b" in mode:
         return binary

@@ -399,6 +399,12 @@ class FileSystem:
         self._open[number := next(self._numbers)] = opened
         return number
 
+    def has_open(self, fd: int) -> bool:
+        return fd in self._open
+
+    def renumber(self, fd: int, new: int) -> None:
+        self._open[new] = self._open.pop(fd)
+
     def close(self, fd: int) -> None:
         self.descriptor(index(fd))
         del self._open[fd]
@@ -443,9 +449,6 @@ class FileSystem:
         data, opened = bytes(memoryview(data)), self.descriptor(fd)
         opened.position = self._write(opened, data, opened.position)
         return len(data)
-
-    def writev(self, fd: int, buffers: Any) -> int:
-        return self.write(fd, b"".join(buffers))
 
     def lseek(self, fd: int, offset: int, whence: int) -> int:
         opened = self.descriptor(fd)

@@ -1,11 +1,16 @@
-"""The real files that a node can read: those of imported packages, and Python's source files.
+"""The real files that a node can read: those of installed packages, Python's source files, and
+the time zones. Its own zone is UTC.
 
 The folder of a module that is in no package may be the user's own. Only its code is shown.
 """
 
 import os
 import posixpath
+import struct
 import sys
+import zoneinfo
+from collections.abc import Callable, Iterator
+from functools import partial
 from importlib.machinery import all_suffixes
 from pathlib import Path, PurePosixPath
 
@@ -17,6 +22,29 @@ from paxos_des.hosting.time_functions import EPOCH_US
 
 SYSTEM_FOLDERS = ("/dev/", "/proc/", "/sys/")
 _CODE = tuple(all_suffixes())
+_METADATA, _SITES = (".dist-info", ".egg-info"), ("site-packages", "dist-packages")
+_UTC = b"TZif2" + struct.pack(">31x2l6x", 1, 4) + b"UTC\0"
+"""A header and a block of RFC 8536: one type of time, with a name of 4 bytes."""
+_OF_ZONE = {"/etc/timezone": b"UTC\n", "/etc/localtime": 2 * _UTC + b"\nUTC0\n"}
+
+
+def _import_path() -> list[str]:
+    return [posixpath.normpath(simulated_path(str(one))) for one in sys.path]
+
+
+def _really(real: Callable[..., object], /, *arguments: object, **options: object) -> object:
+    return outside_node(partial(real, *arguments, **options))
+
+
+def _really_all(real: Callable[..., Iterator[object]], *arguments: object) -> Iterator[object]:
+    return iter(outside_node(lambda: [*real(*arguments)]))
+
+
+METADATA_READERS: dict[str, dict[str, Callable[..., object]]] = {
+    module: {"FastPath.search": _really_all, "PathDistribution.read_text": _really}
+    for module in ("importlib.metadata", "importlib_metadata")
+}
+"""They read the real files. They have caches, so else only the first run would list a folder."""
 
 
 class PackageFiles:
@@ -25,7 +53,7 @@ class PackageFiles:
     def __init__(self, hosted: tuple[str, ...]) -> None:
         self._hosted = hosted
         self._inodes: dict[str, Inode] = {}
-        self._packages: set[str] = set()  # their folders
+        self._packages: set[str] = set(zoneinfo.TZPATH)  # folders whose content is all shown
         self._homes: set[str] = set()  # the folders of other modules
         self._modules = 0  # the size of `sys.modules` when these were looked for
 
@@ -33,6 +61,8 @@ class PackageFiles:
         return not f"{path}/".startswith(f"{HOME}/") and outside_node(self._is_shown, path)
 
     def _is_shown(self, path: str) -> bool:
+        if path in _OF_ZONE:
+            return True
         if "/__pycache__" in path or not os.path.exists(real_path(path)):  # noqa: PTH110 - it never raises
             return False
         self._find_modules()
@@ -40,6 +70,7 @@ class PackageFiles:
             return True
         return any(
             str(one) in self._packages
+            or (one.suffix in _METADATA and str(one.parent) in _import_path())
             or (str(one.parent) in self._homes and os.path.isfile(real_path(f"{one}/__init__.py")))  # noqa: PTH113
             for one in (PurePosixPath(path), *PurePosixPath(path).parents)
         )
@@ -53,6 +84,7 @@ class PackageFiles:
         if len(sys.modules) == self._modules:
             return
         self._modules = len(sys.modules)
+        self._homes.update(one for one in _import_path() if one.endswith(_SITES))
         for name, module in list(sys.modules.items()):
             names = attributes_of(module)
             file = names.get("__file__")
@@ -71,7 +103,9 @@ class PackageFiles:
             inode = Inode.new(-1 - len(self._inodes), EPOCH_US * 1000, is_folder=is_folder)
             inode.parent, inode.name = folder, name
             if not is_folder:
-                inode.content += outside_node(Path(real_path(path)).read_bytes)
+                inode.content += _OF_ZONE.get(path) or outside_node(
+                    Path(real_path(path)).read_bytes
+                )
             self._inodes[path] = inode
         return self._inodes[path]
 

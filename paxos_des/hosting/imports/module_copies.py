@@ -7,24 +7,28 @@ import builtins
 import marshal
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import lru_cache
 from importlib import import_module
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import module_from_spec
 from itertools import repeat
-from pathlib import PurePath
 from traceback import walk_stack
 from types import CodeType, ModuleType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from paxos_des.errors import refuse
-from paxos_des.hosting.gaps import gap, gap_unless_caught, outside_node
-from paxos_des.hosting.imports.rewriting import HELPERS, is_rewritten, rewritten
+from paxos_des.hosting.aliases import attributes_of
+from paxos_des.hosting.callers import is_foreign
+from paxos_des.hosting.gaps import RUNNING, do_nothing, gap, gap_unless_caught, outside_node
+from paxos_des.hosting.imports.code_cache import compiled
+from paxos_des.hosting.imports.rewriting import HELPERS, is_rewritten
+from paxos_des.hosting.isolation.shared_packages import dependency_of, named_by, watch
 from paxos_des.hosting.linux_names import CLOCKS
 from paxos_des.hosting.linux_views import VIEWS, import_view
-from paxos_des.hosting.threads.stalls import EveryLine, StableIds, add_stalls
+from paxos_des.hosting.stand_ins.stable_ids import StableIds, node_id
+from paxos_des.hosting.threads.stalls import EveryLine
 
 if TYPE_CHECKING:
     from paxos_des.hosting.system import System
@@ -32,6 +36,9 @@ if TYPE_CHECKING:
 
 _OF_IMPORTS = {"ImportError", "ModuleNotFoundError"}
 _GENERAL = {"Exception", "BaseException"}
+_BUILTINS = vars(builtins)
+# All code has the same built-in names. Rewritten code also runs outside of nodes, and after a run.
+_BUILTINS.update(HELPERS, __stalling__=(), __stall__=do_nothing, __spin__=do_nothing)
 
 
 @lru_cache(maxsize=4096)
@@ -49,18 +56,9 @@ def _first_names(name: str, folders: tuple[str, ...]) -> dict[str, Any]:
 
 
 @lru_cache(maxsize=4096)
-def _compiled(file: str, has_threads: bool) -> tuple[bytes, tuple[str, ...]]:  # noqa: FBT001
-    """Return the code of a file, and the lines at which its threads may stall."""
-    source = SourceFileLoader("", file).get_data(file)
-    tree = rewritten(ast.parse(source, file))
-    lines = add_stalls(tree, PurePath(file).name) if has_threads else ()
-    return marshal.dumps(compile(tree, file, "exec", dont_inherit=True)), lines
-
-
-@lru_cache(maxsize=4096)
 def _code_of(file: str, _node: str, has_threads: bool) -> CodeType:  # noqa: FBT001
     """Python adapts code to the classes that it meets, so nodes that share it slow each other."""
-    code: CodeType = marshal.loads(_compiled(file, has_threads)[0])  # noqa: S302 - compiled above
+    code: CodeType = marshal.loads(compiled(file, has_threads)[0])  # noqa: S302 - our own
     return code
 
 
@@ -110,15 +108,24 @@ class ModuleCopies:
         self._known = -1  # the size of `sys.modules` when the originals were looked for
         self.time = system.clock.module()
         vars(self.time).update(CLOCKS if VIEWS else {})
-        self._builtins: dict[str, Any] = {}
         self._stalling: set[str] = set()
+        self.ids, self._real_import = StableIds(system.pid), builtins.__import__
+        self._other_builtins: dict[str, Any] = {"__import__": self._import}  # the hidden ones
+        if (threads := system.threads).is_enabled:
+            self._other_builtins.update(__stall__=threads.stall, __spin__=threads.spin)
+            self._other_builtins.update(__stalling__=self._stalling, id=node_id)
         self._loading: dict[str, Strand | None] = {}  # modules, each with the thread that runs it
         self.left_out: list[str] = []  # compiled modules
         self.script: ModuleType | None = None
         self._other_argv: list[str] = []  # the script's or the real one, whichever is hidden
+        for name in named_by(system.kind):
+            self.note_import(name)
 
     def hosts(self, name: str) -> bool:
         return name.partition(".")[0] in self._packages
+
+    def has_copy(self, name: str) -> bool:
+        return name in self._copies
 
     def show(self) -> None:
         modules = sys.modules
@@ -130,12 +137,17 @@ class ModuleCopies:
         for name in self._originals:
             modules.pop(name, None)
         modules.update(self._copies)
-        if self.script is not None:
-            sys.argv, self._other_argv = self._other_argv, sys.argv
+        self._swap()
 
     def hide(self) -> None:
         [*map(sys.modules.pop, self._copies, repeat(None))]  # faster than a loop
         sys.modules.update(self._originals)
+        self._swap()
+
+    def _swap(self) -> None:
+        hidden = self._other_builtins
+        for name, value in hidden.items():
+            hidden[name], _BUILTINS[name] = _BUILTINS[name], value
         if self.script is not None:
             sys.argv, self._other_argv = self._other_argv, sys.argv
 
@@ -150,10 +162,13 @@ class ModuleCopies:
         if spec.origin is not None:
             if not spec.origin.endswith(".py"):
                 self._refuse_compiled(name)
-            code = self.code_of(spec.origin)
+            if name.partition(".")[0] in self._system.hosted.copied:  # stalls would change the run
+                code = outside_node(_code_of, spec.origin, self._system.name, False)  # noqa: FBT003
+            else:
+                code = self.code_of(spec.origin)
         module = self._copies[name] = sys.modules[name] = ModuleType(name)
         vars(module).update(outside_node(_first_names, name, folders))
-        vars(module)["__builtins__"] = self._own_builtins()
+        vars(module)["__ids__"] = self.ids
         self._loading[name] = self._system.threads.current
         try:
             exec(code or "", vars(module))  # noqa: S102 - this is an import
@@ -189,7 +204,7 @@ class ModuleCopies:
         self.hide()
         module = self.script = self._copies["__main__"] = ModuleType("__main__")
         names = {"__spec__": spec, "__loader__": spec.loader, "__package__": spec.parent}
-        vars(module).update(names, __file__=spec.origin, __builtins__=self._own_builtins())
+        vars(module).update(names, __file__=spec.origin, __ids__=self.ids)
         self._packages, self._known = (*self._packages, "__main__"), -1
         self._other_argv = [str(spec.origin), *arguments]
         self.show()
@@ -200,7 +215,7 @@ class ModuleCopies:
         system, threads = self._system, self._system.threads
         code = outside_node(_code_of, file, system.name, threads.is_enabled)
         if threads.is_enabled and threads.stall_max_us:
-            lines = outside_node(_compiled, file, threads.is_enabled)[1]
+            lines = outside_node(compiled, file, threads.is_enabled)[1]
             system.hosted.may_stall |= bool(lines)
             self._stalling.update(system.machine.choices.stalling_lines(system.name, lines))
         return code
@@ -208,11 +223,11 @@ class ModuleCopies:
     @contextmanager
     def halted(self) -> Iterator[None]:
         """Let no statement of a library with threads run: not in `except`, nor in `finally`."""
-        self._builtins["__stalling__"] = EveryLine()
+        _BUILTINS["__stalling__"] = EveryLine()
         try:
             yield
         finally:
-            self._builtins["__stalling__"] = ()
+            _BUILTINS["__stalling__"] = ()
 
     def _refuse_compiled(self, name: str) -> NoReturn:
         """Leave the module out if the library can do without it. It cannot be copied."""
@@ -241,22 +256,17 @@ class ModuleCopies:
 
     def clear(self) -> None:
         """Remove all global names, so that code which still runs cannot reach real files."""
-        for module in self._copies.values():
-            if getattr(module, "__builtins__", None) is self._builtins:
-                vars(module).clear()
-        self._builtins.pop("open", None)
+        for names in map(attributes_of, self._copies.values()):
+            if names.get("__ids__") is self.ids:
+                names.clear()
+                names.update(__ids__=self.ids, open=None)
 
-    def _own_builtins(self) -> dict[str, Any]:
-        self._builtins = self._builtins or vars(builtins) | {
-            **HELPERS,
-            "__finalizer__": self._finalizer,
-            "__import__": self._import,
-            "__stalling__": self._stalling,
-            "__stall__": self._system.threads.stall,
-            "__spin__": self._system.threads.spin,
-            "id": StableIds() if self._system.threads.is_enabled else id,
-        }
-        return self._builtins
+    def note_import(self, name: str, *, is_new: bool = False) -> None:
+        """Watch a shared package that the node has imported."""
+        package, imported = dependency_of(name), self._system.hosted.imported
+        if package and (is_new or package not in imported) and package not in self._packages:
+            imported.add(package)
+            watch(package, has_grown=is_new)
 
     def _import(
         self,
@@ -266,7 +276,20 @@ class ModuleCopies:
         fromlist: Any = (),
         level: int = 0,
     ) -> ModuleType:
-        """Stand for `__import__`, which is slow even if it has nothing to load."""
+        """Stand for `__import__`."""
+        if RUNNING.system is not self._system:
+            return self._real_import(name, globals, locals, fromlist, level)
+        names = globals or sys._getframe(1).f_globals
+        if "__ids__" in names:
+            module = self._import_for_copy(name, globals, fromlist, level)
+        else:
+            module = self._real_import(name, globals, locals, fromlist, level)
+        if not level and dependency_of(name) and is_foreign(str(names.get("__name__"))):
+            self.note_import(name)
+        return module
+
+    def _import_for_copy(self, name: str, globals: Any, fromlist: Any, level: int) -> ModuleType:  # noqa: A002
+        """Avoid the real `__import__`, which is slow even if it has nothing to load."""
         if VIEWS and not level and (view := import_view(name, fromlist)) is not None:
             return view
         if self._loading and self._system.threads.alive:
@@ -277,7 +300,7 @@ class ModuleCopies:
         if not (module and is_found) or (
             "__path__" in module.__dict__ if fromlist else "." in name
         ):
-            module = __import__(name, globals, locals, fromlist, level)
+            module = self._real_import(name, globals, None, fromlist, level)
         return self.time if name == "time" and module is time else module
 
     def _wait_for_import(self, name: str) -> None:
@@ -294,6 +317,3 @@ class ModuleCopies:
         # One that imports something itself may be what the other waits for.
         while me is not None and me not in self._loading.values() and not is_complete():
             threads.wait("an import", None, is_complete, needs_news=False)
-
-    def _finalizer(self, function: Callable[[Any], None]) -> Callable[[Any], None]:
-        return lambda one: function(one) if self._system.is_running else None

@@ -15,10 +15,17 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.hosting.gaps import RUNNING
+from paxos_des.hosting.imports import assignments
 from paxos_des.hosting.imports.real_sets import knowing_sets
 from paxos_des.hosting.stable_set import OrderedSet, StableSet
 
-_OTHER_BUILTINS = vars(builtins).keys() - {"set"}
+_OTHER_BUILTINS = {
+    name
+    for name, one in vars(builtins).items()
+    if getattr(one, "__module__", None) == "builtins" and getattr(one, "__name__", None) == name
+} - {"set"}
+"""Not those that other code has added: the result must be the same in each process."""
 _CALLS_ITS_ARGUMENT = re.compile(
     r"(?i:default_?dict|\w*factory)|map|starmap|partial|__init__|converter"
 )
@@ -73,7 +80,14 @@ def _default(value: Any, *bases: Any) -> Any:
     return msgspec.field(default_factory=StableSet, name=name)
 
 
+def _finalizer(function: Any) -> Any:
+    system = RUNNING.system or RUNNING.importer
+    return lambda one: function(one) if system is not None and system.is_running else None
+
+
 HELPERS = {
+    **assignments.HELPERS,
+    "__finalizer__": _finalizer,
     "__real_set__": set,
     "__stable_set__": StableSet,
     "__to_call__": _to_call,
@@ -83,7 +97,7 @@ HELPERS = {
     "__field_default__": _default,
     "__knowing_sets__": knowing_sets,
 }
-"""The built-in names that rewritten code needs, besides `__finalizer__`."""
+"""The built-in names that rewritten code needs, besides those of `stalls`."""
 
 
 def _name(name: str) -> ast.Name:
@@ -127,10 +141,10 @@ def _annotations_as_text(nodes: list[ast.AST]) -> list[ast.AST]:
 
 
 class _Rewriter(ast.NodeTransformer):
-    """Also lets `__del__` run only while its own node runs."""
+    """Also lets `__del__` run only while its own node runs, and gives `id` its `StableIds`."""
 
-    def __init__(self, tree: ast.AST) -> None:
-        nodes = list(ast.walk(tree))
+    def __init__(self, nodes: list[ast.AST], *, has_threads: bool) -> None:
+        self._has_threads = has_threads
         self._stores_set = _stores_set(nodes)
         self._texts = set(map(id, _annotations_as_text(nodes)))
 
@@ -138,6 +152,12 @@ class _Rewriter(ast.NodeTransformer):
         if id(node) in self._texts or isinstance(node, ast.pattern):
             return node
         return super().visit(node)
+
+    def visit_Name(self, node: ast.Name) -> ast.AST:
+        if not (node.id == "id" and self._has_threads and isinstance(node.ctx, ast.Load)):
+            return node
+        helper = ast.Attribute(_name("__ids__"), "instead_of", ast.Load())
+        return ast.copy_location(ast.Call(helper, [node], []), node)
 
     def visit_Set(self, node: ast.Set) -> ast.AST:
         return _call("__stable_set__", node, self.visit(ast.List(node.elts, ast.Load())))
@@ -210,10 +230,13 @@ class _Rewriter(ast.NodeTransformer):
         return self.generic_visit(node)
 
 
-def rewritten(tree: ast.Module) -> ast.Module:
-    _Rewriter(tree).visit(tree)
+def rewritten(tree: ast.Module, *, has_threads: bool = False) -> ast.Module:
+    nodes = list(ast.walk(tree))
+    rewriter = _Rewriter(nodes, has_threads=has_threads)
+    assignments.announce_changes(nodes)
+    rewriter.visit(tree)
     return ast.fix_missing_locations(tree)
 
 
 def is_rewritten(frame: FrameType) -> bool:
-    return "__stable_set__" in frame.f_builtins
+    return "__ids__" in frame.f_globals

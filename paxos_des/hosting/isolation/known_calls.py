@@ -8,6 +8,7 @@ replaces each compiled function of the standard library that is not listed here.
 import os
 import re
 import sys
+import zoneinfo
 from functools import cache
 from importlib.machinery import BuiltinImporter, ExtensionFileLoader
 from types import BuiltinFunctionType
@@ -15,7 +16,7 @@ from typing import Any
 
 from paxos_des.hosting.callers import module_of
 from paxos_des.hosting.gaps import RUNNING, gap, is_restricted
-from paxos_des.hosting.isolation.process_settings import SETTINGS
+from paxos_des.hosting.isolation.process_settings import SETTINGS, access_to
 from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS, is_c_library
 from paxos_des.names import is_of_package
 
@@ -145,13 +146,18 @@ def _is_allowed(event: str, arguments: tuple[Any, ...], caller: str) -> bool:
         return True
     match event, arguments:
         case "os.putenv" | "os.unsetenv", (name, *_):
-            SETTINGS.will_change(("environ", os.fsdecode(name)))
+            SETTINGS.will_change(key := ("environ", os.fsdecode(name)))
+            if RUNNING.system is not None:
+                RUNNING.system.own_state.add(key, *access_to(key))
         case "sys.settrace" | "sys.setprofile", _:
             if caller != "bdb" and not is_of_package(caller):
                 SETTINGS.will_change(event)
         case "open", (path, _, flags):  # with these names, Python looks for a SyntaxError's line
             is_source = caller in SOURCE_READERS or path in ("<unknown>", "<string>")
-            return is_source and not flags & _WRITING
+            is_zone = os.path.normpath(str(path)).startswith(
+                zoneinfo.TZPATH
+            )  # compiled code reads it
+            return (is_source or is_zone) and not flags & _WRITING
         case "mmap.__new__", (number, *_):
             return bool(number == -1)
         case "builtins.input", _ if RUNNING.system:

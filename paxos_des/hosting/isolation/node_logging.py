@@ -1,4 +1,4 @@
-"""The module `logging` in a node. All nodes share the loggers, but each has its own handlers.
+"""What becomes of the records of `logging` in a node.
 
 The exceptions that a library logs or prints are counted, whatever the settings of `logging` are. A
 library that catches all exceptions of its tasks would else hide its failed assertions.
@@ -12,15 +12,15 @@ import traceback
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy
-from functools import partial
 from itertools import takewhile
 from types import FrameType
 from typing import Any
-from weakref import ref
 
 from paxos_des.errors import UNLABELLED
 from paxos_des.hosting.callers import callers, first_foreign, module_of
-from paxos_des.hosting.gaps import RUNNING, running_system
+from paxos_des.hosting.gaps import RUNNING, in_node, running_system
+from paxos_des.hosting.isolation.own_loggers import LOGGER_ATTRIBUTES, MANAGER_MEMBERS, is_of_pytest
+from paxos_des.hosting.patches import patch
 
 _OF_LOGGING = vars(logging)
 _OF_ADAPTER = logging.LoggerAdapter.isEnabledFor.__code__
@@ -28,8 +28,16 @@ _PARSE = (vars(traceback)["_parse_value_tb"],)  # no function in a tuple is repl
 
 
 def add_log_handler(handler: logging.Handler) -> None:
-    running_system().log_handlers.append(handler)
-    handler.addFilter(partial(_takes, ref(handler)))
+    system = running_system()
+    if not system.loggers.handlers:
+        system.own_state.add_item(logging, "_handlers")  # by name
+        _OF_LOGGING["_handlers"] = _OF_LOGGING["_handlers"].copy()
+    system.loggers.handlers.append(handler)
+    handler.addFilter(_is_in_node)
+
+
+def _is_in_node(_: logging.LogRecord) -> bool:
+    return RUNNING.system is not None  # elsewhere, the files of a handler would be real
 
 
 def _is_output(handler: object) -> bool:
@@ -38,28 +46,31 @@ def _is_output(handler: object) -> bool:
     return is_standard or isinstance(handler, logging.FileHandler | logging.NullHandler)
 
 
-def _takes(weak: "ref[logging.Handler]", record: logging.LogRecord) -> bool:
-    if (system := RUNNING.system) is None:  # there, its files would be real
-        return False
-    handler, own = weak(), system.log_handlers
-    if not _is_output(handler):
-        return handler in own and UNLABELLED not in vars(record)
-    # After `basicConfig` in one node, the others add no handler.
-    return handler in own or type(handler) not in map(type, own)
-
-
-def _call_own_handlers(logger: logging.Logger | None, labelled: logging.LogRecord) -> None:
-    """Give the library's handlers a record as it was made, also if output is not wanted."""
-    own = [one for one in running_system().log_handlers if not _is_output(one)]
-    if not own or UNLABELLED not in vars(labelled):
-        return
-    record = copy(labelled)
-    record.msg, record.levelno = vars(record).pop(UNLABELLED)
+def _handlers_for(logger: logging.Logger | None) -> Iterator[logging.Handler]:
     while logger is not None:
-        for handler in logger.handlers:
-            if handler in own and record.levelno >= handler.level:
-                handler.handle(record)
+        yield from logger.handlers
+        yield from filter(is_of_pytest, vars(logger)["handlers"])
         logger = logger.parent if logger.propagate else None
+
+
+def _call_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
+    """Give the library's handlers a record as it was made, also if output is not wanted."""
+    own = running_system().loggers
+    message, labelled, level = own.labels.get(record) or (record.msg, record.msg, record.levelno)
+    for handler in [*_handlers_for(logger)] or filter(None, [logging.lastResort]):
+        if record.levelno < handler.level:
+            continue
+        if (is_own := handler in own.handlers) and not _is_output(handler):
+            handler.handle(record)
+        elif level >= logging.NOTSET:
+            shown = copy(record)
+            # The library's formatter may need an object.
+            if record.msg is message and (isinstance(message, str) or not is_own):
+                shown.msg = labelled
+            references = sys.getrefcount(shown)
+            handler.handle(shown)
+            if sys.getrefcount(shown) > references:  # as by pytest
+                _keep_only_text(shown)
 
 
 def note_logged(error: object) -> None:
@@ -117,40 +128,37 @@ def _keep_only_text(record: logging.LogRecord) -> None:
         record.exc_info = None
 
 
-class _LogWatch:
-    """Replaces the method that each call of a logger asks first, even if nothing is written, and
-    the one that writes.
+def patch_logging() -> None:
+    """Replace the method that each call of a logger asks first, even if nothing is written, and
+    those that make and write a record.
     """
+    is_really_enabled, make_real = logging.Logger.isEnabledFor, logging.Logger.makeRecord
 
-    def start(self) -> None:
-        real, call_real = self._real = logging.Logger.isEnabledFor, logging.Logger.callHandlers
+    def make_record(*arguments: Any, **options: Any) -> logging.LogRecord:
+        record = make_real(*arguments, **options)
+        if RUNNING.system is not None and UNLABELLED in vars(record):
+            shown = record.msg, record.levelno
+            record.msg, record.levelno = vars(record).pop(UNLABELLED)
+            RUNNING.system.loggers.labels[record] = record.msg, *shown
+        return record
 
-        def call_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
-            if RUNNING.system is not None:
-                _call_own_handlers(logger, record)
-            references = sys.getrefcount(record)
-            call_real(logger, record)
-            if RUNNING.system is not None and sys.getrefcount(record) > references:  # as by pytest
-                _keep_only_text(record)
+    def is_enabled_for(logger: logging.Logger, level: int) -> bool:
+        if (system := RUNNING.system) is None:
+            return is_really_enabled(logger, level)
+        if not system.is_running or system.refusal:  # a killed process logs nothing
+            return False
+        is_enabled = is_really_enabled(logger, level)
+        call: Any = sys._getframe(1)
+        if call.f_code is _OF_ADAPTER and not is_enabled:  # it will not call its logger
+            call = call.f_back
+        if call.f_globals is _OF_LOGGING:
+            note_logged(_exception_of(call, level))
+        return is_enabled
 
-        def is_enabled_for(logger: logging.Logger, level: int) -> bool:
-            is_enabled, system = real(logger, level), RUNNING.system
-            if system is None:
-                return is_enabled
-            if not system.is_running or system.refusal:  # a killed process logs nothing
-                return False
-            call: Any = sys._getframe(1)
-            if call.f_code is _OF_ADAPTER and not is_enabled:  # it will not call its logger
-                call = call.f_back
-            if call.f_globals is _OF_LOGGING:
-                note_logged(_exception_of(call, level))
-            return is_enabled
-
-        logging.Logger.isEnabledFor = is_enabled_for  # type: ignore[method-assign,assignment]
-        logging.Logger.callHandlers = call_handlers  # type: ignore[method-assign,assignment]
-
-    def stop(self) -> None:
-        logging.Logger.isEnabledFor, logging.Logger.callHandlers = self._real  # type: ignore[method-assign]
-
-
-LOG_WATCH = _LogWatch()
+    methods = {
+        "isEnabledFor": is_enabled_for,
+        "makeRecord": make_record,
+        "callHandlers": in_node(logging.Logger.callHandlers, _call_handlers),
+    }
+    patch(logging.Logger, LOGGER_ATTRIBUTES | methods)
+    patch(logging.Manager, MANAGER_MEMBERS)

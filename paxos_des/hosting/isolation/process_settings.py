@@ -28,7 +28,6 @@ Values = dict[Any, Any]
 """By the name of a setting, by ("environ", name), or by a logger or handler."""
 _Access = tuple[Callable[[], Any], Callable[[Any], object]]
 _ABSENT = object()
-_NEW_LOGGER = logging.NOTSET, (), (), True, False
 
 
 def _variable(module: ModuleType, name: str) -> _Access:
@@ -103,11 +102,6 @@ _REGISTERS = ("logging._levelToName", "logging._nameToLevel", "logging._handlerL
 _LIMITS = ("recursionlimit", "_int_max_str_digits")
 
 
-def loggers() -> list[logging.Logger]:
-    found = logging.root, *logging.root.manager.loggerDict.values()
-    return [one for one in found if isinstance(one, logging.Logger)]
-
-
 def _read(key: Any) -> Any:
     match key:
         case str():
@@ -137,16 +131,19 @@ def _write(key: Any, value: Any) -> None:
                 time.tzset()
 
 
+def access_to(key: Any) -> _Access:
+    """Return the functions that read and write a setting."""
+    return partial(_read, key), partial(_write, key)
+
+
 def _read_all() -> Values:
     values: Values = {name: read() for name, (read, _) in _SETTINGS.items()}
-    for logger in loggers():
-        for one in (logger, *logger.handlers):
-            values[one] = _read(one)
-    return values
+    handlers = filter(None, (weak() for weak in vars(logging)["_handlerList"]))
+    return values | {one: _read(one) for one in (logging.root, *handlers)}
 
 
 class _Settings:
-    """Nodes of one run share them."""
+    """Nodes of one run share them, except for the changes in `own_state`."""
 
     def __init__(self) -> None:
         self._saved: Values = {}
@@ -167,7 +164,7 @@ class _Settings:
 
     def restore(self) -> Values:
         """Put the saved settings back, and return those that they replace."""
-        saved = dict.fromkeys(loggers(), _NEW_LOGGER) | self._saved
+        saved = self._saved
         changed = {key: now for key, value in saved.items() if (now := _read(key)) != value}
         changed |= {key: _read(key) for key in self._announced}
         saved |= self._announced
@@ -195,7 +192,7 @@ class _Settings:
             self._of_imports[key] = self._saved[key], value
         elif key in _OF_IMPORT_SYSTEM and before != self._saved[key]:  # a node has changed it too
             self._saved[key] += [one for one in value if one not in before]
-        elif key in (*_OF_IMPORT_SYSTEM, *_REGISTERS) or type(key) is logging.Logger:
+        elif key in (*_OF_IMPORT_SYSTEM, *_REGISTERS):
             self._saved[key] = value
 
 

@@ -54,7 +54,7 @@ def _call_c_function(function: Any, *arguments: Any, **options: Any) -> Any:
 
 def _close_log_file(handler: logging.FileHandler, close: Any = logging.FileHandler.close) -> None:
     """Leave the user's log open, also after `basicConfig(force=True)`."""
-    if RUNNING.system is None or handler in running_system().log_handlers:
+    if RUNNING.system is None or handler in running_system().loggers.handlers:
         close(handler)
 
 

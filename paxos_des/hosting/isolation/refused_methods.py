@@ -8,11 +8,12 @@ packages is harmless, so a library may offer them as an option.
 
 import sys
 from collections.abc import Callable
-from functools import partial, wraps
+from functools import lru_cache, partial, wraps
 from types import ModuleType
 from typing import Any
 
 from paxos_des.hosting.callers import callers, module_of
+from paxos_des.hosting.files.package_files import METADATA_READERS
 from paxos_des.hosting.gaps import (
     RUNNING,
     gap,
@@ -20,6 +21,7 @@ from paxos_des.hosting.gaps import (
     gap_unless_caught,
     is_restricted,
 )
+from paxos_des.hosting.isolation.registrations import REGISTRATIONS
 from paxos_des.hosting.patches import patch
 
 Guard = Callable[..., Any]
@@ -63,6 +65,8 @@ _OF_NOTEBOOKS = "ipykernel.iostream"
 _GRPC, _TLS = gap_function("gRPC"), gap_function("TLS")
 _CALLS = ("UnaryUnary", "UnaryStream", "StreamUnary", "StreamStream")
 _GUARDS: dict[str, dict[str, Guard]] = {
+    **REGISTRATIONS,
+    **METADATA_READERS,
     "ssl": {
         "SSLContext.wrap_socket": _TLS,
         "SSLContext.wrap_bio": _TLS,
@@ -92,14 +96,15 @@ GUARDED_MODULES = _GUARDS.keys()
 
 
 def guard_methods(module: str) -> None:
-    """Replace the methods of a module, if it is loaded and has any to refuse."""
-    for path, guard in _GUARDS.get(module, {}).items():
+    """Replace the methods of a module, if it is loaded and has any to guard."""
+    for path, guard in _GUARDS.get(module, {}).items() if module in sys.modules else ():
         owner, _, name = path.rpartition(".")
         kind = getattr(sys.modules.get(module), owner, None) if owner else sys.modules.get(module)
         if isinstance(kind, type | ModuleType) and hasattr(kind, name):
             patch(kind, {name: _guarded(getattr(kind, name), guard)})
 
 
+@lru_cache(maxsize=256)
 def _guarded(real: Any, guard: Guard) -> Any:
     @wraps(real)
     def method(*arguments: Any, **options: Any) -> Any:

@@ -1,6 +1,6 @@
 """Pipes and pairs of sockets within a node, and its standard input. All are local connections."""
 
-# ruff: noqa: ANN401, A002, FBT001 - the signatures are Python's
+# ruff: noqa: ANN401, A002 - the signatures are Python's
 
 import errno
 import io
@@ -16,7 +16,6 @@ from paxos_des.hosting.network.host_names import LOOPBACK
 from paxos_des.hosting.network.socket_objects import Socket
 from paxos_des.hosting.network.sockets import TCP, UDP, Endpoint
 
-_GET_INHERITING, _SET_INHERITING, _GET_FLAGS, _SET_FLAGS = 1, 2, 3, 4
 _NOT_BLOCKING = OPEN_FLAGS["O_NONBLOCK"]
 _OF_SYS = vars(sys)
 
@@ -24,7 +23,6 @@ _OF_SYS = vars(sys)
 class _End(Endpoint):
     """One of a pair. Unlike with TCP, the first write after the other has closed fails."""
 
-    access = os.O_RDWR
     other: "_End | None" = None
 
     def send(self, data: bytes) -> None:
@@ -62,81 +60,11 @@ def _pipe(flags: int = 0) -> tuple[int, ...]:
     return tuple(one.table.open(one) for one in ends)
 
 
-def _end_of(number: Any) -> _End | None:
-    found = running_system().sockets.by_number.get(number)
-    return found if isinstance(found, _End) else None
-
-
-def _read(number: int, size: int) -> bytes:
-    system = running_system()
-    if (end := _end_of(number)) is None:
-        return system.files.read(number, size)
-    if end.access == os.O_WRONLY or size < 0:
-        raise os_error(errno.EINVAL if size < 0 else errno.EBADF)
-    if not end.is_blocking:
-        system.threads.spin(0 if end.stream else 100)
-    elif size:
-        what = "a blocking read of a pipe"
-        system.threads.wait_until(what, None, lambda: end.stream or end.waiting or end.has_read_end)
-    return end.receive(size, is_peek=False)[0] if size else b""
-
-
-def _read_into(number: int, buffer: Any) -> int:
-    view = memoryview(buffer).cast("B")
-    data = _read(number, len(view))
-    view[: len(data)] = data
-    return len(data)
-
-
-def _write(number: int, data: Any) -> int:
-    if (end := _end_of(number)) is None:
-        return running_system().files.write(number, data)
-    if end.access == os.O_RDONLY:
-        raise os_error(errno.EBADF)
-    end.send(data := bytes(memoryview(data)))
-    return len(data)
-
-
-def _close(fd: int) -> None:
-    system = running_system()
-    (system.files if _end_of(fd) is None else system.sockets).close(fd)
-
-
-def _endpoint(file: Any, call: str) -> Endpoint:
-    number = file if isinstance(file, int) else file.fileno()
-    return running_system().sockets.by_number.get(number) or gap(call)
-
-
-def _set_blocking(number: int, is_blocking: bool) -> None:
-    _endpoint(number, "os.set_blocking").is_blocking = bool(is_blocking)
-
-
-def _fcntl(file: Any, command: int, value: Any = 0) -> int:
-    end = _endpoint(file, "fcntl.fcntl")
-    if command == _GET_FLAGS:
-        return getattr(end, "access", os.O_RDWR) | (0 if end.is_blocking else _NOT_BLOCKING)
-    if command == _SET_FLAGS and not value & ~(_NOT_BLOCKING | os.O_RDWR | os.O_WRONLY):
-        end.is_blocking = not value & _NOT_BLOCKING
-    elif command not in (_GET_INHERITING, _SET_INHERITING):  # a node starts no other program
-        gap("fcntl.fcntl")
-    return int(command == _GET_INHERITING)
-
-
-_OF_OS = {
-    "pipe": _pipe,
-    "pipe2": _pipe,
-    "read": _read,
-    "readinto": _read_into,
-    "write": _write,
-    "close": _close,
-    "set_blocking": _set_blocking,
-    "get_blocking": lambda number: _endpoint(number, "os.get_blocking").is_blocking,
-}
+_OF_OS = {"pipe": _pipe, "pipe2": _pipe}
 PIPE_FUNCTIONS: dict[str, dict[str, Any]] = {
     "os": _OF_OS,
     os.name: _OF_OS,
     "socket": {"socketpair": socketpair},
-    "fcntl": {"fcntl": _fcntl},
 }
 """The simulated functions, by module and name."""
 

@@ -34,6 +34,11 @@ def _events(one: Endpoint | None) -> int:
     return events if one.state in ("listening", "connecting") else events | OUT
 
 
+def _of_file(number: int) -> int:
+    """Return the events of what is no socket or pipe. A file is always ready."""
+    return IN | OUT if running_system().files.has_open(number) else INVALID
+
+
 def _number(file: Any) -> int:
     number: int = file if isinstance(file, int) else file.fileno()
     if number < 0:
@@ -58,10 +63,14 @@ def select_simulated(
     sockets = running_system().sockets.by_number
 
     def ready(files: Iterable[Any], mask: int) -> list[Any]:
-        try:
-            return [one for one in files if _events(sockets[_number(one)]) & mask]
-        except KeyError:
-            raise os_error(errno.EBADF) from None
+        found = []
+        for one in files:
+            events = _events(sockets[at]) if (at := _number(one)) in sockets else _of_file(at)
+            if events == INVALID:
+                raise os_error(errno.EBADF)
+            if events & mask:
+                found.append(one)
+        return found
 
     if timeout is not None and timeout < 0:
         message = "timeout must be non-negative"
@@ -108,7 +117,9 @@ class Poll:
     def _found(self) -> list[tuple[int, int]]:
         sockets, found = self._sockets, []
         for number, mask in self._masks.items():
-            if events := _events(sockets.get(number)) & mask:
+            if events := mask & (
+                _events(sockets[number]) if number in sockets else _of_file(number)
+            ):
                 found.append((number, events))
         return found
 

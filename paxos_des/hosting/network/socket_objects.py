@@ -99,7 +99,7 @@ def _taking_turns(base: Any) -> Any:
     return type(base.__name__, (base,), {**methods, "__init__": start, "__module__": __name__})
 
 
-_Reader, _Pair = _taking_turns(io.BufferedReader), _taking_turns(io.BufferedRWPair)
+SharedReader, _Pair = _taking_turns(io.BufferedReader), _taking_turns(io.BufferedRWPair)
 
 
 def _make_file(one: Any, mode: str = "r", buffering: int | None = None, **options: Any) -> Any:
@@ -111,7 +111,7 @@ def _make_file(one: Any, mode: str = "r", buffering: int | None = None, **option
         return _MAKEFILE(one, mode, buffering, **options)
     raw = _MAKEFILE(one, f"{mode}b", 0)
     size = io.DEFAULT_BUFFER_SIZE if buffering is None or buffering < 0 else buffering
-    buffer = _Pair(raw, raw, size) if "w" in mode else _Reader(raw, size)
+    buffer = _Pair(raw, raw, size) if "w" in mode else SharedReader(raw, size)
     if "b" in mode:
         return buffer
     text: Any = io.TextIOWrapper(buffer, **options)
@@ -123,7 +123,6 @@ class _Descriptor:
     """It is closed when its socket is dropped, also if a subclass has a `__del__` of its own."""
 
     number = -1  # once it is closed
-    is_inheritable = False
 
     def __init__(self, table: SocketTable, number: int, proto: int) -> None:
         self.table, self.endpoint = table, table.by_number[number]
@@ -304,11 +303,12 @@ class Socket(_RealSocket, ABC):
 
     def set_inheritable(self, flag: bool) -> None:
         self.__it.use()
-        self.__it.is_inheritable = bool(flag)
+        numbers = self.__it.table.inheritable
+        (numbers.add if flag else numbers.discard)(self.__it.number)
 
     def get_inheritable(self) -> bool:
         self.__it.use()
-        return self.__it.is_inheritable
+        return self.__it.number in self.__it.table.inheritable
 
     def setblocking(self, flag: bool) -> None:
         Socket.settimeout(self, None if flag else 0)

@@ -4,6 +4,7 @@ All TCP connections between two nodes share their ordered link, and end when it 
 """
 
 import errno
+import os
 import socket
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -46,6 +47,7 @@ class SocketTable:
         self.by_number: dict[int, Endpoint] = {}
         self.bound: dict[tuple[int, int], Endpoint] = {}  # by type and port
         self.connections: dict[tuple[int, Address], Endpoint] = {}  # by port and peer
+        self.inheritable: set[int] = set()  # descriptors, also of files
         self.has_news = False  # something has arrived, or was read
         self.contacts = system.hosted.contacts
         self.localhost: SharedLocalhost | None = None
@@ -151,6 +153,7 @@ class Endpoint:
     `BlockingIOError`.
     """
 
+    access = os.O_RDWR  # unless it is the end of a pipe
     _sent = 0, 0  # an event, and the bytes of its large sends
 
     def __init__(self, table: SocketTable, kind: socket.SocketKind) -> None:

@@ -22,7 +22,9 @@ from weakref import WeakKeyDictionary
 from paxos_des.hosting.aliases import Alias, aliases_of, attributes_of, foreign_modules, objects_of
 from paxos_des.hosting.gaps import RUNNING, in_node, running_system
 from paxos_des.hosting.imports.real_sets import prepare_shared_modules
+from paxos_des.hosting.isolation.node_logging import patch_logging
 from paxos_des.hosting.isolation.refused_methods import GUARDED_MODULES, guard_methods
+from paxos_des.hosting.isolation.registrations import separate_caches
 from paxos_des.hosting.loops.loop_functions import LOOP_METHODS
 from paxos_des.hosting.patches import patch, patch_alias
 from paxos_des.hosting.threads.locks import LOCK_METHODS
@@ -143,6 +145,8 @@ class _Methods:
             if alias.read() is real:
                 patch_alias(alias, getattr(real.__self__, real.__name__))
         prepare_shared_modules()
+        patch_logging()
+        separate_caches()
         for module in GUARDED_MODULES:
             guard_methods(module)
         if is_changed or self._seen_size != len(sys.modules):

@@ -17,7 +17,7 @@ import time
 import weakref
 from collections.abc import Callable, Iterator
 from functools import partial
-from importlib import import_module, metadata
+from importlib import import_module
 from importlib.util import find_spec, spec_from_file_location
 from operator import attrgetter
 from typing import Any
@@ -47,6 +47,7 @@ from paxos_des.hosting.isolation.process_settings import SETTINGS
 from paxos_des.hosting.linux_names import simulated_path
 from paxos_des.hosting.linux_views import VIEWS, make_views, path_functions
 from paxos_des.hosting.loops.loop_functions import LOOP_FUNCTIONS
+from paxos_des.hosting.network.descriptors import DESCRIPTOR_FUNCTIONS
 from paxos_des.hosting.network.host_names import LOOKUPS
 from paxos_des.hosting.network.pipes import PIPE_FUNCTIONS, wait_for_good
 from paxos_des.hosting.network.polling import Poll, Selector, select_simulated
@@ -75,15 +76,23 @@ def _import(name: str, *further: Any, **options: Any) -> Any:
         if options.get("lazy_submodule") and not system.modules.has_submodule(name):
             return None  # Python 3.15 asks whether `lazy from` names a module
         return system.loops.call_import(partial(system.modules.load, name))
+    module = sys.modules.get(name)
+    if module is not None and not getattr(getattr(module, "__spec__", None), "_initializing", 0):
+        system.modules.note_import(name)
+        return module  # for `import_module`
     system.modules.require_found(name)
     system.leave()
     FUNCTIONS.restore(is_for_import=True)
     try:
-        with SETTINGS.importing():
-            RUNNING.importer = system
-            return _import_shared(name, *further, **options)
+        with SETTINGS.importing(), system.own_state.importing():
+            try:
+                RUNNING.importer = system
+                module = _import_shared(name, *further, **options)
+            finally:
+                RUNNING.importer = None
+        system.modules.note_import(name, is_new=True)
+        return module
     finally:
-        RUNNING.importer = None
         system.enter()
 
 
@@ -232,7 +241,6 @@ def _functions() -> Table:
         "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
         "time": time_functions(shared_steady_ns, shared_wall_us),
         "timeit": {"default_timer": lambda: time.perf_counter()},  # noqa: PLW0108 - the replaced one
-        "importlib.metadata": {"version": partial(outside_node, metadata.version)},
         "logging": {
             "open": LogFile,
             "_addHandlerRef": add_log_handler,
@@ -272,7 +280,13 @@ CLASSES = [
 ]
 """They are replaced only during events."""
 SIMULATED = _merged(
-    _ignored(), _functions(), _sqlite(), PIPE_FUNCTIONS, THREAD_FUNCTIONS, LOOP_FUNCTIONS
+    _ignored(),
+    _functions(),
+    _sqlite(),
+    PIPE_FUNCTIONS,
+    DESCRIPTOR_FUNCTIONS,
+    THREAD_FUNCTIONS,
+    LOOP_FUNCTIONS,
 )
 if is_windows():
     SIMULATED |= path_functions()

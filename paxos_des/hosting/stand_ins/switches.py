@@ -18,6 +18,7 @@ from paxos_des.hosting.isolation.known_calls import unknown_functions
 from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS
 from paxos_des.hosting.isolation.refused_methods import guard_methods
 from paxos_des.hosting.patches import undo_patches
+from paxos_des.hosting.stand_ins.class_switches import class_switch
 from paxos_des.hosting.stand_ins.methods import METHODS
 
 Table = dict[str, dict[str, Any]]
@@ -111,7 +112,10 @@ class Functions:
 
     def _add(self, module: str, name: str, simulated: Any, in_imports: Any) -> None:
         names = vars(sys.modules[module])
-        switch = _Switch(module, name, names[name], simulated, in_imports)
+        if isinstance(names[name], type):
+            switch = class_switch(names[name], simulated)
+        else:
+            switch = _Switch(module, name, names[name], simulated, in_imports)
         self._variants[len(self._entries), id(switch.__wrapped__)] = switch
         self._entries.append((names, name, switch))
 
@@ -172,7 +176,7 @@ class Functions:
         # `datetime` and `mktime` get the time zone from the C library.
         if (time.timezone or time.daylight) and hasattr(time, "tzset"):
             self._own_zone = [os.environ.get("TZ")]
-            _set_zone("UTC0")
+            _set_zone("UTC")
         self._is_replaced = True
 
     def _find_aliases(self) -> None:

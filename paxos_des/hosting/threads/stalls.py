@@ -7,10 +7,6 @@ tracing to debuggers.
 
 import ast
 from collections.abc import Iterator
-from contextlib import suppress
-from itertools import count
-from typing import Any
-from weakref import ref
 
 from paxos_des.hosting.threads.threads import ROUND_COST, STEP_COST
 
@@ -93,20 +89,3 @@ class EveryLine:
 
     def __contains__(self, _: object) -> bool:
         return True
-
-
-class StableIds:
-    """Stands for `id`, whose results libraries send to peers or use to order locks."""
-
-    def __init__(self) -> None:
-        self._numbers = count(2**40, 16)
-        self._known: dict[int, tuple[int, Any]] = {}
-
-    def __call__(self, one: object) -> int:
-        known = self._known.get(id(one))
-        if known is None or known[1]() is not one:
-            find: Any = lambda: one  # noqa: E731 - it stays alive, so its address is not used again
-            with suppress(TypeError):
-                find = ref(one)
-            known = self._known[id(one)] = next(self._numbers), find
-        return known[0]

@@ -12,6 +12,7 @@ import queue
 import selectors
 import threading
 import weakref
+from builtins import id  # noqa: A004 - faster than that of a node
 from types import ModuleType
 from typing import Any
 
@@ -19,7 +20,9 @@ from paxos_des.errors import refuse
 from paxos_des.hosting.aliases import attributes_of, foreign_modules, objects_of
 from paxos_des.hosting.callers import is_foreign
 from paxos_des.hosting.gaps import RUNNING, stand_in
+from paxos_des.hosting.network.polling import Selector
 from paxos_des.hosting.patches import patch
+from paxos_des.hosting.stand_ins.class_switches import class_switch
 
 _Real: Any = threading.local
 _ABSENT: Any = object()
@@ -128,7 +131,7 @@ _BY_NAME: dict[int, tuple[Any, Any]] = {
     for real, simulated in (
         (_Real, Local),
         (queue.SimpleQueue, vars(queue)["_PySimpleQueue"]),
-        (selectors.DefaultSelector, _forwarding(selectors, "DefaultSelector")),
+        (selectors.DefaultSelector, class_switch(selectors.DefaultSelector, Selector)),
         (_thread.start_new_thread, _forwarding(_thread, "start_new_thread")),
         *((vars(threading)[name], _forwarding(threading, name)) for name in _OF_THREADING),
     )

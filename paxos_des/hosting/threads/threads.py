@@ -25,7 +25,6 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from greenlet import getcurrent, greenlet
 
 from paxos_des.errors import RunawayError, raise_if_from_outside, refuse
-from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.gaps import Abandoned, gap
 from paxos_des.hosting.isolation.node_logging import note_logged
 from paxos_des.hosting.isolation.process_settings import SETTINGS
@@ -508,5 +507,10 @@ def _always() -> bool:
 
 
 def _is_uninterrupted() -> bool:
-    calls = (frame for frame in callers() if frame.f_code.co_name in ("load", "handle"))
-    return any(module_of(frame) in _UNINTERRUPTED for frame in calls)
+    frame: FrameType | None = sys._getframe(2)
+    while frame is not None:  # the module first, as each use of `f_code` is an audit event
+        is_inside = frame.f_globals.get("__name__") in _UNINTERRUPTED
+        if is_inside and frame.f_code.co_name in ("load", "handle"):
+            return True
+        frame = frame.f_back
+    return False

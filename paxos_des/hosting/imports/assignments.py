@@ -1,0 +1,90 @@
+"""Rewrites the code of a hosted package, so that it announces what it changes in the standard
+library: `sys.excepthook = hook` becomes `__changing__(sys, "excepthook").excepthook = hook`.
+
+The change is then the node's own: see `own_state`.
+"""
+
+# ruff: noqa: ANN401 - the helpers get any values
+
+import ast
+import sys
+from types import ModuleType
+from typing import Any
+
+from paxos_des.hosting.callers import is_foreign
+from paxos_des.hosting.gaps import RUNNING
+
+_CHANGING = {
+    "add", "append", "clear", "discard", "extend", "insert", "pop", "remove", "setdefault", "update"
+}  # fmt: skip
+
+
+def _is_standard(owner: Any) -> bool:
+    if type(owner) is ModuleType:
+        name = vars(owner).get("__name__", "")
+        return sys.modules.get(name) is owner and not is_foreign(name)
+    if not issubclass(type(owner), type) or is_foreign(name := str(vars(owner).get("__module__"))):
+        return False
+    return getattr(sys.modules.get(name), owner.__name__, None) is owner
+
+
+def _changing(owner: Any, name: object) -> Any:
+    if _is_standard(owner) and isinstance(name, str) and RUNNING.system is not None:
+        RUNNING.system.own_state.add_attribute(owner, name)
+    return owner
+
+
+def _setting(owner: Any, name: object) -> tuple[Any, object]:
+    return _changing(owner, name), name
+
+
+def _module_name(name: object) -> object:
+    system = RUNNING.system
+    if system is not None and isinstance(name, str) and not system.modules.has_copy(name):
+        system.own_state.add_item(sys.modules, name)
+    return name
+
+
+HELPERS = {"__changing__": _changing, "__setting__": _setting, "__module_name__": _module_name}
+
+
+def _call(helper: str, *arguments: ast.expr) -> ast.expr:
+    return ast.copy_location(ast.Call(ast.Name(helper, ast.Load()), [*arguments], []), arguments[0])
+
+
+def _first_name(node: ast.expr) -> str | None:
+    while isinstance(node, ast.Attribute | ast.Call):
+        node = node.func if isinstance(node, ast.Call) else node.value
+    return node.id if isinstance(node, ast.Name) else None
+
+
+def _standard_names(nodes: list[ast.AST]) -> set[str]:
+    """Return the names that a module imports from the standard library."""
+    return {
+        alias.asname or alias.name.partition(".")[0]
+        for node in nodes
+        if isinstance(node, ast.Import | ast.ImportFrom)
+        for alias in node.names
+        if not is_foreign(getattr(node, "module", None) or alias.name)
+    }
+
+
+def announce_changes(nodes: list[ast.AST]) -> None:
+    """Change all nodes of a module. The helpers check what a name stands for."""
+    standard, changed = _standard_names(nodes), list[ast.expr]()
+    for node in nodes:
+        match node:
+            case ast.Attribute(ctx=ast.Store() | ast.Del()):
+                changed.append(node)
+            case ast.Subscript(ast.Attribute(ast.Name("sys"), "modules"), ctx=ast.Store()):
+                node.slice = _call("__module_name__", node.slice)
+            case ast.Subscript(container, ctx=ast.Store() | ast.Del()):
+                changed.append(container)
+            case ast.Call(ast.Attribute(container, method)) if method in _CHANGING:
+                changed.append(container)
+            case ast.Call(ast.Name("setattr" | "delattr"), [owner, name, *rest]):
+                if _first_name(owner) != "self" and ast.Starred not in map(type, (owner, name)):
+                    node.args = [ast.Starred(_call("__setting__", owner, name), ast.Load()), *rest]
+    for one in changed:
+        if isinstance(one, ast.Attribute) and _first_name(one) in standard:
+            one.value = _call("__changing__", one.value, ast.Constant(one.attr))
