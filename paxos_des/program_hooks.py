@@ -75,6 +75,10 @@ class ProgramHooks:
         """Return the context for a run that has a `Program`. For `stop`, see `Signals`."""
         return nullcontext()
 
+    def part_of_run(self, cluster: Any, stop: Callable[[], object]) -> AbstractContextManager[None]:
+        """Likewise for some of its events, so that the process is not prepared anew for each."""
+        return nullcontext()
+
     def on_power_loss(self, machine: Any) -> None:
         """Let the next life of a node lack what it has not synced."""
 

@@ -107,7 +107,7 @@ class Simulation:
 
     def start(self) -> None:
         """Start all nodes."""
-        with self.guarded():
+        with self._several_events(), self.guarded():
             self._start()
 
     def _start(self) -> None:
@@ -124,7 +124,7 @@ class Simulation:
         self._require_nodes()
         if self.env.has_stopped:
             return
-        with self.guarded():
+        with self._several_events(), self.guarded():
             if order is None:
                 self.env.run(until_us)
             else:
@@ -252,6 +252,11 @@ class Simulation:
         if self._guard is None or not self._guard.hosts_library:
             return _NO_CONTEXT
         return program_hooks().whole_run(self.env.stop)
+
+    def _several_events(self) -> AbstractContextManager[None]:
+        if self._guard is None or not self._guard.hosts_library:
+            return _NO_CONTEXT
+        return program_hooks().part_of_run(self.cluster, self.env.stop)
 
     def guarded(self) -> AbstractContextManager[None]:
         """Return the context for anything that runs code of the protocol: see `Guard`."""

@@ -36,6 +36,7 @@ class HostedState:
         self.disks: defaultdict[NodeId, HostedDisk] = defaultdict(HostedDisk)
         self.has_old_rules = False  # see the key `program_rules`
         self.fsync_us = 0  # the shortest time that one takes
+        self.settings: dict[Any, Any] = {}  # of the process. They are put back for each step.
         self.imported: set[str] = set()  # the shared packages that nodes have imported
         self.copied: tuple[str, ...] = ()  # those that count as listed: see `sharing`
         self.has_files = False  # a node has changed one

@@ -89,13 +89,16 @@ def _collect_earlier() -> None:
 
 
 class _WholeRun:
+    def __init__(self, changed: Values) -> None:
+        self._changed = changed
+
     def __enter__(self) -> None:
         with ONE_AT_A_TIME:
             _collect_earlier()
         self._was_collecting = gc.isenabled()
         gc.disable()
         with ONE_AT_A_TIME:
-            PROCESS.enter({})
+            PROCESS.enter(self._changed)
             PROCESS.run_threads.append(get_ident())
 
     def __exit__(self, *_: object) -> None:
@@ -109,12 +112,12 @@ class _WholeRun:
 
 
 @contextmanager
-def whole_run(stop: Callable[[], object] = bool) -> Iterator[None]:
+def whole_run(stop: Callable[[], object] = bool, changed: Values | None = None) -> Iterator[None]:
     """Pause the garbage collector, and keep the replaced functions of the standard library between
     events. Changing them all for each event would take a seventh of the time. For `stop`, see
-    `Signals`.
+    `Signals`; for `changed`, `_Process.enter`.
     """
-    with Signals(stop), _WholeRun():
+    with Signals(stop), _WholeRun({} if changed is None else changed):
         yield
 
 

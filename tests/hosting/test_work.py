@@ -4,9 +4,14 @@ import gc
 import sys
 from importlib import import_module
 
+from programs import scenario_of
+
+from paxos_des import Program
 from paxos_des.hosting.isolation import finalizers
+from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS
 from paxos_des.hosting.process import NEW_OBJECTS_MAX, whole_run
 from paxos_des.support.lazy_imports import lazy_getattr, without_bytecode
+from paxos_des.testing import LiveCluster
 
 
 def test_a_module_that_an_adapter_imports_lazily_from_us_keeps_its_bytecode(tmp_path, monkeypatch):
@@ -41,3 +46,20 @@ def test_objects_before_the_first_event_are_not_looked_at():
         found = finalizers._objects_since(first)
     assert found[0] is first
     assert found[1] is later
+
+
+def test_a_live_cluster_prepares_the_process_once_for_many_events(monkeypatch):
+    class Ticks(Program):
+        packages = ()
+
+        def main(self):
+            sys.tracebacklimit = 77
+
+        def tick(self):
+            limits.append(sys.tracebacklimit)
+
+    limits, calls = [], []
+    cluster = LiveCluster(scenario_of(Ticks))
+    monkeypatch.setattr(REAL_OBJECTS, "protect", lambda: calls.append(1))
+    cluster.advance(1_000_000)
+    assert (len(calls), limits[:20]) == (1, [77] * 20)

@@ -70,6 +70,11 @@ class Hosting(ProgramHooks):
     def whole_run(self, stop: Callable[[], object]) -> AbstractContextManager[None]:
         return whole_run(stop)
 
+    def part_of_run(
+        self, cluster: Cluster, stop: Callable[[], object]
+    ) -> AbstractContextManager[None]:
+        return whole_run(stop, hosted_state(cluster.roster).settings)
+
     def on_power_loss(self, machine: Machine) -> None:
         hosted_state(machine.roster).disks[machine.name].power_losses += 1
 
