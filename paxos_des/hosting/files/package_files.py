@@ -10,9 +10,10 @@ import struct
 import sys
 import zoneinfo
 from collections.abc import Callable, Iterator
-from functools import partial
+from functools import lru_cache, partial
 from importlib.machinery import all_suffixes
 from pathlib import Path, PurePosixPath
+from types import ModuleType
 
 from paxos_des.hosting.aliases import attributes_of
 from paxos_des.hosting.files.inodes import HOME, Inode
@@ -26,6 +27,12 @@ _METADATA, _SITES = (".dist-info", ".egg-info"), ("site-packages", "dist-package
 _UTC = b"TZif2" + struct.pack(">31x2l6x", 1, 4) + b"UTC\0"
 """A header and a block of RFC 8536: one type of time, with a name of 4 bytes."""
 _OF_ZONE = {"/etc/timezone": b"UTC\n", "/etc/localtime": 2 * _UTC + b"\nUTC0\n"}
+
+
+@lru_cache(maxsize=2**14)
+def _folder_of(file: str) -> str | None:
+    path = simulated_path(file)
+    return posixpath.normpath(posixpath.dirname(path)) if posixpath.isabs(path) else None
 
 
 def _import_path() -> list[str]:
@@ -86,11 +93,11 @@ class PackageFiles:
         self._modules = len(sys.modules)
         self._homes.update(one for one in _import_path() if one.endswith(_SITES))
         for name, module in list(sys.modules.items()):
-            names = attributes_of(module)
+            names = vars(module) if type(module) is ModuleType else attributes_of(module)
             file = names.get("__file__")
-            if isinstance(file, str) and posixpath.isabs(file := simulated_path(file)):
+            if isinstance(file, str) and (folder := _folder_of(file)):
                 folders = self._packages if "__path__" in names else self._homes
-                folders.add(posixpath.normpath(posixpath.dirname(file)))
+                folders.add(folder)
             elif name in self._hosted:  # a package without `__init__.py`
                 found: list[str] = outside_node(list, names.get("__path__", ()))
                 self._packages.update(map(simulated_path, found))

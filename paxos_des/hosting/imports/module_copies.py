@@ -290,9 +290,10 @@ class ModuleCopies:
 
     def _import_for_copy(self, name: str, globals: Any, fromlist: Any, level: int) -> ModuleType:  # noqa: A002
         """Avoid the real `__import__`, which is slow even if it has nothing to load."""
+        threads = self._system.threads
         if VIEWS and not level and (view := import_view(name, fromlist)) is not None:
             return view
-        if self._loading and self._system.threads.alive:
+        if self._loading and threads.alive and {*self._loading.values()} != {threads.current}:
             self._wait_for_import(name)
         is_relative = level == 1 and globals
         module = sys.modules.get(f"{globals.get('__package__')}.{name}" if is_relative else name)

@@ -8,6 +8,7 @@ happens: by the functions in `registrations`, and by the statements that `assign
 
 import builtins
 import logging
+import operator
 import sys
 import warnings
 from collections.abc import Callable, Hashable, Iterator
@@ -32,18 +33,19 @@ class _Value:
 
     def show(self) -> None:
         outer = self.read()
-        if not self.is_same(outer, self.outer):
+        if outer is not self.outer and not self.is_same(outer, self.outer):
             self.own = self.updated(self.own, self.outer, outer)
             self.outer = outer
-        if not self.is_same(self.own, outer):
+        if self.own is not outer and not self.is_same(self.own, outer):
             self._write(self.own)
 
     def hide(self) -> None:
         self.own = self.read()
-        if not self.is_same(self.own, self.outer):
+        if self.own is not self.outer and not self.is_same(self.own, self.outer):
             self._write(self.outer)
 
-    def is_same(self, one: Any, other: Any) -> bool:
+    @staticmethod
+    def is_same(one: Any, other: Any, /) -> bool:
         return one is other or (type(one) is type(other) in (str, int, float) and one == other)
 
     def updated(self, value: Any, old: Any, new: Any) -> Any:
@@ -54,8 +56,7 @@ class _Value:
 class _Content(_Value):
     """That of a list, dict or set. Other code refers to the object, so it stays the same one."""
 
-    def is_same(self, one: Any, other: Any) -> bool:
-        return bool(one == other)
+    is_same = staticmethod(operator.eq)
 
     def updated(self, value: Any, old: Any, new: Any) -> Any:
         if type(value) is dict:
@@ -68,10 +69,10 @@ def _fill(container: Any, content: Any) -> None:
         container[:] = content
         _renew_warnings(container)
         return
-    remove = container.pop if type(container) is dict else container.remove
-    for key in set(container).difference(content):  # another thread may need the others meanwhile
-        remove(key)
-    container.update(content)
+    container.update(content)  # it is never empty, as another thread may need it
+    if len(container) > len(content):
+        for key in set(container).difference(content):
+            container.pop(key) if type(container) is dict else container.remove(key)
 
 
 def _assign(owner: Any, name: str, value: object) -> None:

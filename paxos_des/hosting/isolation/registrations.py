@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from paxos_des.hosting.isolation.own_state import OwnState
 
 _VARIABLES = {
-    "asyncio": {"set_event_loop_policy": "events._event_loop_policy"},
     "contextlib": {"_RedirectStream.__enter__": "sys.stdout sys.stderr"},
     "copyreg": {
         "pickle": "dispatch_table",
