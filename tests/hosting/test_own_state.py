@@ -15,7 +15,7 @@ pytestmark = pytest.mark.lengthy
 CRASH = [{"at": "2s", "crash": "node-0", "duration": "1ms"}]
 START = """
 import builtins, codecs, copy, copyreg, csv, fractions, gettext, io, json, logging, mimetypes, os
-import select, selectors, socket, sqlite3, stat, sys, threading, typing, warnings, weakref
+import select, selectors, socket, stat, sys, threading, typing, warnings, weakref
 import logging.config, urllib.request
 class Own:
     def __call__(self, *_): pass
@@ -86,6 +86,14 @@ OWN = {
         "assert logging.getLevelName(5) != 'FINE'; logging.addLevelName(5, 'FINE')",
         "logging.getLevelName(5) == 'FINE'",
     ),
+    "disable": (
+        "assert not logging.root.manager.disable; logging.disable()",
+        "not logging.root.isEnabledFor(50)",
+    ),
+    "item": (
+        "copyreg.dispatch_table[io.BytesIO] = own",
+        "copyreg.dispatch_table[io.BytesIO] is own",
+    ),
     "method": ("setattr(logging.getLoggerClass(), 'fine', own)", "logging.root.fine is own"),
     "codec": (
         "codecs.register({'own': codecs.CodecInfo(own, own)}.get)",
@@ -104,7 +112,6 @@ OWN = {
         "urllib.request.urlopen('memory://') is own",
     ),
     "copyreg": ("copyreg.pickle(io.StringIO, own)", "copyreg.dispatch_table[io.StringIO] is own"),
-    "sqlite": ("sqlite3.register_converter('A', own)", "sqlite3.converters['A'] is own"),
     "csv": (
         "assert 'own' not in csv.list_dialects(); csv.register_dialect('own')",
         "'own' in csv.list_dialects()",

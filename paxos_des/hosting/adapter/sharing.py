@@ -16,7 +16,7 @@ from paxos_des.hosting.isolation.shared_packages import imported_by, is_changed,
 from paxos_des.support.text import warn_about_input
 
 _CONFIRMED: WeakKeyDictionary[type, set[tuple[str, ...]]] = WeakKeyDictionary()
-"""By adapter, the bugs that copies have not removed. A search meets each many times."""
+"""By adapter, the bugs that have stayed violations. A search meets each many times."""
 
 
 def gap_of_sharing(
@@ -31,6 +31,7 @@ def gap_of_sharing(
     adapters = {base.__module__ for kind in programs for base in kind.__mro__}
     shared = with_imports(imported) - {name.partition(".")[0] for name in adapters}
     if not (changed := set(filter(is_changed, shared))):
+        confirmed.add(bug)
         return None
     wanted = {name for name in shared if with_imports([name]) & changed}
     # The adapter would go on with the original, and might miss what it looks for.

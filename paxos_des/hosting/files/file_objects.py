@@ -162,7 +162,7 @@ def open_simulated(  # noqa: C901, PLR0917
             refuse(ValueError(message))
         access = os.O_RDWR if plus else os.O_RDONLY if kind == "r" else os.O_WRONLY
         number = (opener or partial(files.open, mode=0o666))(file, _FLAGS[kind] | access)
-    is_stream = not files.has_open(number) and number in running_system().sockets.by_number
+    is_stream = number in running_system().sockets.by_number
     if not is_stream and files.descriptor(number).inode.is_folder:
         if number is not file:
             files.close(number)

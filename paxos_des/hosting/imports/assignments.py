@@ -12,7 +12,7 @@ from types import ModuleType
 from typing import Any
 
 from paxos_des.hosting.callers import is_foreign
-from paxos_des.hosting.gaps import RUNNING
+from paxos_des.hosting.gaps import RUNNING, running_system
 
 _CHANGING = {
     "add", "append", "clear", "discard", "extend", "insert", "pop", "remove", "setdefault", "update"
@@ -38,14 +38,31 @@ def _setting(owner: Any, name: object) -> tuple[Any, object]:
     return _changing(owner, name), name
 
 
-def _module_name(name: object) -> object:
-    system = RUNNING.system
-    if system is not None and isinstance(name, str) and not system.modules.has_copy(name):
-        system.own_state.add_item(sys.modules, name)
-    return name
+class _Items:
+    """Stands for a dict of the standard library, in a statement that changes one item."""
+
+    def __init__(self, names: dict[Any, Any]) -> None:
+        self._names = names
+
+    def __getitem__(self, key: Any) -> Any:
+        return self._names[key]
+
+    def __setitem__(self, key: Any, value: object) -> None:
+        system = running_system()
+        if not (self._names is sys.modules and system.modules.has_copy(key)):
+            system.own_state.add_item(self._names, key)
+        self._names[key] = value
 
 
-HELPERS = {"__changing__": _changing, "__setting__": _setting, "__module_name__": _module_name}
+def _items(owner: Any, name: str) -> Any:
+    found = getattr(owner, name)
+    if type(found) is dict and RUNNING.system is not None and _is_standard(owner):
+        return _Items(found)
+    _changing(owner, name)
+    return found
+
+
+HELPERS = {"__changing__": _changing, "__setting__": _setting, "__items__": _items}
 
 
 def _call(helper: str, *arguments: ast.expr) -> ast.expr:
@@ -69,16 +86,18 @@ def _standard_names(nodes: list[ast.AST]) -> set[str]:
     }
 
 
-def announce_changes(nodes: list[ast.AST]) -> None:
+def announce_changes(nodes: list[ast.AST]) -> None:  # noqa: C901 - one case for each statement
     """Change all nodes of a module. The helpers check what a name stands for."""
     standard, changed = _standard_names(nodes), list[ast.expr]()
     for node in nodes:
         match node:
             case ast.Attribute(ctx=ast.Store() | ast.Del()):
                 changed.append(node)
-            case ast.Subscript(ast.Attribute(ast.Name("sys"), "modules"), ctx=ast.Store()):
-                node.slice = _call("__module_name__", node.slice)
-            case ast.Subscript(container, ctx=ast.Store() | ast.Del()):
+            case ast.Subscript(ast.Attribute(owner, attribute), ctx=ast.Store()):
+                is_private = attribute.startswith("__") and not attribute.endswith("__")
+                if _first_name(owner) in standard and not is_private:
+                    node.value = _call("__items__", owner, ast.Constant(attribute))
+            case ast.Subscript(container, ctx=ast.Del()):
                 changed.append(container)
             case ast.Call(ast.Attribute(container, method)) if method in _CHANGING:
                 changed.append(container)

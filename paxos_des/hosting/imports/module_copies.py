@@ -284,7 +284,9 @@ class ModuleCopies:
             module = self._import_for_copy(name, globals, fromlist, level)
         else:
             module = self._real_import(name, globals, locals, fromlist, level)
-        if not level and dependency_of(name) and is_foreign(str(names.get("__name__"))):
+        if level or name in self._copies:
+            return module
+        if dependency_of(name) and is_foreign(str(names.get("__name__"))):
             self.note_import(name)
         return module
 

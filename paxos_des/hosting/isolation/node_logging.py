@@ -30,7 +30,7 @@ _PARSE = (vars(traceback)["_parse_value_tb"],)  # no function in a tuple is repl
 def add_log_handler(handler: logging.Handler) -> None:
     system = running_system()
     if not system.loggers.handlers:
-        system.own_state.add_item(logging, "_handlers")  # by name
+        system.own_state.add_item(_OF_LOGGING, "_handlers")  # by name
         _OF_LOGGING["_handlers"] = _OF_LOGGING["_handlers"].copy()
     system.loggers.handlers.append(handler)
     handler.addFilter(_is_in_node)

@@ -32,6 +32,7 @@ class OwnLoggers:
         self.labels: WeakKeyDictionary[logging.LogRecord, tuple[Any, Any, int]] = (
             WeakKeyDictionary()
         )
+        self.of_manager = {"_disable": vars(_MANAGER)["_disable"]}
         self._attributes: dict[str, dict[str, Any]] = {}
         self._by_name: dict[str, Any] = {}
         self._shared = 0  # the number of the process's loggers when they were added
@@ -112,9 +113,17 @@ def _by_name(manager: logging.Manager) -> Any:
     return own.by_name() if (own := _loggers_of(manager)) else vars(manager)["loggerDict"]
 
 
+def _names_of(manager: logging.Manager) -> dict[str, Any]:
+    return own.of_manager if (own := _loggers_of(manager)) else vars(manager)
+
+
 LOGGER_ATTRIBUTES: dict[str, Any] = {key: _attribute(key) for key in (*_ATTRIBUTES, "parent")}
 MANAGER_MEMBERS: dict[str, Any] = {
     "getLogger": _get_logger,
     "_clear_cache": _clear_caches,
+    "_disable": property(
+        lambda manager: _names_of(manager)["_disable"],
+        lambda manager, level: _names_of(manager).update(_disable=level),
+    ),
     "loggerDict": property(_by_name, lambda manager, new: vars(manager).update(loggerDict=new)),
 }

@@ -20,7 +20,7 @@ from paxos_des.hosting.patches import ABSENT, set_members
 
 _BUILTINS = vars(builtins)
 _identity = object.__hash__
-_NOT_FOR_IMPORTS = _identity(logging), "_loggerClass"
+_NOT_FOR_IMPORTS = _identity(vars(logging)), "_loggerClass"
 """The loggers of a shared module outlast the node that imports it."""
 
 
@@ -64,6 +64,31 @@ class _Content(_Value):
         return type(value)([*value, *(one for one in new if one not in old and one not in value)])
 
 
+class _Item(_Value):
+    """That of a dict, or a variable of a module. It is common, so it takes few calls."""
+
+    def __init__(self, names: dict[Any, Any], key: Hashable) -> None:
+        self._names, self._key, self.read = names, key, partial(names.get, key, ABSENT)
+        self.own = self.outer = self.read()
+
+    def show(self) -> None:
+        outer = self.read()
+        if self.own is self.outer:
+            self.own = outer
+        elif self.own is ABSENT:
+            self._names.pop(self._key, None)
+        else:
+            self._names[self._key] = self.own
+        self.outer = outer
+
+    def hide(self) -> None:
+        self.own = self.read()
+        if self.outer is ABSENT:
+            self._names.pop(self._key, None)
+        else:
+            self._names[self._key] = self.outer
+
+
 def _fill(container: Any, content: Any) -> None:
     if type(container) is list:
         container[:] = content
@@ -97,34 +122,36 @@ class OwnState:
         if key not in self._values:
             self._values[key] = _Value(read, write)
 
-    def add_item(self, owner: Any, name: str) -> None:
-        """Announce a change of an item of a dict, or of an attribute of another object."""
-        read = partial((owner if type(owner) is dict else vars(owner)).get, name, ABSENT)
-        self.add((_identity(owner), name), read, partial(_assign, owner, name))
+    def add_item(self, names: dict[Any, Any], key: Hashable) -> None:
+        """Likewise for an item of a dict."""
+        if _identity(names) not in self._values:  # else all its content is the node's
+            self._values.setdefault((_identity(names), key), _Item(names, key))
 
     def add_attribute(self, owner: Any, name: str) -> None:
         """Likewise for an attribute, and for its content if it is a list, dict or set."""
-        if (_identity(owner), name) in self._values:
+        names, is_class = vars(owner), isinstance(owner, type)
+        if (key := (_identity(owner if is_class else names), name)) in self._values:
             return
-        self.add_item(owner, name)
-        value: Any = (
-            getattr(owner, name, None) if isinstance(owner, type) else vars(owner).get(name)
-        )
+        if is_class or owner is warnings:  # Python has caches for both
+            self.add(key, partial(names.get, name, ABSENT), partial(_assign, owner, name))
+        else:
+            self.add_item(names, name)
+        value: Any = getattr(owner, name, None) if is_class else names.get(name)
         if type(value) in (list, dict, set) and value is not sys.modules:
             self._values.setdefault(_identity(value), _Content(value.copy, partial(_fill, value)))
 
     def show(self) -> None:
-        for value in self._values.values():
+        for value in self._values.values() if self._values else ():
             value.show()
         self._builtins = len(_BUILTINS)
 
     def hide(self) -> None:
         if len(_BUILTINS) > self._builtins:  # new names need no announcement
             for name in [*_BUILTINS][self._builtins :]:
-                if (key := (_identity(builtins), name)) not in self._values:
-                    self.add_item(builtins, name)
+                if (key := (_identity(_BUILTINS), name)) not in self._values:
+                    self.add_item(_BUILTINS, name)
                     self._values[key].outer = ABSENT
-        for value in reversed(self._values.values()):
+        for value in reversed(self._values.values()) if self._values else ():
             value.hide()
 
     @contextmanager

@@ -2,6 +2,8 @@
 
 Such code raises no audit event. It would open real sockets, or wait for good. Importing these
 packages is harmless, so a library may offer them as an option.
+
+Its table also takes the guards of other modules that may be loaded at any time.
 """
 
 # ruff: noqa: ANN401 - arguments are passed on

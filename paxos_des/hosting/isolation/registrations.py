@@ -27,11 +27,9 @@ _VARIABLES = {
         "add_extension remove_extension": "_extension_registry _inverted_registry _extension_cache",
     },
     "email.charset": {"add_charset add_alias add_codec": "CHARSETS ALIASES CODEC_MAP"},
-    "gettext": {"textdomain bindtextdomain": "_current_domain _localedirs"},
     "logging": {
         "addLevelName": "_levelToName _nameToLevel",
         "captureWarnings": "_warnings_showwarning warnings.showwarning",
-        "disable": "root.manager._disable",
         "setLogRecordFactory": "_logRecordFactory",
         "setLoggerClass": "_loggerClass",
     },
@@ -40,7 +38,6 @@ _VARIABLES = {
         "register_archive_format unregister_archive_format": "_ARCHIVE_FORMATS",
         "register_unpack_format unregister_unpack_format": "_UNPACK_FORMATS",
     },
-    "sqlite3": {"register_adapter": "adapters", "register_converter": "converters"},
     "urllib.request": {"install_opener urlopen urlcleanup": "_opener"},
     "warnings": {
         "_add_filter resetwarnings": "filters",
@@ -133,6 +130,11 @@ REGISTRATIONS: dict[str, dict[str, Callable[..., Any]]] = {
         "register_dialect": _variables("_csv", "_dialects"),
         "unregister_dialect": _variables("_csv", "_dialects"),
         "field_size_limit": _setting("csv field size"),
+    },
+    "gettext": {
+        "textdomain": _variables("gettext", "_current_domain"),
+        "bindtextdomain": _variables("gettext", "_localedirs"),
+        "NullTranslations.install": _variables("builtins", "_"),  # a shell has that name already
     },
     "locale": {"setlocale": _setting("locale")},
     "socket": {"setdefaulttimeout": _setting("socket timeout")},

@@ -12,7 +12,6 @@ import queue
 import selectors
 import threading
 import weakref
-from builtins import id  # noqa: A004 - faster than that of a node
 from types import ModuleType
 from typing import Any
 
@@ -26,8 +25,9 @@ from paxos_des.hosting.stand_ins.class_switches import class_switch
 
 _Real: Any = threading.local
 _ABSENT: Any = object()
+_identity = object.__hash__  # unlike `id`, it is no audit event
 Values = dict[int, tuple[Any, dict[str, Any]]]
-"""Of one thread. By the id of a local: itself, and its attributes."""
+"""Of one thread. By the identity of a local: itself, and its attributes."""
 
 
 def _real_names(local: Any) -> dict[str, Any]:
@@ -40,13 +40,13 @@ def _names(local: Any) -> dict[str, Any] | None:
     system = RUNNING.system
     if system is None or (strand := system.threads.current) is None:
         return None
-    if id(local) not in strand.locals:
+    if _identity(local) not in strand.locals:
         inherited = _real_names(local) if strand.ident == 1 else {}  # as if it had imported it
-        strand.locals[id(local)] = local, dict(inherited)
+        strand.locals[_identity(local)] = local, dict(inherited)
         if not inherited and type(local).__init__ is not _Real.__init__:
             arguments, options = _arguments_of(local)
             type(local).__init__(local, *arguments, **options)
-    return strand.locals[id(local)][1]
+    return strand.locals[_identity(local)][1]
 
 
 def _arguments_of(local: Any) -> tuple[tuple[Any, ...], dict[str, Any]]:
@@ -65,7 +65,7 @@ def _member(local: Any, name: str) -> Any:
 def _new(kind: type, /, *arguments: Any, **options: Any) -> Any:
     local = _Real.__new__(kind, *arguments, **options)
     if RUNNING.system is not None and (strand := RUNNING.system.threads.current) is not None:
-        strand.locals[id(local)] = local, {}  # Python calls `__init__` next
+        strand.locals[_identity(local)] = local, {}  # Python calls `__init__` next
     return local
 
 
@@ -111,9 +111,9 @@ def _swap(plain: list[weakref.ref[Any]], values: Values, *, inherits: bool = Fal
     """Exchange the attributes of objects of the plain class with those in `values`."""
     for weak in plain:
         if (local := weak()) is not None:
-            names, stored = local.__dict__, values.get(id(local))
+            names, stored = local.__dict__, values.get(_identity(local))
             if names or stored:
-                values[id(local)] = local, names.copy()
+                values[_identity(local)] = local, names.copy()
                 if stored or not inherits:
                     names.clear()
                     names.update(stored[1] if stored else ())
