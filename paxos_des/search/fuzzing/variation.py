@@ -21,6 +21,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Random
 from paxos_des.sim.delays import (
     ALL,
+    Constant,
     Exponential,
     Lognormal,
     Quantiles,
@@ -228,3 +229,48 @@ class Variation:
         share = requests / self._scenario.requests * (nemesis.every_us / usual.every_us) ** 0.5
         share_us = max(nemesis.every_us, round(span_us * share / 1_000) * 1_000)
         return replace(nemesis, until_us=nemesis.from_us + min(span_us, share_us))
+
+
+class CalmVariants:
+    """Variants in which little happens by chance, for runs that aim their faults or delays."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._scenario, varied = scenario, alternatives(scenario)
+        self.may_vary = set(varied)
+        self.even_times: dict[str, Any] = {}  # keys with which most times are the default
+        if "delay" in varied:  # the last one is mostly the median
+            self.even_times["delay"] = varied["delay"][-1]
+        if varies_fsync(scenario):
+            self.even_times["fsync"] = Constant(median_us(scenario.fsync))
+        if scenario.nemesis and scenario.nemesis.from_us:
+            self.may_vary.discard("requests")  # a few would be answered before any fault
+        self._made: dict[tuple[Any, ...], Scenario] = {}
+
+    def keys(
+        self,
+        random: Random,
+        requests_per_client: tuple[int, ...],
+        nemesis: NemesisConfig | None,
+        least_think_us: int = 0,
+    ) -> dict[str, Any]:
+        """Return a few requests and no random losses, as far as keys may vary."""
+        given = self._scenario
+        think_us = random.choice((given.think_min_us, given.think_max_us))
+        wanted = {
+            "requests": min(given.requests, random.choice(requests_per_client) * given.clients),
+            "think_max_us": max(think_us, least_think_us),
+            "first_contact": random.choice(("highest", "own")),
+            "request_timeout_us": max(1, given.request_timeout_us // 2),
+            "drop": 0.0,
+            "duplicate": 0.0,
+            "nemesis": nemesis,
+        }
+        return {key: value for key, value in wanted.items() if key in self.may_vary}
+
+    def scenario_with(self, keys: dict[str, Any]) -> Scenario:
+        name = tuple(keys.items())
+        if name not in self._made:
+            self._made[name] = self._scenario
+            with suppress(ScenarioError):  # other keys may need the values as they are
+                self._made[name] = self._scenario.replace(**keys)
+        return self._made[name]

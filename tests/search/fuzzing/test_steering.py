@@ -17,6 +17,7 @@ from paxos_des.search.failures.tokens import token_of
 from paxos_des.search.failures.verdict import replay_failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies.branching import Branching
+from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.pct import Pct
 from paxos_des.testing import assert_safe, runs
 
@@ -275,3 +276,13 @@ def test_a_text_in_place_of_the_required_marks_gets_a_warning():
 
     with pytest.warns(UntestedWarning, match="Slips.must_reach has no effect: it needs a list"):
         simulate(Scenario(protocol=Slips, horizon="1s"))
+
+
+@pytest.mark.parametrize(("probability", "is_rare"), [(0.01, True), (0.5, False)])
+def test_only_rare_marks_are_continued(probability, is_rare):
+    scenario = small(Cache, requests=12, params={"probability": probability})
+    search = CoverageGuided(scenario, ("no-exceptions",), may_schedule=False)
+
+    parts = {search.part for seed in range(40) if search.attempt(seed).reached}
+
+    assert parts == ({"random", "rare marks"} if is_rare else {"random"})

@@ -8,7 +8,8 @@ votes for more values, or where only one leader has learned a value.
 
 This finds bugs that need three competing ballots. But controlled scheduling has no clocks and no
 injected faults, so every other seed has random delays. They find most bugs, and run the
-variants of `variation`. If timers have to fire on time, `branching` makes the guided runs.
+variants of `variation`. If timers have to fire on time, `late_messages` and `branching` make the
+guided runs.
 
 If the scenario has a nemesis, `step_faults` gets half of the work. Work is counted in events and
 not in seconds, so that the schedules are the same on any machine.
@@ -23,6 +24,7 @@ from paxos_des.cluster.scheduled_run import limit_requests, run_scheduled
 from paxos_des.cluster.search_hooks import search_hooks_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.branching import Branching
+from paxos_des.search.fuzzing.strategies.late_messages import LateMessages, may_be_late
 from paxos_des.search.fuzzing.strategies.overlapping_rounds import OverlappingRounds
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
@@ -155,9 +157,11 @@ def mutate(corpus: Corpus, random: Random) -> Choices:
 
 
 class CoverageGuided(Strategy):
-    """Mixes random runs, runs that continue from a new state, and runs with faults at steps."""
+    """Mixes random runs with faults at steps, late messages, and runs from a new state."""
 
     learns = True
+    part = ""
+    """Which part has made the latest run, for measurements."""
 
     def __init__(
         self,
@@ -173,6 +177,7 @@ class CoverageGuided(Strategy):
         work = (scenario.total_requests or Scenario.requests) * len(scenario.node_names)
         self.round_size = min(max(ROUND_WORK // work, ROUND_MIN), ROUND_MAX)
         self._variation = Variation(scenario, max(SEEDS_PER_VARIANT_MIN, self.round_size // 128))
+        self._late = LateMessages(scenario, checks) if may_be_late(scenario) else None
         self.step_faults = StepFaults(scenario, checks) if step_kinds(scenario) else None
         if self.step_faults is not None:
             self.round_size *= 2  # the other runs learn from half of the seeds
@@ -195,15 +200,28 @@ class CoverageGuided(Strategy):
         self._random_runs = self._runs = 0
         self._owed = 0  # events that runs with faults at steps are behind the others
         self._turns_at_steps = 0  # in a row
+        if self._late is not None:
+            self._late.types.clear()
         if self.step_faults is not None:
             self.step_faults.start_round()
 
     def _attempt_random(self, seed: int) -> Attempt:
         scenario = self._variation.scenario_of(seed, self._random_runs)
         self._random_runs += 1
+        self.part = "random"
         if self._scenario is None:
             return self._branching.attempt(scenario, seed)
         return RandomDelays(scenario, self._checks).attempt(seed)
+
+    def _attempt_timed(self, seed: int) -> Attempt:
+        """Make a guided run without a scheduler. Rare marks get at most half of these."""
+        if seed // 2 % 2 and (attempt := self._branching.continue_rare(seed)):
+            self.part = "rare marks"
+            return attempt
+        if self._late is None:
+            return self._attempt_random(seed)
+        self.part = "late messages"
+        return self._late.attempt(seed)
 
     def attempt(self, seed: int) -> Attempt:
         if self.step_faults is None:
@@ -212,6 +230,7 @@ class CoverageGuided(Strategy):
             has_turn = self._runs >= FIRST_TURNS * self._turn and self._owed > 0
             self._turns_at_steps = (self._turns_at_steps + 1) % (TURNS_IN_A_ROW + 1) * has_turn
         self._runs += 1
+        self.part = "faults at steps"  # unless another part takes the seed
         run = (self.step_faults.attempt if self._turns_at_steps else self._attempt_by_state)(seed)
         self._owed += (START_EVENTS + run.steps) * (-1 if self._turns_at_steps else 1)
         return run
@@ -219,11 +238,10 @@ class CoverageGuided(Strategy):
     def _attempt_by_state(self, seed: int) -> Attempt:
         own_seed, is_guided = divmod(seed, 2)
         if self._scenario is None:
-            if is_guided and self._branching.routes:
-                return self._branching.continue_rare(Random(seed, "branching"))
-            return self._attempt_random(seed)
+            return self._attempt_timed(seed) if is_guided else self._attempt_random(seed)
         if not is_guided:
             return self._attempt_random(own_seed)
+        self.part = "new states"
         random = Random(own_seed, "coverage-guided")
         prefix = mutate(self.corpus, random)
         scheduler = PrefixScheduler(prefix, OverlappingRounds(random.getrandbits64()))

@@ -11,7 +11,7 @@ from paxos_des.node.runtime.roster import Roster
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
-from paxos_des.sim.choices import Choice
+from paxos_des.sim.choices import Choice, SeededRandom
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,3 +56,9 @@ class RandomDelays(Strategy):
             run.no_contact,
             program_hooks().usage(rosters.pop()),
         )
+
+
+def use_random(cluster: Cluster, random: SeededRandom, *, singly: bool = False) -> None:
+    """Draw further choices from another source; with `singly`, never ahead of a message."""
+    cluster.choices.random = random
+    cluster.network.draw_anew(singly=singly)

@@ -8,8 +8,8 @@ In a *slow* run, faults last several times as long, and clients wait longer betw
 lease then runs out, or a silent member is removed, while there are still requests to come.
 """
 
-from contextlib import suppress
 from dataclasses import replace
+from functools import cache
 from typing import Any, NamedTuple
 
 from msgspec import structs
@@ -17,14 +17,12 @@ from msgspec import structs
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.director import BRIEF_KINDS, Director, StepPlan, StepRule, StepType
 from paxos_des.cluster.faults.nemesis import no_random_faults
-from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.early_sends import aim_at_early_sends
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
-from paxos_des.search.fuzzing.variation import alternatives, has_deadline, step_kinds, varies_fsync
+from paxos_des.search.fuzzing.variation import CalmVariants, has_deadline, step_kinds
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.sim.choices import Choice, Random
-from paxos_des.sim.delays import Constant, median_us
 from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 RULE_COUNTS = (1, 2, 2, 2, 3)
@@ -79,18 +77,11 @@ class StepFaults:
         self._scenario, self._nemesis, self._checks = scenario, nemesis, checks
         self._kinds = step_kinds(scenario)
         self._has_deadline = has_deadline(scenario)
-        varied = alternatives(scenario)
-        self._may_vary = set(varied)
-        self._even_times: dict[str, Any] = {}
-        if "delay" in varied:  # the last one is mostly the median
-            self._even_times["delay"] = varied["delay"][-1]
-        if varies_fsync(scenario):
-            self._even_times["fsync"] = Constant(median_us(scenario.fsync))
-        if nemesis.from_us:  # a few requests would be answered before any fault
-            self._may_vary.discard("requests")
+        self._variants = CalmVariants(scenario)
+        self._may_vary = self._variants.may_vary
         # Faults that can overlap can also make a longer one.
         self._may_stretch = "nemesis" in self._may_vary and nemesis.lasts_us[1] >= nemesis.every_us
-        self._variants: dict[tuple[Any, ...], tuple[Scenario, Scenario]] = {}
+        self._without_nemesis = cache(without_nemesis)
         self.steps: dict[StepType, bool] = {}  # see `Director`
 
     def start_round(self) -> None:
@@ -110,10 +101,10 @@ class StepFaults:
         longest_us = self._nemesis.lasts_us[1] * (stretch if self._may_stretch else 1)
         steps = self.steps if "crash" in self._kinds and pace is QUICK else ()
         aim = aim_at_early_sends(self._scenario, self._may_vary, steps, random)
-        scenario, calm = self._variant(self._keys(random, pace, longest_us) | aim.keys)
+        scenario = self._variants.scenario_with(self._keys(random, pace, longest_us) | aim.keys)
         plan, directors = self._plan(random, pace, longest_us), list[Director]()
         plan = plan._replace(rules=aim.rules if aim.is_alone else plan.rules | aim.rules)
-        attempt = RandomDelays(calm, self._checks).attempt(
+        attempt = RandomDelays(self._without_nemesis(scenario), self._checks).attempt(
             seed, lambda cluster: directors.append(Director(cluster, plan))
         )
         directors[0].break_cycles()
@@ -122,35 +113,10 @@ class StepFaults:
         return ShortRun(attempt, scenario, directors[0].schedule())
 
     def _keys(self, random: Random, pace: _Pace, longest_us: int) -> dict[str, Any]:
-        """Return a few requests and no random losses, as far as keys may vary."""
-        given = self._scenario
-        think_us = random.choice((given.think_min_us, given.think_max_us))
-        is_slow = pace is SLOW and not self._has_deadline
-        wanted = {
-            "requests": min(
-                given.requests, random.choice(pace.requests_per_client) * given.clients
-            ),
-            "think_max_us": max(think_us, longest_us // 2) if is_slow else think_us,
-            "first_contact": random.choice(("highest", "own")),
-            "request_timeout_us": max(1, given.request_timeout_us // 2),
-            "drop": 0.0,
-            "duplicate": 0.0,
-            "nemesis": structs.replace(
-                self._nemesis, lasts_us=(self._nemesis.lasts_us[0], longest_us)
-            ),
-        }
-        times = {} if random.chance(UNEVEN_ONE_IN) else self._even_times
-        return {key: value for key, value in wanted.items() if key in self._may_vary} | times
-
-    def _variant(self, keys: dict[str, Any]) -> tuple[Scenario, Scenario]:
-        """Return the scenario with other keys, with and without its nemesis."""
-        name = tuple(keys.items())
-        if name not in self._variants:
-            scenario = self._scenario
-            with suppress(ScenarioError):  # other keys may need the values as they are
-                scenario = scenario.replace(**keys)
-            self._variants[name] = scenario, without_nemesis(scenario)
-        return self._variants[name]
+        nemesis = structs.replace(self._nemesis, lasts_us=(self._nemesis.lasts_us[0], longest_us))
+        think_us = longest_us // 2 if pace is SLOW and not self._has_deadline else 0
+        keys = self._variants.keys(random, pace.requests_per_client, nemesis, think_us)
+        return keys if random.chance(UNEVEN_ONE_IN) else keys | self._variants.even_times
 
     def _plan(self, random: Random, pace: _Pace, longest_us: int) -> StepPlan:
         nemesis = self._nemesis

@@ -8,7 +8,7 @@ events is possible, so the bound of PCT does not apply.
 from functools import partial
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.search.fuzzing.strategies.branching import use_random
+from paxos_des.search.fuzzing.strategies.random_delays import use_random
 from paxos_des.sim.choices import Random, SeededRandom, stream_id
 from paxos_des.sim.delays import ALL
 
