@@ -20,12 +20,21 @@ def programs_among(classes: Iterable[type]) -> "list[type[Program]]":
     return [*filter(is_program, classes)]
 
 
+class UnseenLog:
+    """See `log_files`."""
+
+    def __init__(self) -> None:
+        self.content = bytearray()
+        self.inode: Any = None  # once it is an ordinary file
+
+
 class HostedDisk:
     """What the lives of one `Program` pass on, besides the records of their files."""
 
     def __init__(self) -> None:
         self.power_losses = 0  # the next life applies them to its files
         self.notes: list[tuple[int, Any]] = []  # see `file_tree`
+        self.logs: dict[str, UnseenLog] = {}  # by path
         self.has_unrecorded_write = False  # an earlier life had one: see `MappedFile`
 
 

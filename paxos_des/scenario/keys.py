@@ -69,8 +69,9 @@ class CommonKeys:
     waits. By default, the `stall_max` of the adapter, or 20 ms.
     """
     program_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, the clocks of a `Program` stand still within an event, and a failed task or a
-    cycle of locks is judged at once. Failures that were saved without this key replay with `v1`.
+    """With `v1`, the clocks of a `Program` stand still within an event, log files are discarded,
+    and a failed task or a cycle of locks is judged at once. Failures that were saved without this
+    key replay with `v1`.
     """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""

@@ -7,7 +7,6 @@
 import asyncio
 import glob
 import importlib.util
-import logging
 import mmap
 import os
 import struct
@@ -140,10 +139,6 @@ def test_a_lock_ends_with_a_crash_and_waiting_for_one_is_unknown():
         (lambda: Path("/usr/state").touch(), "the real folder /usr"),
         (lambda: importlib.util.spec_from_file_location("a", "a"), "the module a among its own"),
         (lambda: (sys.path.append("."), os.rename("a", "b7.py"), __import__("b7")), "the module"),
-        (lambda: os.fsync(logging.FileHandler("log").stream), "the descriptor of a log file"),
-        (lambda: (logging.FileHandler("log"), open("log")), "the content of a log file"),
-        (lambda: (logging.FileHandler("log"), os.stat("log")), "the content of a log file"),
-        (lambda: (logging.FileHandler("log"), os.rename("log.1", "b")), "the content of a log"),
         (lambda: open("/proc/self/stat"), "the real file /proc/self/stat"),
         (lambda: np.zeros(1).tofile(open("a", "wb")), "a file of the node in compiled code"),
     ],

@@ -79,7 +79,8 @@ class Hosting(ProgramHooks):
         hosted_state(machine.roster).disks[machine.name].power_losses += 1
 
     def on_wipe(self, machine: Machine) -> None:
-        hosted_state(machine.roster).disks[machine.name].notes = []
+        disk = hosted_state(machine.roster).disks[machine.name]
+        disk.notes, disk.logs = [], {}
 
     def may_stall(self, cluster: Cluster) -> bool:
         return hosted_state(cluster.roster).may_stall

@@ -125,7 +125,7 @@ class _NullFile(io.RawIOBase):
 
 @stand_in
 class LogFile(io.StringIO):
-    """What a handler of `logging` writes to. The level of logging must not change a run."""
+    """What a handler of `logging` writes to with `program_rules = "v1"`. It is discarded."""
 
     def __init__(self, path: str, *_: Any, **__: Any) -> None:
         super().__init__()

@@ -63,7 +63,7 @@ class Paths:
 
     def __init__(self, tree: FileTree, packaged: PackageFiles) -> None:
         self._tree, self._packaged = tree, packaged
-        self.logs: set[str] = set()  # the files of `logging`, which are discarded
+        self.logs: set[str] = set()  # see `LogFile`
 
     def place(self, path: Any, start: Inode) -> Place:
         given = os.fspath(path)

@@ -19,6 +19,7 @@ from operator import index
 from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import refuse
+from paxos_des.hosting.callers import callers, module_of
 from paxos_des.hosting.files.failed_fsync import fsync_error
 from paxos_des.hosting.files.file_paths import (
     DOTS,
@@ -57,6 +58,7 @@ _SHARED, _EXCLUSIVE, _NOT_BLOCKING, _UNLOCKED = 1, 2, 4, 8
 _CLONE = 0x40049409  # `FICLONE` of Linux
 _FILE_BYTES_MAX = 2**31
 _SYNCS = ("fsync", "msync", "sync", "failed-fsync", "commit")
+_OF_ROTATION = (".shouldRollover", "TimedRotatingFileHandler.__init__")
 _ORDERS = 2**20
 _SECOND_NS = 10**9
 
@@ -121,14 +123,14 @@ class FileSystem:
 
     def is_own(self, path: str) -> bool:
         """Whether the node has made a file or folder of this name."""
-        full = self._absolute(path)
+        full = self.absolute(path)
         return self._tree.find(full) is not None and not self._packaged.is_shown(full)
 
     def has_module(self, name: str) -> bool:
         paths = (f"{folder or '.'}/{name}.py" for folder in sys.path)
         return self._tree.has_code and any(map(self.is_own, paths))
 
-    def _absolute(self, path: Any) -> str:
+    def absolute(self, path: Any) -> str:
         text = simulated_path(os.fsdecode(path))
         return posixpath.normpath(posixpath.join(self._folder.path, text))
 
@@ -163,7 +165,26 @@ class FileSystem:
 
     def _place(self, path: Any, dir_fd: int | None = None) -> Place:
         is_plain = dir_fd is None or posixpath.isabs(path)
-        return self._paths.place(path, self._folder if is_plain else self.descriptor(dir_fd).inode)
+        place = self._paths.place(path, self._folder if is_plain else self.descriptor(dir_fd).inode)
+        if (logs := self._system.disk.logs) and place.path in logs and not _is_asked_by_handler():
+            self._show_log(place.path)
+            return place._replace(folder=self._paths.current(place.folder))
+        return place
+
+    def _show_log(self, path: str) -> None:
+        """Turn a file of `log_files` into an ordinary one."""
+        if self._system.has_ended:
+            return
+        log, place = self._system.disk.logs.pop(path), self._paths.place(path, self._folder)
+        log.inode = self._tree.find(path) or self._create("create", place, 0o666)
+        if log.content:
+            self.change("write", log.inode.number, len(log.inode.content), bytes(log.content))
+
+    def _show_logs_in(self, folder: Inode) -> None:
+        for path in list(self._system.disk.logs):
+            above = posixpath.dirname(path)
+            if f"{above}/".startswith(folder.path_of("")) and self._tree.find(above) is not None:
+                self._show_log(path)
 
     def _find(self, path: Any, dir_fd: int | None = None) -> Inode:
         if isinstance(path, int):
@@ -263,6 +284,7 @@ class FileSystem:
 
     def listdir(self, path: Any = None) -> list[Any]:
         folder = self._find_folder("." if path is None else path, READ)
+        self._show_logs_in(folder)
         names = [*dict.fromkeys((*self._packaged.names_in(folder.path), *folder.entries))]
         if len(names) > 1:
             if self._tree.order is None:
@@ -304,6 +326,7 @@ class FileSystem:
             raise place.error(errno.EINVAL if place.name == "." else errno.ENOTEMPTY)
         inode = self._paths.find(place)
         self._require_removable(place, inode)
+        self._show_logs_in(inode)
         if inode.entries or not inode.is_folder:
             raise place.error(errno.ENOTEMPTY if inode.is_folder else errno.ENOTDIR)
         self.change("remove", place.path)
@@ -331,6 +354,7 @@ class FileSystem:
         if old.name in DOTS or new.name in DOTS:
             raise old.error(errno.EBUSY)
         inode = self._paths.find(old._replace(has_slash=False))
+        self._show_logs_in(inode)
         replaced = self._paths.look_up(new)
         if new.folder.is_removed:
             raise old.error(errno.ENOENT)
@@ -371,7 +395,7 @@ class FileSystem:
                 opened = self._open_existing(place, flags)
         except FileNotFoundError:
             _refuse_real_file(simulated_path(os.fsdecode(path)))
-            if self._absolute(path) in self.logs:
+            if self.absolute(path) in self.logs:
                 gap(OF_LOG)
             raise
         self._open[number := next(self._numbers)] = opened
@@ -564,6 +588,12 @@ class FileSystem:
     lstat = fstat = stat
     fchmod, fchdir = chmod, chdir
     unlink, replace, ftruncate, fdatasync = remove, rename, truncate, fsync
+
+
+def _is_asked_by_handler() -> bool:
+    """Whether a handler of `logging` only asks if its file is due for rotation."""
+    calls = (frame for frame in callers() if module_of(frame) == "logging.handlers")
+    return any(frame.f_code.co_qualname.endswith(_OF_ROTATION) for frame in calls)
 
 
 def _in_order(names: list[str], order: int) -> list[str]:

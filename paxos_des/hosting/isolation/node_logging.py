@@ -55,22 +55,26 @@ def _handlers_for(logger: logging.Logger | None) -> Iterator[logging.Handler]:
 
 def _call_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
     """Give the library's handlers a record as it was made, also if output is not wanted."""
-    own = running_system().loggers
+    own, clock = running_system().loggers, running_system().clock
     message, labelled, level = own.labels.get(record) or (record.msg, record.msg, record.levelno)
     for handler in [*_handlers_for(logger)] or filter(None, [logging.lastResort]):
         if record.levelno < handler.level:
             continue
         if (is_own := handler in own.handlers) and not _is_output(handler):
             handler.handle(record)
+        elif is_own and isinstance(handler, logging.FileHandler):  # the library may read the file
+            with clock.standing():
+                handler.handle(record)
         elif level >= logging.NOTSET:
             shown = copy(record)
             # The library's formatter may need an object.
             if record.msg is message and (isinstance(message, str) or not is_own):
                 shown.msg = labelled
             references = sys.getrefcount(shown)
-            handler.handle(shown)
-            if sys.getrefcount(shown) > references:  # as by pytest
-                _keep_only_text(shown)
+            with clock.standing():
+                handler.handle(shown)
+                if sys.getrefcount(shown) > references:  # as by pytest
+                    _keep_only_text(shown)
 
 
 def note_logged(error: object) -> None:

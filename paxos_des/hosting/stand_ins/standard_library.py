@@ -24,10 +24,11 @@ from typing import Any
 
 from paxos_des.hosting.callers import module_of
 from paxos_des.hosting.files.failed_fsync import exit_process
-from paxos_des.hosting.files.file_objects import FolderScan, LogFile, MappedFile, open_simulated
+from paxos_des.hosting.files.file_objects import FolderScan, MappedFile, open_simulated
 from paxos_des.hosting.files.file_system import FileSystem
 from paxos_des.hosting.files.file_tree import TEMPORARY
 from paxos_des.hosting.files.inodes import HOME
+from paxos_des.hosting.files.log_files import open_log
 from paxos_des.hosting.gaps import (
     RUNNING,
     do_nothing,
@@ -242,7 +243,7 @@ def _functions() -> Table:
         "time": time_functions(shared_steady_ns, shared_wall_us),
         "timeit": {"default_timer": lambda: time.perf_counter()},  # noqa: PLW0108 - the replaced one
         "logging": {
-            "open": LogFile,
+            "open": open_log,
             "_addHandlerRef": add_log_handler,
         },
         "traceback": {"_parse_value_tb": parse_traceback},
