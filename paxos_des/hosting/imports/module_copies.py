@@ -24,10 +24,10 @@ from paxos_des.hosting.callers import is_foreign
 from paxos_des.hosting.gaps import RUNNING, do_nothing, gap, gap_unless_caught, outside_node
 from paxos_des.hosting.imports.code_cache import compiled
 from paxos_des.hosting.imports.rewriting import HELPERS, is_rewritten
+from paxos_des.hosting.imports.stable_ids import StableIds, node_id
 from paxos_des.hosting.isolation.shared_packages import dependency_of, named_by, watch
 from paxos_des.hosting.linux_names import CLOCKS
 from paxos_des.hosting.linux_views import VIEWS, import_view
-from paxos_des.hosting.stand_ins.stable_ids import StableIds, node_id
 from paxos_des.hosting.threads.stalls import EveryLine
 
 if TYPE_CHECKING:

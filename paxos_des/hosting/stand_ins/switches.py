@@ -13,12 +13,12 @@ from importlib.util import find_spec
 from typing import Any
 
 from paxos_des.hosting.aliases import Alias, aliases_of
+from paxos_des.hosting.class_switches import class_switch
 from paxos_des.hosting.gaps import RUNNING, do_nothing, gap_function, is_import_restricted
 from paxos_des.hosting.isolation.known_calls import unknown_functions
 from paxos_des.hosting.isolation.real_objects import REAL_OBJECTS
 from paxos_des.hosting.isolation.refused_methods import guard_methods
 from paxos_des.hosting.patches import undo_patches
-from paxos_des.hosting.stand_ins.class_switches import class_switch
 from paxos_des.hosting.stand_ins.methods import METHODS
 
 Table = dict[str, dict[str, Any]]

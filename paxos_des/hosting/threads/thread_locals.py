@@ -18,10 +18,10 @@ from typing import Any
 from paxos_des.errors import refuse
 from paxos_des.hosting.aliases import attributes_of, foreign_modules, objects_of
 from paxos_des.hosting.callers import is_foreign
+from paxos_des.hosting.class_switches import class_switch
 from paxos_des.hosting.gaps import RUNNING, stand_in
 from paxos_des.hosting.network.polling import Selector
 from paxos_des.hosting.patches import patch
-from paxos_des.hosting.stand_ins.class_switches import class_switch
 
 _Real: Any = threading.local
 _ABSENT: Any = object()
