@@ -1,0 +1,134 @@
+"""Measure the shrinker on a corpus of failures: see README.md."""
+# ruff: noqa: T201 - a script prints
+
+import argparse
+import subprocess
+import sys
+import time
+from collections import Counter
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NamedTuple
+from unittest.mock import patch
+
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fuzzing.worker import shrink_within_budget
+from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle, ShrinkPass
+
+
+class Case(NamedTuple):
+    arguments: str  # of `paxos-des fuzz`
+    fix: dict[str, Any] | None = {"protocol": "multi-paxos"}  # noqa: RUF012 - never changed
+
+
+def own(bug: str, twin: str, more: str = "") -> Case:
+    return Case(f"--protocol {bug} {more}", {"protocol": twin})
+
+
+RAFT, MISTAKES = "experiments/raft/raft.py:Raft", "experiments/raft/mistakes.py"
+MEMBERS, OWN = "experiments/raft/membership.py", "experiments/shrinking/protocols.py"
+CAS, LWT = "experiments/time_to_failure/caspaxos.py", "experiments/time_to_failure/lwt.py"
+EPAXOS = "--protocol experiments/epaxos/epaxos.py:EPaxos --set params.bug"
+CASES = {
+    "duel": Case("duel --protocol accept-below-promise"),
+    "across-ballots": Case("counts-votes-across-ballots"),
+    "volatile-vote": Case("volatile-vote"),
+    "crashes": Case("crashes --protocol volatile-promise"),
+    "everything": Case("everything --protocol ignores-reported-votes"),
+    "small-log": Case("small-log --protocol sessions-not-in-snapshot"),
+    "no-nack": Case("sends-no-nack"),
+    "reconfigure": Case("reconfigure --protocol old-quorum-dropped-early"),
+    "raft-vote": own(f"{MISTAKES}:ForgottenVote", RAFT),
+    "raft-truncation": own(f"{MISTAKES}:StaleTruncation", RAFT),
+    "raft-old-term": own(f"{MISTAKES}:OldTermCommitted", RAFT),
+    "raft-members": own(f"{MEMBERS}:EarlyChange", f"{MEMBERS}:Membership", "--set nodes=5"),
+    "epaxos-ballot": Case(f"{EPAXOS}=one-ballot", {"params": {"bug": ""}}),
+    "epaxos-quorum": Case(f"{EPAXOS}=small-fast-quorum --set nodes=5", {"params": {"bug": ""}}),
+    "cas-retry": own(f"{CAS}:RetryAppliesTwice", f"{CAS}:CasPaxos"),
+    "lwt-repair": own(f"{LWT}:NoCommitRepair", f"{LWT}:Lwt", "--set client_retries=off"),
+    "lwt-retry": own(f"{LWT}:RetriesOwnProposal", f"{LWT}:Lwt", "--set client_retries=off"),
+    "at-the-end": own(f"{OWN}:QuietAfterRestart", f"{OWN}:Gossip", "--set liveness_deadline=5s"),
+    "long-run": Case("experiments/shrinking/long-run.toml", {"protocol": f"{OWN}:Counter"}),
+    "pysyncobj": Case("experiments/pysyncobj/snapshots.toml", None),  # the bug is in the library
+}
+COLUMNS = ("CPU-s", "events", "found", "shrunk", "run")
+SEEDS, FIND_S = 100_000, 300
+
+
+def found_failure(name: str, first_seed: int, corpus: Path) -> Failure:
+    """Return the first failure of a case. It is searched only if the corpus does not have it."""
+    folder = corpus / f"{name}-{first_seed}"
+    if not any(folder.glob("*.json")):
+        command = (
+            f"-m paxos_des fuzz {CASES[name].arguments} --seeds {first_seed}:{first_seed + SEEDS}"
+            f" --max-seconds {FIND_S} --jobs 1 --max-failures 1 --no-shrink --out"
+        )
+        words = [sys.executable, *command.split(), str(folder)]
+        search = subprocess.run(words, capture_output=True, text=True, check=False)  # noqa: S603 - our own command
+        if not any(folder.glob("*.json")):
+            sys.exit(f"{name}: no failure was found\n{search.stderr}")
+    return Failure.load(next(folder.glob("*.json")), trust=True)
+
+
+def size_of(failure: Failure) -> int:
+    return len(failure.schedule) + len(failure.scenario.faults)
+
+
+def fixed(failure: Failure, keys: dict[str, Any]) -> Failure:
+    original = failure.original and fixed(failure.original, keys)
+    return replace(failure, scenario=failure.scenario.replace(**keys), original=original)
+
+
+def measure(failure: Failure, without: Collection[str]) -> tuple[Failure, float, Counter[str]]:
+    """Shrink a failure as `fuzz` does. Also return the CPU time, and the events of each pass."""
+    run_pass = Oracle.run_pass
+
+    def unless_left_out(
+        oracle: Oracle, name: str, function: ShrinkPass, failing: FailingSchedule, *rest: float
+    ) -> FailingSchedule:
+        return failing if name in without else run_pass(oracle, name, function, failing, *rest)
+
+    with patch.object(Oracle, "run_pass", unless_left_out):
+        began_s = time.process_time()
+        shrunk = shrink_within_budget(failure)[1]
+    events = Counter({name: one.events for name, one in shrunk.statistics.items()})
+    return shrunk.failure, time.process_time() - began_s, events
+
+
+def show(name: str, row: Collection[float], *verdicts: str) -> None:
+    cells = (f"{one:10,.{int(isinstance(one, float))}f}" for one in row)
+    print(f"{name:18}", *cells, "", *verdicts, flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", help=f"default: all of {', '.join(CASES)}")
+    parser.add_argument("--first-seed", type=int, default=0)
+    parser.add_argument("--corpus", type=Path, default=Path(".cache/corpus"))
+    parser.add_argument("--without", action="append", default=[], metavar="PASS")
+    options = parser.parse_args()
+    if unknown := set(options.names) - set(CASES):
+        parser.error(f"unknown case {min(unknown)!r}")
+    print(f"{'':18}", *(f"{one:>10}" for one in COLUMNS), " replay, and with the fix")
+    rows, passes, is_right = [], Counter[str](), True
+    for name in options.names or CASES:
+        failure, fix = found_failure(name, options.first_seed, options.corpus), CASES[name].fix
+        small, cpu_s, events = measure(failure, options.without)
+        passes += events
+        sizes = size_of(failure), size_of(small), small.replay().stats.events
+        rows.append((cpu_s, events.total(), *sizes))
+        replayed = (small, fixed(small, fix)) if fix else (small,)
+        verdicts = [replay_failure(one).verdict for one in replayed]
+        is_right &= verdicts == ["violated", "ok"][: len(verdicts)]
+        show(name, rows[-1], *verdicts)
+    show("total", [sum(column) for column in zip(*rows, strict=True)])
+    print("\nevents of each pass")
+    for name, count in passes.most_common():
+        show(name, [count])
+    sys.exit(not is_right)
+
+
+if __name__ == "__main__":
+    main()
