@@ -57,6 +57,18 @@ def _earlier_reconfigurations(scenario: Scenario, schedule: Schedule) -> Iterato
             yield from each_change(scenario, schedule, {"reconfigurations": earlier})
 
 
+def _all_primaries(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    """Most bugs need leaders that compete. Otherwise, a run first has to wait for a takeover."""
+    yield from each_change(scenario, schedule, {"initial_primaries": "all"})
+
+
+def _one_slot(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    """Let all ballots be about one slot, without clients that ask again meanwhile."""
+    one = {"max_slots": 1, "pump": "plain"}
+    patient = one | {"request_timeout_us": scenario.horizon_us}
+    yield from each_change(scenario, schedule, patient, one)
+
+
 def _size(scenario: Scenario) -> tuple[int, int]:
     changes = settings_of(scenario).reconfigurations
     return len(changes), sum(change.at_us for change in changes)
@@ -100,7 +112,7 @@ REDUCTIONS = Reductions(
         _fewer_reconfigurations,
         _earlier_reconfigurations,
     ),
-    shortening=(_earlier_reconfigurations, _fewer_reconfigurations),
+    shortening=(_all_primaries, _one_slot, _earlier_reconfigurations),
     size=_size,
     numbers=(*_SIZES, "batch_wait_us"),
     simple=(

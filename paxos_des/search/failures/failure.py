@@ -332,6 +332,8 @@ _ANY_TIMES = {"timers": "at any time"}
 """In `found`, it says that an override has moved a timer out of its range."""
 NO_ANSWER = "no answer to"
 """In `found`, what had no answer with the bug, either: see `answers`."""
+SHRINKING = "shrinking"
+"""The key of `found` that says that shrinking was cut short."""
 MADE_WITH = "made with"
 """In `found`, the Python and the code that have given the digest: see `made_with`."""
 NOTES = (*_ANY_TIMES, NO_ANSWER)

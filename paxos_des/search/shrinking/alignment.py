@@ -8,9 +8,10 @@ arrive when it did before. So the run returns to its course, and the cause of th
 
 import dataclasses
 from bisect import bisect_left
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
+from math import fsum, prod, sqrt
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -20,7 +21,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.possible_runs import WatchedChoices, range_of
 from paxos_des.search.shrinking.cuts import (
     COSTLY,
-    PATIENCE,
+    LONG,
     may_come_closer,
     schedule_without_period,
     with_changed_faults,
@@ -33,6 +34,10 @@ from paxos_des.sim.choices import Answer, Choice, ChoiceKey, Random, category_of
 
 SLACK_EVENTS = 30
 """A choice may move by the time that so many events take, and still be the same one."""
+TRIES_MAX = 40
+"""The pass ends when so many cuts have together removed less than a tenth."""
+FEW_LEFT = 6
+"""If more overrides are left when each has had its turn, they get another one."""
 _NEIGHBOURS = 3
 
 ChoiceStream = tuple[tuple[NodeId, ...], str]
@@ -68,6 +73,7 @@ class AlignedChoices(WatchedChoices):
         super().__init__(None, schedule, remember="schedule")
         self.occasions: list[_Occasion] = []
         self.deviations_us: dict[Choice, int] = {}  # from the default
+        self.sources: dict[ChoiceKey, ChoiceKey] = {}  # the keys of its overrides in the other run
         self._wanted: dict[ChoiceStream, list[_Occasion]] = {}
         for occasion in wanted:
             self._wanted.setdefault(occasion.stream, []).append(occasion)
@@ -110,6 +116,7 @@ class AlignedChoices(WatchedChoices):
         occasion, match = self.occasions[-1], self._match
         if match is not None and key.kind in match.overrides:
             drawn = self._aligned(match.overrides[key.kind], match.at_us - occasion.at_us)
+            self.sources[key] = match.overrides[key.kind].key
         answer = super().resolve(key, drawn, default)
         if answer != default:
             override = occasion.overrides[key.kind] = Choice(key, answer)
@@ -152,7 +159,7 @@ class AlignedChoices(WatchedChoices):
 
 
 class _Cut(NamedTuple):
-    removed: Schedule = ()
+    removed: Sequence[ChoiceKey] = ()
     start_us: int = 0
     length_us: int = 0
 
@@ -165,80 +172,101 @@ class _Cut(NamedTuple):
         return scenario
 
 
+Odds = dict[ChoiceKey, float]
+"""For each override, the probability that the failure needs it. Late overrides come first."""
+
+
 class Aligner:
-    """Tries random cuts. Those of one kind grow after a success, and else become smaller."""
+    """Removes the overrides that are least likely to be needed, and now and then a period.
+
+    After Wang et al., *Probabilistic Delta Debugging* (ESEC/FSE 2021).
+    """
 
     def __init__(self, oracle: Oracle) -> None:
         self._oracle = oracle
         self._random = Random(0, "align")
-        self._kinds: tuple[Callable[[FailingSchedule, AlignedChoices, float], _Cut], ...] = (
-            self._mildest, self._mildest, self._adjacent, self._faults, self._period,
-        )  # fmt: skip
 
     def shrink(self, failing: FailingSchedule) -> FailingSchedule:
         oracle = self._oracle
         run = AlignedChoices(failing.scenario, failing.schedule)
-        latest = oracle.sample(failing.scenario, run, 2 * failing.events)
-        if latest is None:
+        latest = failing.schedule and oracle.sample(failing.scenario, run, 2 * failing.events)
+        if not latest:
             return failing
         latest = dataclasses.replace(latest, schedule=run.schedule)
-        shares, tries, mark = dict.fromkeys(self._kinds, 0.5), 0, len(latest.schedule)
         moves_faults = oracle.fairness is None and may_come_closer(failing.scenario)
-        while tries < min(PATIENCE, 2 * len(latest.schedule)):
-            tries += 1
-            kind = self._random.choice(self._kinds)
-            cut = kind(latest, run, shares[kind])
-            if not (cut.removed or cut.length_us):
+        odds, tries, is_lucky = _first_odds(run, latest), 0, False
+        mark = size = len(latest.schedule)
+        while latest.schedule and tries < TRIES_MAX:
+            if not (part := _likely_needless(odds)):  # each was needed when it was tried
+                if len(latest.schedule) == size or len(latest.schedule) <= FEW_LEFT:
+                    break
+                size = len(latest.schedule)
+                odds = _first_odds(run, latest, least=min(0.5, 8 / size))
                 continue
+            tries += 1
+            cut = self._period(latest) if is_lucky or self._random.chance(4) else _Cut(part)
             other = _after(cut, latest, run)
             scenario = cut.of_scenario(latest.scenario) if moves_faults else latest.scenario
-            found = oracle.sample(scenario, other, latest.events + latest.events // 8)
+            events_max = min(latest.events * 9 // 8, failing.events * 5 // 4)
+            found = oracle.sample(scenario, other, events_max)
+            if found and found.events > max(
+                events_max, COSTLY // 2
+            ):  # all later runs would be slow
+                found = None
             if found is None or len(schedule := other.schedule) > len(latest.schedule):
-                shares[kind] *= 0.7
-                if 4 * shares[kind] * len(latest.schedule) < 1:  # single ones have had their turn
-                    shares[kind] = 0.25
+                odds, is_lucky = _after_miss(odds, cut.removed), False
                 continue
-            shares[kind] = min(2 * shares[kind], 0.75)
-            scenario = with_end(found.scenario, found.at_us) if cut.length_us else found.scenario
+            is_lucky = not cut.removed and 20 * found.events < 19 * latest.events
+            is_shorter = not cut.removed and latest.events > LONG
+            scenario = with_end(found.scenario, found.at_us) if is_shorter else found.scenario
             latest, run = FailingSchedule(scenario, schedule, found.at_us, found.events), other
+            keys = (one.key for one in reversed(schedule))
+            odds = {key: odds.get(run.sources.get(key, key), 0.5) for key in keys}
             if 10 * len(schedule) <= 9 * mark:
                 tries, mark = 0, len(schedule)
                 if latest.events > COSTLY or 2 * mark < len(failing.schedule):
                     failing = oracle.still_fails(scenario, schedule) or failing
         return oracle.still_fails(latest.scenario, latest.schedule) or failing
 
-    def _some_of(self, overrides: Sequence[Choice], share: float) -> Schedule:
-        size = max(1, int(share * len(overrides)))
-        start = self._random.randrange(len(overrides) + size // 2) - size // 4
-        start = max(0, min(start, len(overrides) - size))
-        return tuple(overrides[start : start + size])
+    def _period(self, failing: FailingSchedule) -> _Cut:
+        random = self._random
+        length_us = random.randrange(failing.at_us + 1) >> random.choice((0, 1, 2, 3))
+        start_us = random.randrange(failing.at_us + 1 - length_us) >> random.choice((0, 0, 2))
+        return _Cut((), start_us, length_us)
 
-    def _adjacent(self, failing: FailingSchedule, _: AlignedChoices, share: float) -> _Cut:
-        return _Cut(self._some_of(failing.schedule, share))
 
-    def _faults(self, failing: FailingSchedule, _: AlignedChoices, share: float) -> _Cut:
-        return _Cut(
-            self._some_of(
-                [one for one in failing.schedule if one.key.kind not in TIMED_KINDS], share
-            )
-        )
+def _first_odds(run: AlignedChoices, failing: FailingSchedule, least: float = 0) -> Odds:
+    """Expect that somewhat fewer than the root of n overrides are needed: most likely a fault, and
+    least likely a time near its default.
+    """
+    far_us = _slack_us(failing)
 
-    def _mildest(self, failing: FailingSchedule, run: AlignedChoices, share: float) -> _Cut:
-        """Remove, of some adjacent times, those that are nearest to their defaults."""
-        times = [one for one in failing.schedule if one in run.deviations_us]
-        some = sorted(
-            self._some_of(times, share * self._random.choice((1.3, 2, 4))),
-            key=run.deviations_us.__getitem__,
-        )
-        return _Cut(tuple(some[: max(1, int(share * len(times)))]))
+    def weight(override: Choice) -> float:
+        if (off_us := run.deviations_us.get(override)) is not None:
+            return 0.01 + 0.5 * off_us / (off_us + far_us)
+        return 1 if override.key.kind in ("fault", "nemesis") else 0.3
 
-    def _period(self, failing: FailingSchedule, *_: object) -> _Cut:
-        length_us = self._random.randrange(failing.at_us) >> self._random.choice((0, 1, 2, 3))
-        return _Cut(
-            (),
-            self._random.randrange(failing.at_us - length_us) >> self._random.choice((0, 0, 2)),
-            length_us,
-        )
+    weights = {one.key: weight(one) for one in reversed(failing.schedule)}
+    factor = 0.6 * sqrt(len(weights)) / (fsum(weights.values()) or 1)
+    return {key: max(least, min(0.6, factor * one)) for key, one in weights.items()}
+
+
+def _likely_needless(odds: Odds) -> list[ChoiceKey]:
+    """Return the overrides whose removal has the highest expected gain."""
+    part: list[ChoiceKey] = []
+    for key in sorted(odds, key=odds.__getitem__):
+        if (len(part) + 1) * (1 - odds[key]) <= len(part):
+            break
+        part.append(key)
+    return part
+
+
+def _after_miss(odds: Odds, part: Sequence[ChoiceKey]) -> Odds:
+    """Return the odds if one of some overrides is needed, by the rule of Bayes."""
+    if len(part) == 1:
+        return odds | {part[0]: 1.0}
+    any_needed = 1 - prod(1 - odds[key] for key in part)
+    return odds | {key: min(odds[key] / any_needed, 0.99) for key in part}
 
 
 def _after(cut: _Cut, failing: FailingSchedule, run: AlignedChoices) -> AlignedChoices:
@@ -247,13 +275,15 @@ def _after(cut: _Cut, failing: FailingSchedule, run: AlignedChoices) -> AlignedC
     for at_us, stream, what, overrides in run.occasions:
         if not cut.start_us <= at_us < end_us:
             left = overrides and {
-                kind: one for kind, one in overrides.items() if one not in removed
+                kind: one for kind, one in overrides.items() if one.key not in removed
             }
             wanted.append(_Occasion(at_us - cut.length_us * (at_us >= end_us), stream, what, left))
-    named = tuple(
-        one for one in failing.schedule if one.key.kind not in TIMED_KINDS and one not in removed
-    )
+    untimed = (one for one in failing.schedule if one.key.kind not in TIMED_KINDS)
+    named = tuple(one for one in untimed if one.key not in removed)
     if cut.length_us:
         named = schedule_without_period(named, cut.start_us, cut.length_us)
-    slack_us = SLACK_EVENTS * failing.at_us // max(failing.events, 1) + 1
-    return AlignedChoices(failing.scenario, named, wanted, slack_us)
+    return AlignedChoices(failing.scenario, named, wanted, _slack_us(failing))
+
+
+def _slack_us(failing: FailingSchedule) -> int:
+    return SLACK_EVENTS * failing.at_us // max(failing.events, 1) + 1

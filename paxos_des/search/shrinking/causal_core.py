@@ -35,7 +35,7 @@ from paxos_des.search.shrinking.event_script import (
 from paxos_des.search.shrinking.executed_events import executed_events
 from paxos_des.search.shrinking.reductions import reductions_of
 from paxos_des.sim.event_kinds import EnabledEvent
-from paxos_des.sim.trace import Trace
+from paxos_des.sim.trace import Recording, Trace
 
 RUNS_MAX = 1_000
 """Runs that the search takes by default."""
@@ -66,21 +66,20 @@ def causal_core(
     or when `process_time` reaches `ends_at_s` or `monotonic` reaches `deadline_s`, it is the best
     one so far. The search starts with `events`, or with those of the failing run.
     """
+    search = core_search(failure, runs_max, ends_at_s, deadline_s)
+    return () if search is None else search.find(events)
+
+
+def core_search(
+    failure: Failure, runs_max: int, ends_at_s: float, deadline_s: float
+) -> "CausalCoreSearch | None":
+    """Return the search for a failure's core; None if its protocol relies on clocks."""
     scenario = failure.scenario
-    is_late = process_time() >= ends_at_s or monotonic() >= deadline_s
-    if is_late or scenario.definition.tolerated_drift(scenario) is not None:
-        return ()
-    scenario = without_timed_faults(scenario)
-    search = CausalCoreSearch(scenario, failure, runs_max, ends_at_s, deadline_s)
-    past = search.start(executed_events(failure) if events is None else events)
-    if past is None:
-        return ()
-    best, before = search.shrink(past), None
-    while best != before:
-        before = best
-        for shorter in search.without_detours(best):
-            best = min(best, search.shrink(shorter), key=len)
-    return tuple(best)
+    if scenario.definition.tolerated_drift(scenario) is not None:
+        return None
+    return CausalCoreSearch(
+        without_timed_faults(scenario), failure, runs_max, ends_at_s, deadline_s
+    )
 
 
 def core_in_run(failure: Failure, run: Run) -> Core:
@@ -113,7 +112,8 @@ def _next_event(events: Iterator[EventName], stored: dict[str, object]) -> Event
 
 class CausalCoreSearch:
     """Runs scripts, and removes events from them, in the result of `schedulable`. Clients send the
-    same requests as in the failure's schedule. The search is over after `runs_max` runs.
+    same requests as in the failure's schedule. The search is over after `runs_max` runs, or when
+    these have had `events_max` events.
     """
 
     def __init__(
@@ -124,25 +124,40 @@ class CausalCoreSearch:
         ends_at_s: float = inf,
         deadline_s: float = inf,
     ) -> None:
-        self.scenario = scenario
+        self.scenario, self._failure = scenario, failure
         self._check, self._cause = failure.check, failure.violation.cause
         self._requests = tuple(
             one
             for one in failure.schedule
             if one.key.kind in ("operation", "random", "failed", "chance")
         )
-        self.runs_max = runs_max
+        self.runs_max, self.events_max = runs_max, inf
         self._ends_at_s, self._deadline_s = ends_at_s, deadline_s
-        self.runs = 0
+        self.runs = self.events = 0
+        self._passing: set[Core] = set()
 
     @property
     def is_over(self) -> bool:
         is_late = process_time() >= self._ends_at_s or monotonic() >= self._deadline_s
-        return is_late or self.runs >= self.runs_max
+        return is_late or self.runs >= self.runs_max or self.events >= self.events_max
+
+    def find(self, events: Sequence[EventName] | None = None) -> Core:
+        """Return the smallest core that it finds: see `causal_core`."""
+        if self.is_over:
+            return ()
+        past = self.start(executed_events(self._failure) if events is None else events)
+        if past is None:
+            return ()
+        best, before = self.shrink(past), None
+        while best != before and not self.is_over:
+            before = best
+            for shorter in self.without_detours(best):
+                best = min(best, self.shrink(shorter), key=len)
+        return tuple(best)
 
     def start(self, script: Sequence[EventName]) -> list[EventName] | None:
         """Return the causal past of a script's violation; None if there is no violation."""
-        result = self._run(script)
+        result = self._run(script, "trace")  # with it, violations have all their evidence
         if result is None:
             return None
         env, scheduler, violation = result
@@ -151,7 +166,7 @@ class CausalCoreSearch:
             max(0, bisect_right(scheduler.marks, number) - 1) for number in violation.evidence
         }
         past = causal_past(events, sorted(proofs | {len(events) - 1}))
-        return self.replay_script([names[place] for place in past]) or names
+        return names if self.is_over else self.replay_script([names[at] for at in past]) or names
 
     def shrink(self, names: list[EventName]) -> list[EventName]:
         """Remove events until no single event can be removed, or the search is over."""
@@ -191,15 +206,18 @@ class CausalCoreSearch:
 
     def replay_script(self, script: Sequence[EventName]) -> list[EventName] | None:
         """Return the events of a script that happen; None if the check is not violated."""
-        result = self._run(script)
+        result = None if tuple(script) in self._passing else self._run(script)
+        if result is None:
+            self._passing.add(tuple(script))
         return None if result is None else result[0].names()
 
     def _run(
-        self, script: Sequence[EventName]
+        self, script: Sequence[EventName], record: Recording = "nothing"
     ) -> tuple[ScriptedEnvironment, ScriptedScheduler, Violation] | None:
         """Run a script; return None if the check is not violated."""
         self.runs += 1
-        trace = Trace("trace")  # with it, violations have all their evidence
+        self.events += len(script)
+        trace = Trace(record)
         scheduler = ScriptedScheduler(script, trace)
         env = ScriptedEnvironment(scheduler, len(script))
         choices = scheduled_choices(self.scenario, None, self._requests)

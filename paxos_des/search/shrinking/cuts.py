@@ -12,10 +12,10 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
-from paxos_des.search.shrinking.ddmin import groups_by, kind_of, remove_each, without
+from paxos_des.search.shrinking.ddmin import without
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import Schedule, as_schedule_faults, with_end
-from paxos_des.sim.choices import Choice
+from paxos_des.sim.choices import Choice, category_of
 
 PATIENCE = 30
 """A pass of random cuts ends when so many of them have together removed less than a tenth."""
@@ -148,6 +148,24 @@ def remove_kinds(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     """Remove all overrides of one kind, such as all pauses or all times of fsyncs."""
 
     def label(override: Choice) -> str:
-        return fault.kind if (fault := fault_of(override)) else kind_of(override)
+        kind = override.key.kind.removesuffix("-delay").removesuffix("-tie")  # of a duplicate
+        return fault.kind if (fault := fault_of(override)) else kind
 
-    return remove_each(oracle, failing, (failing.schedule, *groups_by(label, failing.schedule)))
+    return _remove_groups(oracle, oracle.still_fails(failing.scenario, ()) or failing, label)
+
+
+def remove_types_and_links(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Remove all overrides about one type of message, and then those about one link."""
+    failing = _remove_groups(oracle, failing, lambda one: category_of(one.key.what))
+    return _remove_groups(oracle, failing, lambda one: one.key.place)
+
+
+def _remove_groups(
+    oracle: Oracle, failing: FailingSchedule, label: Callable[[Choice], object]
+) -> FailingSchedule:
+    groups: dict[object, list[Choice]] = {}
+    for override in reversed(failing.schedule):
+        groups.setdefault(label(override), []).append(override)
+    for group in sorted(groups.values(), key=len, reverse=True):
+        failing = oracle.still_fails(failing.scenario, without(failing.schedule, group)) or failing
+    return failing

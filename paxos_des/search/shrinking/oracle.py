@@ -39,6 +39,7 @@ from paxos_des.search.failures.possible_runs import (
     keeps_bound,
 )
 from paxos_des.search.failures.size_limits import ENTRIES_MAX
+from paxos_des.search.shrinking.causal_core import RUNS_MAX, Core, core_search
 from paxos_des.search.shrinking.choice_passes import complexity
 from paxos_des.search.shrinking.reductions import reductions_of
 from paxos_des.search.shrinking.scenario_passes import Schedule, changed_numbers, size_of, with_end
@@ -89,13 +90,18 @@ class FailingSchedule:
     events: int
     last_fault_us: int = 0  # known only in a failure of progress
 
+    @property
+    def size(self) -> int:
+        """The number of overrides and faults. A reader has to understand each."""
+        return len(self.schedule) + len(self.scenario.faults)
+
 
 def measure(failing: FailingSchedule) -> tuple[Any, ...]:
     """Return the size of a failing schedule, which can be compared: see `shrinking.shrink`."""
     scenario = failing.scenario
     complexities = sorted((complexity(one, scenario) for one in failing.schedule), reverse=True)
     return (
-        len(failing.schedule) + len(scenario.faults),
+        failing.size,
         size_of(scenario),
         complexities,
         failing.events,
@@ -105,9 +111,10 @@ def measure(failing: FailingSchedule) -> tuple[Any, ...]:
 
 
 def smaller_of(one: FailingSchedule, other: FailingSchedule) -> FailingSchedule:
-    counts = [len(it.schedule) + len(it.scenario.faults) for it in (one, other)]
-    if counts[0] != counts[1]:  # measuring a long schedule takes as long as its run
-        return one if counts[0] < counts[1] else other
+    if one is other:
+        return one
+    if one.size != other.size:  # measuring a long schedule takes as long as its run
+        return one if one.size < other.size else other
     return min(one, other, key=measure)
 
 
@@ -139,6 +146,7 @@ class Oracle:
         self._runs_max = inf if runs_max is None else runs_max
         self._all_events_max = inf if events_max is None else events_max
         self.deadline_s = inf  # on the clock `time.monotonic`
+        self.on_best: Callable[[FailingSchedule], object] = bool
         self.ends_at_s = self._stalls_at = inf
         self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
@@ -244,6 +252,7 @@ class Oracle:
                 self._pass.removed += len(self.best.schedule) - len(failing.schedule)
                 self.best = failing
                 self.history.append(failing)
+                self.on_best(failing)
         return failing
 
     def first_failing(
@@ -291,6 +300,30 @@ class Oracle:
             message = f"cannot shrink: {check} is violated in one run, and not in the next"
             raise InputError(message)
         return failure
+
+    def core_of(self, failure: Failure, events_max: float) -> Core:
+        """Search for a causal core with the rest of the budget, up to so many events."""
+        runs_max = int(min(RUNS_MAX, self._runs_max - self.runs))
+        search, core = None, Core()
+        try:
+            if search := core_search(failure, runs_max, self.ends_at_s, self.deadline_s):
+                search.events_max = min(events_max, self._all_events_max - self.events)
+                core = search.find()
+        except Exception as error:  # noqa: BLE001 - with events in a new order, a protocol may raise anything
+            raise_if_from_outside(error)
+        if search is not None:
+            self.statistics["causal core"] = PassStatistics(1, search.runs, search.events)
+            self.runs += search.runs
+            self.events += search.events
+        return core
+
+    @property
+    def is_exhausted(self) -> bool:
+        return self.runs >= self._runs_max or self.events >= self._all_events_max or self._is_late
+
+    @property
+    def _is_late(self) -> bool:
+        return time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s
 
     def _run(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
         if not self._is_allowed(scenario, schedule):
@@ -356,9 +389,8 @@ class Oracle:
         extend: Extend | None = None,
     ) -> tuple[int, int] | None:
         """Return the time of the violation and the number of events, if a run has the bug."""
-        if self.runs >= self._runs_max or self.events >= self._all_events_max:
+        if self.is_exhausted:
             raise BudgetExhaustedError
-        self._require_time()
         if self.events >= self._stalls_at:
             raise _PassStalledError
         self.runs += 1
@@ -379,7 +411,7 @@ class Oracle:
         return (violation.time_us, events) if violation.cause == self._cause else None
 
     def _require_time(self) -> None:
-        if time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s:
+        if self._is_late:
             raise BudgetExhaustedError
 
     def _simulate(

@@ -1,13 +1,20 @@
 """The order of the shrinker's passes.
 
-`Shrinker.stages` lists all passes, in stages. `Shrinker.shrink` says which stages are repeated.
+1. *Cut*: a few large cuts make the run short, and so all later runs cheap.
+2. *Reduce*: remove overrides, faults and nodes.
+3. *Restart*: do both again from other failing runs, for as long as the size that is left is worth.
+4. *Polish*: round numbers and simplify, until nothing helps.
+
+A failure of progress has cuts of its own, and no restarts. `experiments/shrinking` measures what
+each pass earns.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
+from itertools import cycle
 from math import inf
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.errors import InputError
@@ -20,18 +27,18 @@ from paxos_des.search.shrinking.cuts import (
     cut_workload,
     remove_kinds,
     remove_late_overrides,
+    remove_types_and_links,
     replace_nemesis,
 )
-from paxos_des.search.shrinking.ddmin import ORDERS, Order, ddmin, remove_faults, remove_groups
-from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle, ShrinkPass
+from paxos_des.search.shrinking.ddmin import ddmin, remove_faults
+from paxos_des.search.shrinking.misses import TINY, Misses
+from paxos_des.search.shrinking.oracle import START_EVENTS, FailingSchedule, Oracle, ShrinkPass
 from paxos_des.search.shrinking.resampling import Resampler
-from paxos_des.search.shrinking.restarts import RANDOM_RUNS, CoreRuns, SeedSearch, in_best_scenario
 from paxos_des.search.shrinking.scenario_passes import with_end
 from paxos_des.search.shrinking.script_cuts import ScriptCutter
 from paxos_des.search.shrinking.single_stall import with_single_stall
 from paxos_des.search.shrinking.small_steps import (
     change_numbers,
-    remove_pair,
     shorten_run,
     shrink_scenario,
     simplify_faults,
@@ -46,119 +53,114 @@ FEW = 8
 """A schedule with so few overrides is easy enough to read."""
 READABLE = 12
 """A schedule with more overrides does not fit on a screen."""
-LARGE = 200
-"""If a schedule has more overrides than this, the search starts again from a smaller one."""
+LARGE = 150
+"""With more overrides, it is cheaper to remove events first."""
+EVENTS_PER_TRY = 25
+"""A longer run takes more runs to reduce. For each so many of its events, one run of that length is
+spent on the search for a shorter one."""
 SPARSE = 4
 """A run is *sparse* if it has more than so many events for each override."""
-STALLED_ROUNDS, STALLED_ROUNDS_IF_READABLE = 16, 1
-"""Rounds of the random passes that may bring no progress before they are given up."""
-OTHER_FAILURES = 4
-"""The search starts again from so many failing runs of random seeds, if these runs are short."""
 DEADLINE_SHARES = 16, 4
 """A missed deadline is first shrunk with one part in so many of it."""
 
-Stage = Literal[
-    "start", "large", "similar run", "other run", "threads", "small", "end", "next seed",
-    "best scenario", "core", "last", "progress", "whole deadline",
-]  # fmt: skip
-
 
 class Pass(NamedTuple):
-    """A pass in its stage. It gets the result of the pass before it, or else the best one."""
+    """A pass in its stage. It gets the result of the pass before it."""
 
     name: str  # in `Shrunk.statistics`
     run: ShrinkPass
     events_max: float = inf  # in one call
-    when: bool | Callable[[FailingSchedule], bool] = True
-    takes_best: bool = False
+    when: Callable[[FailingSchedule], bool] = bool
+
+    def only(self, when: Callable[[FailingSchedule], bool]) -> "Pass":
+        return self._replace(when=when)
 
 
 class Shrinker:
     """Runs the passes. The oracle keeps the best result."""
 
     def __init__(self, oracle: Oracle) -> None:
-        self.oracle, self.cores, self._found = oracle, CoreRuns(oracle), oracle.best
-        self._aligner, self._cutter = Aligner(oracle), ScriptCutter(oracle)
-        self._starter, self._seeds = CalmStarter(oracle), SeedSearch(oracle)
-        self._resampler = Resampler(oracle, self._found)
-        self._at_steps = StepResampler(oracle, self._found)
-        self._may_change_timing = oracle.failure.scenario.definition.is_asynchronous
+        self.oracle, self._misses = oracle, (misses := Misses(oracle))
+        self._cutter, self._starter = ScriptCutter(oracle), CalmStarter(oracle)
+        self._any_timing = any_timing = oracle.failure.scenario.definition.is_asynchronous
+        found, aligner, stall = oracle.best, Aligner(oracle), StallCutter(oracle)
+        resampler, at_steps = Resampler(oracle, found), StepResampler(oracle, found)
+        may_be_cut = not oracle.is_final  # a run that is cut short says nothing about a final check
 
-    def stages(self, order: Order = ORDERS[0], stalled: int = 0) -> dict[Stage, list[Pass]]:
-        """Return all passes. `stalled` is the number of random rounds that have not helped."""
-        oracle, found, seeds, at_steps = self.oracle, self._found, self._seeds, self._at_steps
-        is_final, any_timing, stall = oracle.is_final, self._may_change_timing, StallCutter(oracle)
-        uses_steps = bool(stalled % 4 and at_steps.kinds)  # else, the bug may not need the steps
-        resampler, random_max = self._resampler, min(stalled, 4) * ALLOWANCE
+        def is_long(it: FailingSchedule) -> bool:
+            """Else it keeps time to spare: a later violation may need fewer overrides."""
+            return it.events > 2 * LONG or not any_timing
 
-        def of(function: Callable[..., FailingSchedule], **keys: object) -> ShrinkPass:
-            return partial(function, oracle, **keys)
-
-        return {
-            # Once: a short run makes all later passes cheaper.
-            "start": [
-                Pass("end of the run", of(shorten_run)),
-                Pass("steps", at_steps.shorten, when=not is_final),
-                Pass("other seeds", seeds.find_shorter, 4 * ALLOWANCE, when=any_timing or is_final),
-            ],
-            # Large cuts, for a large failure, and in each random round.
-            "large": [
-                Pass("nemesis", of(replace_nemesis), ALLOWANCE),
-                Pass("end of the run", of(cut_run), ALLOWANCE),
-                Pass("calm start", self._start_calmly),
-                Pass("faults", self._remove_faults, ALLOWANCE),
-                Pass("events", self._cut_events),
-                Pass("kinds", of(remove_kinds), ALLOWANCE),
-                Pass("workload", of(cut_workload), ALLOWANCE),
-                Pass("aligned cuts", self._aligner.shrink),
-                Pass("overrides", of(ddmin, order=order), when=_has(FEW + 1, 4 * READABLE)),
-            ],
-            # Random rounds, while more than a few overrides are left.
-            "similar run": [
-                Pass("other times", resampler.perturb, ALLOWANCE // 2, when=_has(0, 2 * READABLE)),
-            ],
-            "other run": [
-                Pass("steps", at_steps.resample, when=uses_steps),
-                Pass("short runs", resampler.resample, random_max, when=not uses_steps),
-            ],
-            # Once, for a library with threads.
-            "threads": [
-                Pass("one stall", partial(with_single_stall, oracle, found), 4 * ALLOWANCE),
-            ],
-            # Small steps, until none helps. Only then the run ends right after its violation.
-            "small": [
-                Pass("end of the run", of(shorten_run)),
-                Pass("groups", of(remove_groups, order=order)),
-                Pass("scenario", of(shrink_scenario), when=order.scenario == "first"),
-                Pass("overrides", of(ddmin, order=order)),
-                Pass("simpler overrides", of(simplify_overrides)),
-                Pass("scenario", of(shrink_scenario), when=order.scenario == "last"),
-            ],
-            "end": [Pass("end of the run", of(shorten_run, factor=1))],
-            # Ways out of a local minimum. The small steps follow each.
-            "next seed": [Pass("other seeds", seeds.try_next)],
-            "best scenario": [Pass("scenario", of(in_best_scenario))],
-            "core": [Pass("causal core", self.cores.try_run, when=self.cores.find)],
-            # In turn with the small steps, until nothing helps.
-            "last": [
-                Pass("pairs", of(remove_pair), takes_best=True),
-                Pass("simpler faults", of(simplify_faults), takes_best=True),
-                Pass("numbers", of(change_numbers), when=any_timing, takes_best=True),
-            ],
-            # A failure of progress has only these and the small steps, first with a short deadline.
-            "progress": [
-                Pass("times", stall.remove_times),
-                Pass("nemesis", of(replace_nemesis)),
-                Pass("other seeds", stall.draw_other_times),
-                Pass("late faults", stall.remove_late_faults),
-                Pass("losses", stall.remove_losses),
-                Pass("faults", stall.remove_faults),
-                Pass("workload", stall.remove_requests),
-                Pass("waits", stall.remove_waits),
-                Pass("aligned cuts", self._aligner.shrink, when=_has(2 * READABLE + 1, inf)),
-            ],
-            "whole deadline": [Pass("overrides", of(ddmin, order=order))],
-        }
+        end = Pass("end of the run", partial(shorten_run, oracle))
+        nemesis = Pass("nemesis", partial(replace_nemesis, oracle))
+        aligned = Pass("aligned cuts", aligner.shrink)
+        overrides = Pass("overrides", self._remove_overrides)
+        simpler = Pass("simpler overrides", partial(simplify_overrides, misses))
+        scenario = Pass("scenario", partial(shrink_scenario, misses))
+        events = Pass("events", self._cut_events)
+        numbers = Pass("numbers", partial(change_numbers, misses))
+        self._shorter_runs = [
+            Pass("short runs", resampler.shorten).only(lambda _: any_timing),
+            Pass("steps", at_steps.shorten).only(lambda it: it.events > 2 * LONG),
+        ]
+        self._cut = [
+            end,
+            nemesis,
+            end._replace(run=partial(cut_run, oracle)).only(is_long),
+            Pass("calm start", self._start_calmly),
+            Pass("faults", self._remove_faults, ALLOWANCE),
+            Pass("kinds", partial(remove_kinds, oracle), ALLOWANCE),
+            Pass("groups", partial(remove_types_and_links, oracle)).only(
+                lambda it: not is_long(it)
+            ),
+            scenario.only(lambda it: not is_long(it)),
+            events.only(lambda it: it.size > LARGE),
+            Pass("workload", partial(cut_workload, oracle), ALLOWANCE),
+        ]
+        self._reduce = [
+            aligned.only(lambda it: it.size > READABLE or is_long(it)),
+            overrides.only(lambda it: it.size <= 4 * READABLE),
+            simpler.only(lambda it: it.size <= FEW and it.events < TINY),
+            scenario.only(_is_small),
+            numbers.only(lambda it: any_timing and _is_small(it) and it.events > 2 * TINY),
+            overrides.only(lambda it: any_timing and _is_small(it)),
+        ]
+        self._restarts = [
+            events.only(lambda it: it.size > FEW),
+            aligned.only(lambda it: it.size > READABLE and misses.is_new(it)),
+            Pass("other seeds", resampler.with_next_seed, ALLOWANCE // 2).only(
+                lambda _: any_timing or oracle.is_final
+            ),
+            Pass("other times", resampler.perturb, ALLOWANCE // 2).only(
+                lambda it: it.size > FEW and _is_small(it)
+            ),
+            Pass("steps", at_steps.resample, ALLOWANCE).only(lambda _: may_be_cut),
+            Pass("short runs", resampler.resample, 2 * ALLOWANCE).only(lambda _: may_be_cut),
+        ]
+        self._one_stall = Pass(
+            "one stall", partial(with_single_stall, oracle, found), 4 * ALLOWANCE
+        )
+        self._polishes = [
+            end,
+            simpler,
+            Pass("simpler faults", partial(simplify_faults, misses)).only(
+                lambda _: not oracle.fairness
+            ),
+            scenario,
+            numbers.only(lambda _: any_timing and not oracle.fairness),
+            overrides,
+        ]
+        self._progress = [
+            Pass("times", stall.remove_times),
+            nemesis,
+            Pass("other seeds", stall.draw_other_times),
+            Pass("late faults", stall.remove_late_faults),
+            Pass("losses", stall.remove_losses),
+            Pass("faults", stall.remove_faults),
+            Pass("workload", stall.remove_requests),
+            Pass("waits", stall.remove_waits),
+            aligned.only(lambda it: not _is_small(it)),
+        ]
 
     def shrink(self) -> None:
         """Run the stages."""
@@ -166,97 +168,65 @@ class Shrinker:
         oracle.begin()
         if oracle.fairness is not None:
             is_done, best = self._shrink_with_short_deadlines(), oracle.best
-            if not is_done or self._run("whole deadline", best) != best:
+            if not is_done or oracle.run_pass("overrides", partial(ddmin, oracle), best) != best:
                 self._shrink_stall()
             return
-        first = self._run("start", self._found)
-        has_many = len(first.schedule) > 2 * READABLE and not self._may_change_timing
-        if first.events > LONG or has_many:
-            self._run("large", first)
-        else:
-            self._take_small_steps(first)
-        self._search_randomly()
-        self._run("threads", oracle.best)
-        if self._may_change_timing and oracle.best.events <= COSTLY:
-            for start, order in self._new_starts(first):
-                self._take_small_steps(start, order)
-        before = None
-        while oracle.best != before:
-            before = oracle.best
-            self._take_small_steps(before)
-            self._run("last", oracle.best)
+        first = oracle.best
+        if not oracle.is_final:
+            events_max = min(first.events**2 // EVENTS_PER_TRY, 2 * ALLOWANCE)
+            first = self._run(self._shorter_runs, first, events_max)
+        self._run([*self._cut, *self._reduce], first)
+        self._run([self._one_stall], oracle.best)
+        self._restart()
+        self._polish()
 
     def _run(
-        self, stage: Stage, failing: FailingSchedule, order: Order = ORDERS[0], stalled: int = 0
+        self, stage: Iterable[Pass], failing: FailingSchedule, events_max: float = inf
     ) -> FailingSchedule:
-        """Run the passes of a stage once, and return the result of the last one."""
-        for name, run, events_max, when, takes_best in self.stages(order, stalled)[stage]:
-            failing = self.oracle.best if takes_best else failing
-            if when(failing) if callable(when) else when:
-                failing = self.oracle.run_pass(name, run, failing, events_max)
+        """Run some passes once, and return the result of the last one."""
+        for name, run, own_max, when in stage:
+            if when(failing):
+                failing = self.oracle.run_pass(name, run, failing, min(own_max, events_max))
         return failing
 
-    def _take_small_steps(self, failing: FailingSchedule, order: Order = ORDERS[0]) -> None:
-        before = None
-        while failing != before:
-            before, failing = failing, self._run("small", failing, order)
-            if failing == before:
-                failing = self._run("end", failing)
-
-    def _search_randomly(self) -> None:
-        """Alternate the random passes until few overrides are left, or they stop helping."""
-        oracle, stalled = self.oracle, 0
-        patience = 4 if _is_sparse(oracle.best) else 1  # short runs never reach a late state
-        while (size := len(oracle.best.schedule)) > FEW:
-            if stalled >= (STALLED_ROUNDS if size > READABLE else STALLED_ROUNDS_IF_READABLE):
-                return
-            self._run("similar run", oracle.best)
+    def _restart(self) -> None:
+        """Leave a local minimum: take turns among the passes that find other failing runs."""
+        oracle, size = self.oracle, self.oracle.best.size
+        ends_at = oracle.events + self._worth(size)
+        for source in cycle(self._restarts):
+            if oracle.events >= ends_at:
+                break
             best = oracle.best
-            # A run that is cut short says nothing about a final check.
-            if stalled >= patience and len(best.schedule) > FEW and not oracle.is_final:
-                other = self._run("other run", best, stalled=stalled)
-                if other is not best:
-                    self._run("large", other)
-            if len(oracle.best.schedule) > FEW:
-                self._run("large", oracle.best)
-            stalled = 0 if 10 * len(oracle.best.schedule) <= 9 * size else stalled + 1
+            if (other := self._run([source], best, ends_at - oracle.events)) != best:
+                self._misses.forget()
+                self._run([*self._cut, *self._reduce], other, 2 * max(self._worth(size), ALLOWANCE))
+                self._misses.forget()
+            ends_at -= START_EVENTS  # so it also ends if no pass applies
+            if 20 * oracle.best.size < 19 * size:
+                size = oracle.best.size
+                ends_at = oracle.events + self._worth(size)
 
-    def _new_starts(self, first: FailingSchedule) -> Iterator[tuple[FailingSchedule, Order]]:
-        """Yield ways out of a local minimum: other failures, other orders, and cores."""
-        oracle = self.oracle
-        yield oracle.best, ORDERS[0]
-        yield from ((other, ORDERS[0]) for other in self._other_failures())
-        if len(first.schedule) > LARGE:
-            first = oracle.best
-        for order in ORDERS[1:] if oracle.best.events <= LONG else ORDERS[1:2]:
-            if self._may_improve:
-                yield self._run("best scenario", first), order
-        yield from self._start_from_core(first)
-        yield from self._start_from_core(oracle.best)
+    def _worth(self, size: int) -> int:
+        """Return the events that restarts may take without a gain.
 
-    @property
-    def _may_improve(self) -> bool:
-        """With one override, only an empty schedule would be smaller, and that was tried."""
-        return len(self.oracle.best.schedule) > 1
+        If any timing is allowed, the result names its bug: see `signature`. So even a small one
+        should be the smallest.
+        """
+        if size > READABLE:
+            return min(size - READABLE + 3, 20) * ALLOWANCE
+        if size > FEW:
+            return ALLOWANCE
+        return (size - 1) * ALLOWANCE // 5 if self._any_timing else 0
 
-    def _other_failures(self) -> Iterator[FailingSchedule]:
-        if self._seeds.second is not None:
-            if len(self.oracle.best.schedule) > FEW:
-                yield self._seeds.second
-            return
-        found = 0
-        for _ in range(RANDOM_RUNS):
-            if found == OTHER_FAILURES or not self._may_improve:
-                return
-            best = self.oracle.best
-            if (failing := self._run("next seed", best)) is not best:
-                found += 1
-                yield failing
-
-    def _start_from_core(self, failing: FailingSchedule) -> Iterator[tuple[FailingSchedule, Order]]:
-        is_worth_it = self._may_improve and failing.events <= COSTLY
-        if is_worth_it and (again := self._run("core", failing)) is not failing:
-            yield again, ORDERS[0]
+    def _polish(self) -> None:
+        """Only when nothing else helps, the run ends right after its violation."""
+        oracle, before = self.oracle, None
+        oracle.run_pass("overrides", self._remove_overrides, oracle.best)
+        while oracle.best != before:
+            before = oracle.best
+            self._run(self._polishes, before)
+            if oracle.best == before:
+                oracle.run_pass("end of the run", partial(shorten_run, oracle, factor=1), before)
 
     def _shrink_with_short_deadlines(self) -> bool:
         """Shrink a missed deadline as if it were shorter, and try the result with the whole one.
@@ -300,8 +270,13 @@ class Shrinker:
         """Shrink a failure of progress. Each run that fails lasts for the whole deadline."""
         oracle, before, failing = self.oracle, None, self.oracle.best
         while (size := (len(oracle.best.schedule), oracle.best.scenario.requests)) != before:
-            before, failing = size, self._run("progress", failing)
-        self._take_small_steps(oracle.best)
+            before, failing = size, self._run(self._progress, failing)
+        self._polish()
+
+    def _remove_overrides(self, failing: FailingSchedule) -> FailingSchedule:
+        """Of the few that aligned cuts leave, hardly a half or a quarter can go at once."""
+        failing = self.oracle.still_fails(failing.scenario, ()) or failing
+        return ddmin(self.oracle, failing, singly=failing.events > TINY and _is_small(failing))
 
     def _start_calmly(self, failing: FailingSchedule) -> FailingSchedule:
         is_large = failing.events > COSTLY and len(failing.schedule) > 4 * READABLE
@@ -318,9 +293,9 @@ class Shrinker:
         return self._cutter.shrink(failing)
 
 
-def _has(low: int, high: float) -> Callable[[FailingSchedule], bool]:
-    """Return the condition that a schedule has from `low` to `high` overrides."""
-    return lambda failing: low <= len(failing.schedule) <= high
+def _is_small(failing: FailingSchedule) -> bool:
+    """Whether a pass can afford some runs for each override."""
+    return failing.size <= 2 * READABLE
 
 
 def _is_sparse(failing: FailingSchedule) -> bool:

@@ -31,7 +31,7 @@ class Reductions(NamedTuple):
 
     passes: tuple[Pass, ...] = ()
     shortening: tuple[Pass, ...] = ()
-    """Those of the passes that make runs much shorter."""
+    """Passes after which a random run may fail much sooner."""
     size: Callable[[Scenario], tuple[int, ...]] = lambda _: ()
     """What the passes make smaller, besides the number of nodes."""
     numbers: tuple[str, ...] = ()

@@ -1,12 +1,13 @@
 """Random passes, for failures from which no override can be removed alone.
 
 A short run has few overrides from the start. So the violation is searched in short runs with more
-losses, faults and load than the scenario has. Only rates change: each run is possible in the
-scenario, and is replayed there.
+losses, faults and load than the scenario has. Only rates change, and what the protocol's
+`Reductions` allow. So each run is possible with the scenario's rates, and is replayed with them.
 """
 
 from contextlib import suppress
 from functools import cache
+from itertools import count, islice
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace
@@ -15,8 +16,9 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of, shift_times
 from paxos_des.search.failures.possible_runs import WatchedChoices, could_be_drawn
-from paxos_des.search.shrinking.cuts import schedule_without_period, without_nemesis
+from paxos_des.search.shrinking.cuts import COSTLY, LONG, schedule_without_period, without_nemesis
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
+from paxos_des.search.shrinking.reductions import Pass, reductions_of
 from paxos_des.search.shrinking.scenario_passes import Schedule, as_schedule_faults
 from paxos_des.sim.choices import Random
 
@@ -35,6 +37,7 @@ class _Mix(NamedTuple):
     pace: int  # how many times as fast the nemesis is; `_OWN_FAULTS`: the failure's last faults
     requests: int  # of each client
     thinks: bool
+    shortening: tuple[Pass, ...]
 
 
 class Resampler:
@@ -42,14 +45,30 @@ class Resampler:
 
     def __init__(self, oracle: Oracle, found: FailingSchedule) -> None:
         self._oracle, self._found = oracle, found
-        self._random = Random(0, "resample")
+        self._random, self._seeds = Random(0, "resample"), count()
         self._faults = tuple(filter(fault_of, as_schedule_faults(found.schedule, "step")))
         self._scenarios = cache(self._scenarios_with)
+        self._shortening = reductions_of(found.scenario).shortening
         self._lucky: list[_Mix] = []
 
     def resample(self, failing: FailingSchedule) -> FailingSchedule:
         """Return the first short random run that fails. It may have more overrides."""
         return next(filter(None, (self._short_run() for _ in range(TRIES_MAX))), failing)
+
+    def shorten(self, failing: FailingSchedule) -> FailingSchedule:
+        """Search for such runs with ever fewer events: all later passes take less time then."""
+        for _ in range(TRIES_MAX):
+            if failing.events <= LONG:
+                break
+            failing = self._short_run(failing.events // 2) or failing
+        return failing
+
+    def with_next_seed(self, failing: FailingSchedule) -> FailingSchedule:
+        """Return the next run of a seed that fails, and is short or no longer."""
+        scenario, events_max = self._found.scenario, max(LONG, failing.events)
+        seeds = islice(self._seeds, TRIES_MAX)
+        runs = (self._oracle.random_failure(scenario, seed, events_max) for seed in seeds)
+        return next((one for one in runs if one and one != self._found), failing)
 
     def perturb(self, failing: FailingSchedule) -> FailingSchedule:
         """Walk from one failing schedule to a similar one that has no more overrides."""
@@ -62,7 +81,7 @@ class Resampler:
                 failing = other
         return failing
 
-    def _short_run(self) -> FailingSchedule | None:
+    def _short_run(self, events_max: int = COSTLY) -> FailingSchedule | None:
         random = self._random
         mix = _Mix(
             drop=random.choice((0.0, 0.1, 0.2)),
@@ -70,6 +89,7 @@ class Resampler:
             pace=random.choice((0, 0, _OWN_FAULTS, 1, 1, 3)),
             requests=random.choice((2, 2, 10)),
             thinks=random.chance(2),
+            shortening=tuple(one for one in self._shortening if random.chance(2)),
         )
         if self._lucky and random.chance(2):
             mix = random.choice(self._lucky)
@@ -79,8 +99,9 @@ class Resampler:
             faults = schedule_without_period(
                 self._faults, 0, random.randrange(self._found.at_us + 1)
             )
-        seed, events = random.getrandbits64(), random.choice(_LENGTHS)
-        if self._oracle.sample(harsh, WatchedChoices(seed, faults), events) is None:
+        seed, events = random.getrandbits64(), min(random.choice(_LENGTHS), events_max)
+        found = self._oracle.sample(harsh, WatchedChoices(seed, faults), events)
+        if found is None or found.events > events_max:
             return None
         self._lucky.append(mix)
         choices = WatchedChoices(seed, faults, remember="schedule")
@@ -90,6 +111,8 @@ class Resampler:
     def _scenarios_with(self, mix: _Mix) -> tuple[Scenario, Scenario]:
         """Return the scenario in which runs are drawn, and the one in which they are replayed."""
         scenario, nemesis = self._found.scenario, self._found.scenario.nemesis
+        for shorter in mix.shortening:
+            scenario, _ = next(shorter(scenario, ()), (scenario, ()))
         calm = without_nemesis(scenario)
         with suppress(InputError):
             calm = calm.replace(requests=min(calm.requests, mix.requests * calm.clients))

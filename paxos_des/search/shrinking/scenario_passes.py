@@ -339,15 +339,6 @@ def _reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
         yield from scenario_pass(scenario, schedule)
 
 
-def _shortening_reductions(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    for scenario_pass in reductions_of(scenario).shortening:
-        yield from scenario_pass(scenario, schedule)
-
-
-SHORTENING: tuple[Pass, ...] = (_without_random_faults, _fewer_requests, _shortening_reductions)
-"""The passes that make runs much shorter, for a search with random seeds."""
-
-
 _OTHER_PASSES = (
     "clients",
     "requests",

@@ -15,14 +15,11 @@ Every pass is a `ShrinkPass`, which the oracle runs and counts. `pass_order` lis
 Random passes search for the violation in shorter runs. These may violate the check for another
 reason, so the result keeps its `original`.
 
-Passes are repeated until none helps. Then no override can be removed or replaced by a simpler one,
-and none of the smaller scenarios that are tried violates the check. To leave a local minimum, the
-search starts again several times: from the first schedule in other orders (`ddmin.ORDERS`), from
-the causal cores of the first schedule and of the best one, and from the best schedule without any
-two overrides. The smallest result is returned.
+The last passes are repeated until none helps. Then no override can be removed, and none of the
+simpler overrides and smaller scenarios that are tried violates the check: see `misses`.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import blake2b
@@ -38,16 +35,23 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.errors import InputError
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.answers import with_unanswered_noted
-from paxos_des.search.failures.failure import with_default_seed
+from paxos_des.search.failures.failure import SHRINKING, with_default_seed
 from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.similar_runs import with_current_code
+from paxos_des.search.shrinking.causal_core import Core
+from paxos_des.search.shrinking.cuts import COSTLY
 from paxos_des.search.shrinking.oracle import (
     BudgetExhaustedError,
+    FailingSchedule,
     Oracle,
     PassStatistics,
 )
 from paxos_des.search.shrinking.pass_order import Shrinker
 from paxos_des.sim.choices import Choice
+
+CORE_EVENTS = 10_000
+"""The share of a limited budget that the causal core may take. A core that is short enough to read
+rarely needs more."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,7 +59,7 @@ class Shrunk:
     """The result of shrinking."""
 
     failure: Failure  # the smallest failure that was found
-    runs: int  # number of simulations, without those that compute `Failure.core`
+    runs: int  # number of simulations
     is_minimal: bool  # whether shrinking ran to its end, so that no single override can go
     before: int  # number of overrides before shrinking
     was_interrupted: bool = False  # whether Ctrl-C ended it
@@ -70,43 +74,48 @@ def shrink(
     events_max: int | None = None,
     seconds_max: float | None = None,
     deadline_s: float = inf,
+    on_progress: Callable[[Failure], object] | None = None,
 ) -> Shrunk:
     """Make a failure as small as possible; only the violated check is run.
 
     If the maximum number of runs, of simulated events or of seconds of CPU time is reached, if
     `time.monotonic` reaches `deadline_s`, or if the user presses Ctrl-C, the best result so far is
-    returned. If the schedule does not violate the check, it is an InputError.
+    returned. It may lack its `core`, and its `found` says that it was cut short. `on_progress` is
+    called with such a result each time that it is a tenth smaller, for example to save it.
+
+    If the schedule does not violate the check, it is an InputError.
     """
     found = failure.original or failure
     if failure.scenario.default_seed is None and is_stall(found.scenario, found.violation):
         failure = _with_random_times(failure)
     oracle = Oracle(failure, runs_max, seconds_max, events_max)
     oracle.deadline_s = deadline_s
-    shrinker = Shrinker(oracle)
     is_minimal = was_interrupted = False
     guesses = failure.violation.runaway
+    if on_progress is not None and not guesses:  # it takes seconds to confirm an endless loop
+        oracle.on_best = _progress_teller(oracle, on_progress)
     guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
+    core, is_limited = Core(), (events_max, seconds_max) != (None, None)
     try:
         with guessing():
-            shrinker.shrink()
-        is_minimal = True
+            Shrinker(oracle).shrink()
+            if not is_limited or oracle.best.events <= COSTLY:
+                core = oracle.core_of(
+                    oracle.to_failure(oracle.best), CORE_EVENTS if is_limited else inf
+                )
+        is_minimal = not oracle.is_exhausted
     except BudgetExhaustedError:
         pass
     except KeyboardInterrupt:
         was_interrupted = True
     try:
         with recognising_loops("same run"):
-            small = oracle.to_failure(oracle.best)
+            small = _result(oracle, is_finished=is_minimal)
+        small = replace(small, core=tuple(event.to_dict() for event in core) or None)
     except InputError:
         if not guesses:
             raise
         small, is_minimal = failure, False  # in the smaller run, the loop is slow but finite
-    if not was_interrupted and small is not failure:
-        with guessing():
-            core = shrinker.cores.smallest(small)
-        small = replace(small, core=tuple(event.to_dict() for event in core) or None)
-    is_same = (small.scenario, small.schedule) == (failure.scenario, failure.schedule)
-    small = replace(small, original=failure.original or (None if is_same else failure))
     if not (was_interrupted or guesses or small.check == "liveness"):
         small = with_unanswered_noted(small)
     return Shrunk(
@@ -117,6 +126,32 @@ def shrink(
         was_interrupted=was_interrupted,
         statistics=oracle.statistics,
     )
+
+
+def _result(oracle: Oracle, *, is_finished: bool) -> Failure:
+    """Return the best result so far, with its `original`."""
+    failure, small = oracle.failure, oracle.to_failure(oracle.best)
+    is_same = (small.scenario, small.schedule) == (failure.scenario, failure.schedule)
+    found = dict(small.found)
+    if is_finished:
+        found.pop(SHRINKING, None)
+    elif not is_same:
+        found[SHRINKING] = "cut short"
+    return replace(small, found=found, original=failure.original or (None if is_same else failure))
+
+
+def _progress_teller(
+    oracle: Oracle, on_progress: Callable[[Failure], object]
+) -> Callable[[FailingSchedule], None]:
+    told = oracle.best.size
+
+    def on_best(best: FailingSchedule) -> None:
+        nonlocal told
+        if 10 * best.size < 9 * told:
+            told = best.size
+            on_progress(_result(oracle, is_finished=False))
+
+    return on_best
 
 
 def _with_random_times(failure: Failure) -> Failure:

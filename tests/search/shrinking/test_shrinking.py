@@ -14,9 +14,9 @@ from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.learner import Learned, Learner
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.report.failure_text import failure_page
 from paxos_des.scenario.protocols import protocol_named, register
 from paxos_des.search.failures import Failure
-from paxos_des.search.shrinking.causal_core import causal_core
 from paxos_des.search.shrinking.choice_passes import simpler
 from paxos_des.search.shrinking.scenario_passes import passes
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
@@ -230,15 +230,33 @@ def test_shrinking_again_changes_nothing() -> None:
     assert again.is_minimal
 
 
-@pytest.mark.deep
-def test_the_smallest_core_is_kept_from_any_schedule() -> None:
-    """The schedule with the fewest overrides need not have the core with the fewest events."""
-    scenario = MUTANTS["counts-promises-not-acceptors"].scenario
-    run = simulate(scenario, seed=52, checks=("agreement",))
-    failure = Failure.of(scenario, run.schedule, "agreement")
-    assert failure is not None
+def test_a_result_that_is_cut_short_says_so_until_it_is_shrunk_to_the_end() -> None:
+    cut = shrink(first_failure("a promise ignored"), runs_max=8).failure
 
-    small = shrink(failure).failure
+    assert "shrinking 'cut short'" in failure_page(cut)
+    assert "cut short" not in failure_page(shrink(cut).failure)
 
-    assert small.core is not None
-    assert len(small.core) < len(causal_core(small))
+
+@pytest.mark.lengthy
+def test_the_search_for_the_core_is_within_the_budget() -> None:
+    whole = shrunk("a promise ignored")
+    before_core = whole.runs - whole.statistics["causal core"].runs
+
+    for runs in (0, 1, 5):
+        cut = shrink(first_failure("a promise ignored"), runs_max=before_core + runs)
+
+        assert (cut.runs, cut.is_minimal) == (before_core + runs, False)
+        assert cut.failure.schedule == whole.failure.schedule
+        assert bool(cut.failure.core) == bool(runs)
+
+
+@pytest.mark.lengthy
+def test_a_long_run_of_paxos_is_replaced_by_one_in_which_all_leaders_compete() -> None:
+    scenario = Scenario.named("everything").replace(protocol="ignores-reported-votes")
+    runs = (simulate(scenario, seed=seed, checks=("proposals",)) for seed in range(50))
+    run = next(run for run in runs if run.first_violation)
+
+    small = shrink(Failure.of(scenario, run.schedule, "proposals"), runs_max=30).failure
+
+    assert small.scenario.initial_primaries == "all"
+    assert 4 * small.replay().stats.events < run.stats.events
