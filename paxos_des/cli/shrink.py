@@ -38,10 +38,10 @@ def shrink(
     current = _with_current_code(failure)
     if current is None:
         return _not_found(file, out, failure, as_json=as_json)
-    shrunk = shrink_failure(current)
     if out is None:  # the failures of mutants belong to the package: write beside, not over them
         name = failure.check if is_token(file) else file.name
         out = file if _is_saved(file) else Path(f"{name}.json")
+    shrunk = shrink_failure(current, on_progress=lambda best: _moved(best, file, out).save(out))
     small = _moved(shrunk.failure, file, out)
     test, page = save_with_test(small, out), out.with_suffix(".html")
     if shrunk.was_interrupted:

@@ -1,7 +1,7 @@
 """Fuzzing: tries a schedule for each seed, shrinks failures, and reports each bug once.
 
-A failure is repeated, saved and told as soon as it is found; shrinking follows. So nothing is lost
-if the run is interrupted or killed.
+A failure is repeated, saved and told as soon as it is found; shrinking follows, and saves its best
+result so far. So nothing is lost if the run is interrupted or killed.
 
 Results are processed in the order of the seeds. So bugs, counts and behaviours do not depend on the
 number of processes, or on how often the run was interrupted and continued.
@@ -11,10 +11,11 @@ import sys
 import time
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Generator
+from collections.abc import Callable, Collection, Generator, Iterator
 from concurrent.futures import Executor
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field
+from itertools import count
 from math import inf
 from numbers import Real
 from pathlib import Path
@@ -43,7 +44,7 @@ from paxos_des.search.fuzzing.worker import (
     Worker,
     shrink_within_budget,
 )
-from paxos_des.search.shrinking.shrink import is_named_when_shrunk, signature
+from paxos_des.search.shrinking.shrink import Shrunk, is_named_when_shrunk, signature
 from paxos_des.sim.trace import Trace
 from paxos_des.support.files import remove_partial_files
 from paxos_des.support.first_release import compat
@@ -431,7 +432,8 @@ class _Fuzzer:
             self.journal.remove_draft(seed)
         try:
             self.tell(f"seed {seed}: {check} is violated{'' if self.bugs else note}{at}")
-            self._shrink(failure, found)
+            with self._keeping_best(found) as keep:
+                shrunk = self._shrink(failure, found, keep)
         except KeyboardInterrupt:
             if self._is_new(found) and not (
                 needs_shrinking and self._has_bug(check, finding.cause)
@@ -441,12 +443,37 @@ class _Fuzzer:
                     self._save(found, failure, self.folder, Failure.save)
                 self._add(found, failure)
             raise
+        if shrunk.was_interrupted:
+            raise KeyboardInterrupt
 
-    def _shrink(self, failure: Failure, found: ShrinkReport) -> None:
+    @contextmanager
+    def _keeping_best(self, found: ShrinkReport) -> Iterator[Callable[[Failure], None] | None]:
+        """Yield a function that saves the best result so far. Its file stays only if the block
+        does not reach its end.
+        """
+        folder, journal = self.folder, self.journal
+        if folder is None or journal is None:
+            yield None
+            return
+        mark = f"{found.check}-seed-{found.seed}-unfinished"
+        files = (folder / f"{mark}{f'-{n}' if n > 1 else ''}.json" for n in count(1))
+        file = next(one for one in files if not one.exists())
+        remove_partial_files(folder, mark)
+
+        def keep(best: Failure) -> None:
+            with journal.drafting(found.seed, mark):
+                best.save(file)
+
+        yield keep
+        file.unlink(missing_ok=True)
+
+    def _shrink(
+        self, failure: Failure, found: ShrinkReport, keep: Callable[[Failure], None] | None
+    ) -> Shrunk:
         """Shrink a failure as far as there is time, save it if its bug is new, and count it."""
         self._notify(is_shrinking=self.shrinks)
         deadline_s = max(self.deadline_s, time.monotonic() + LAST_SHRINK_S) if self.shrinks else 0
-        report, shrunk = shrink_within_budget(failure, deadline_s)
+        report, shrunk = shrink_within_budget(failure, deadline_s, keep)
         if not self.shrinks:
             report = found
         elif report.is_unfinished:
@@ -460,8 +487,7 @@ class _Fuzzer:
                 report = _with_free_file(report, self.folder)
             self._save_and_tell(report, shrunk.failure)
             self._note(report, shrunk.failure)
-        if shrunk.was_interrupted:
-            raise KeyboardInterrupt
+        return shrunk
 
     def _save_and_tell(self, report: ShrinkReport, failure: Failure) -> None:
         after = f"the same bug as before, {report.signature}"

@@ -3,7 +3,7 @@
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, fields
 from functools import cached_property
@@ -357,12 +357,19 @@ def _with_replay(finding: Finding, attempt: Attempt) -> Finding:
     return msgspec.structs.replace(finding, replay=replay)
 
 
-def shrink_within_budget(failure: Failure, deadline_s: float = inf) -> tuple[ShrinkReport, Shrunk]:
+def shrink_within_budget(
+    failure: Failure,
+    deadline_s: float = inf,
+    on_progress: Callable[[Failure], object] | None = None,
+) -> tuple[ShrinkReport, Shrunk]:
     """Shrink a failure, for at most `SHRINK_S`, and until `time.monotonic` reaches a deadline."""
     if failure.violation.runaway:
         shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S, deadline_s=deadline_s)
     else:
-        shrunk = shrink(failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S, deadline_s=deadline_s)
+        shrunk = shrink(
+            failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S, deadline_s=deadline_s,
+            on_progress=on_progress,
+        )  # fmt: skip
     is_late = not shrunk.is_minimal and time.monotonic() >= deadline_s
     report = ShrinkReport(
         failure.found.get("seed", 0),  # the failure of a test has none

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from fuzzing import BROKEN
+from shell import in_process
 
 from paxos_des.search.failures import Failure
 
@@ -38,3 +39,37 @@ def test_no_failure_that_was_told_is_lost(tmp_path: Path) -> None:
             assert violation.check == failure.check, name
 
     assert len(told) > 1
+
+
+KILLED_AT_A_SMALL_RESULT = """
+import os, runpy
+from paxos_des.search.shrinking.oracle import Oracle
+
+def killing(oracle, *arguments, run_pass=Oracle.run_pass):
+    if oracle.best.size < 6:
+        print(oracle.best.size, flush=True)
+        os.kill(os.getpid(), 9)
+    return run_pass(oracle, *arguments)
+
+Oracle.run_pass = killing
+runpy.run_module("paxos_des", run_name="__main__")
+"""
+
+
+@pytest.mark.lengthy
+def test_a_kill_while_shrinking_leaves_the_best_result(tmp_path):
+    def size_when_killed(*words):
+        command = (sys.executable, "-c", KILLED_AT_A_SMALL_RESULT, *words)
+        return int(subprocess.run(command, capture_output=True, check=False).stdout)
+
+    search = (*COMMAND[3:9], "--seeds", "0:1", "--jobs", "1", "--out", str(tmp_path))
+    size = size_when_killed(*search)
+    (best,), (found,) = tmp_path.glob("*.json"), tmp_path.glob("not-shrunk/*.json")
+    assert len(Failure.load(found).schedule) > 2 * size
+    assert size_when_killed("shrink", str(found)) == size
+
+    for file in best, found:
+        assert len(Failure.load(file).schedule) == size
+        assert in_process("replay", str(file))[0] == 1
+    assert in_process(*search)[0] == 1
+    assert ["unfinished" in one.name for one in tmp_path.glob("*.json")] == [False]
