@@ -46,6 +46,7 @@ def failure_page(
     commands: bool = True,
     run: Run | None = None,
     numbers: Sequence[int] = (),
+    verdict: bool = True,
 ) -> str:
     """Return a description of a failure's `run`, by default its replay: lines with their newlines.
     The `commands` at the end name this file. If the file has further overrides, `numbers` are those
@@ -54,7 +55,7 @@ def failure_page(
     run = failure.replay() if run is None else run
     overrides = pluralize(len(failure.schedule), "override")
     lines = [
-        *_hanging("", _verdict(failure, run), 2 * _LINES_MAX),
+        *(_hanging("", _verdict(failure, run), 2 * _LINES_MAX) if verdict else ()),
         *_explanation(run),
         "",
         *labelled("scenario", variation(failure.scenario)),

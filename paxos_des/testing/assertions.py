@@ -18,6 +18,7 @@ from paxos_des.report.run_diagram import diagram_of_run
 from paxos_des.report.selection import LINES_MAX
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.failure import SHRINKING
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import why_not_reproducible
 from paxos_des.search.failures.shell_commands import file_command
@@ -78,13 +79,20 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         except (OSError, InputError) as error:
             return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
         run = failure.replay("trace")
-        # The page has the core, and the file says how the failure was found.
-        text = failure_page(replace(failure, core=None, found={}), commands=False, run=run)
+        # The file has the core, and says how the failure was found.
+        shown, is_told = (
+            replace(failure, core=None, found={}),
+            failure.message == self.violation.message,
+        )
+        text = failure_page(shown, commands=False, run=run, verdict=not is_told).lstrip("\n")
         diagram = diagram_of_run(run, LINES_MAX)
         added = EXAMPLE_LINES + 2 * len(failure.schedule) if _is_drawn(self.run) else 0
         if (text + diagram).count("\n") + added <= SCREEN_LINES:
             text += f"\n{diagram}"
         text += f"\nreplay     {file_command('replay', str(file), run.scenario.protocol)}\n"
+        if SHRINKING in failure.found:
+            command = file_command("shrink", str(file), run.scenario.protocol)
+            text += f"shrink     {command}  # shrinking was cut short\n"
         if save_page(failure, file):
             text += f"diagram    open {file.with_suffix('.html')} in a browser\n"
         request = RunRequest.of(run.scenario, schedule=run.overrides, checks=run.checks)
@@ -92,7 +100,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
             difference = why_not_reproducible(request, process)
         if difference is not None:
             text += f"\nThe run is not reproducible: {difference}\n"
-        is_same = failure.message == self.violation.message and (
+        is_same = is_told and (
             self.run.seed is None and len(failure.schedule) == len(self.run.overrides)
         )
         intro = "" if is_same else "Shrinking has made the run smaller:\n\n"

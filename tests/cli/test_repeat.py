@@ -245,7 +245,7 @@ def test_tests_whose_runs_shrink_to_the_same_one_keep_their_own_files(monkeypatc
     for seed in range(4):
         with pytest.raises(AssertionError) as error:
             assert_safe(simulate(scenario, seed=seed))
-        errors.append((error.value, command_after("unshrunk", str(error.value))))
+        errors.append((error.value, command_after("replay", str(error.value)) + " --as-found"))
 
     assert len({error.failure.digest for error, _ in errors}) < len(errors)
     for error, command in errors:
