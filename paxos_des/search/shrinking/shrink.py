@@ -33,7 +33,7 @@ from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.errors import InputError
-from paxos_des.search.failures import Failure
+from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.failures.answers import with_unanswered_noted
 from paxos_des.search.failures.failure import SHRINKING, with_default_seed
 from paxos_des.search.failures.fairness import is_stall
@@ -131,6 +131,8 @@ def shrink(
 def _result(oracle: Oracle, *, is_finished: bool) -> Failure:
     """Return the best result so far, with its `original`."""
     failure, small = oracle.failure, oracle.to_failure(oracle.best)
+    if is_finished and not failure.violation.runaway:
+        small = _with_faults_in_order(small)
     is_same = (small.scenario, small.schedule) == (failure.scenario, failure.schedule)
     found = dict(small.found)
     if is_finished:
@@ -138,6 +140,17 @@ def _result(oracle: Oracle, *, is_finished: bool) -> Failure:
     elif not is_same:
         found[SHRINKING] = "cut short"
     return replace(small, found=found, original=failure.original or (None if is_same else failure))
+
+
+def _with_faults_in_order(failure: Failure) -> Failure:
+    """List the faults of a schedule by their times, unless that changes the run."""
+    times_us = {one: it.at_us for one in failure.schedule if (it := fault_of(one))}
+    faults = iter(sorted(times_us, key=times_us.__getitem__))
+    schedule = tuple(next(faults) if one in times_us else one for one in failure.schedule)
+    if schedule == failure.schedule:
+        return failure
+    other = Failure.of(failure.scenario, schedule, failure.check, failure.found)
+    return other if other and other.digest == failure.digest else failure
 
 
 def _progress_teller(

@@ -7,6 +7,8 @@ from fixes import assert_needs_its_bug
 from pages import ROOT
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.cluster.faults.fault_injector import injection
+from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.failures.possible_runs import WatchedChoices, is_possible
 from paxos_des.search.shrinking.alignment import Aligner
@@ -191,3 +193,20 @@ def test_a_long_stall_is_shrunk_with_a_short_deadline_but_misses_the_whole_one()
     assert (len(small.schedule), len(small.scenario.faults)) == (0, 2)  # one is only slow
     assert small.scenario.liveness_deadline_us == scenario.liveness_deadline_us
     assert_needs_its_bug(small, Sleeper)
+
+
+class ThirdStart(Node):
+    def on_start(self):
+        self.storage["starts"] = self.storage.get("starts", 0) + 1
+        assert self.storage["starts"] < 3
+
+
+def test_the_faults_of_a_result_are_in_the_order_of_their_times():
+    scenario = Scenario(protocol=ThirdStart, nodes=1, requests=0, disks="on", horizon="1s")
+    crashes = [Fault(at_us, "crash", ("node-0",), duration_us=1_000) for at_us in (9_000, 1_000)]
+    schedule = tuple(injection(number, one.to_text()) for number, one in enumerate(crashes, 1))
+
+    small = shrink(Failure.of(scenario, schedule, "no-exceptions")).failure
+
+    first, second = map(fault_of, small.schedule)
+    assert first.at_us < second.at_us
