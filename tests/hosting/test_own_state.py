@@ -262,6 +262,13 @@ def test_a_changed_package_at_the_top_of_the_adapter_is_named(host, monkeypatch)
         assert simulate(scenario_of(Adds, nodes=2)).verdict == "violated"
 
 
+def test_no_warning_advises_to_list_a_package_that_cannot_be_copied(host):
+    source = REGISTRIES["variable"] + "\nimport ctypes; ctypes.CDLL(None)"
+    with pytest.warns(InputWarning, match="share and change registry.*cannot be simulated"):
+        run, _ = host("import registry", "registry.add() == 0", registry=source)
+    assert run.verdict == "violated"
+
+
 def test_code_on_disk_is_used_only_if_it_is_whole_and_current(tmp_path, monkeypatch):
     def is_rewritten(*, has_threads=False):
         calls.clear()

@@ -41,6 +41,7 @@ def gap_of_sharing(
     def with_copies(other: Cluster, _: object) -> None:
         hosted_state(other.roster).copied = tuple(copied)
 
+    advice = f"add {_listed(wanted)} to packages, and import it inside the adapter's methods"
     if copied:
         suite = repeat(observe=with_copies).suite
         if not suite.violations and suite.gap is None:
@@ -51,10 +52,11 @@ def gap_of_sharing(
         if copied == wanted and any((one.check, *one.cause) == bug for one in suite.violations):
             confirmed.add(bug)
             return None
+        if suite.gap is not None:
+            advice = "copies for each node cannot be simulated, so check that yourself"
     confirmed.add(bug)
     warn_about_input(
-        f"the nodes share and change {_listed(changed)}, which may cause the violation: add "
-        f"{_listed(wanted)} to packages, and import it inside the adapter's methods"
+        f"the nodes share and change {_listed(changed)}, which may cause the violation: {advice}"
     )
     return None
 

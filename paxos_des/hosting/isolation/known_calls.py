@@ -82,10 +82,8 @@ _NAMES = {
     "_thread.start_joinable_thread": "a thread",
     **dict.fromkeys(("ctypes.dlopen", "ctypes.dlsym"), "a C library"),
     "builtins.input": "standard input",
-    **{
-        f"socket.{name}": "a real socket"
-        for name in ("__new__", "bind", "connect", "sendto", "sendmsg")
-    },
+    **{f"socket.{name}": "a real socket" for name in ("bind", "connect", "sendto", "sendmsg")},
+    "socket.__new__": "a real socket (if its module imports the class, add it to packages)",
     **{
         f"socket.{name}": "a real name server"
         for name in ("getaddrinfo", "gethostbyname", "gethostbyaddr", "getnameinfo")
