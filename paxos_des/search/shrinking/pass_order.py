@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.errors import InputError
-from paxos_des.search.shrinking.alignment import Aligner
+from paxos_des.search.shrinking.alignment import FEW_LEFT, Aligner
 from paxos_des.search.shrinking.calm_starts import CalmStarter
 from paxos_des.search.shrinking.cuts import (
     COSTLY,
@@ -53,8 +53,6 @@ FEW = 8
 """A schedule with so few overrides is easy enough to read."""
 READABLE = 12
 """A schedule with more overrides does not fit on a screen."""
-LARGE = 150
-"""With more overrides, it is cheaper to remove events first."""
 EVENTS_PER_TRY = 25
 """A longer run takes more runs to reduce. For each so many of its events, one run of that length is
 spent on the search for a shorter one."""
@@ -97,16 +95,14 @@ class Shrinker:
         overrides = Pass("overrides", self._remove_overrides)
         simpler = Pass("simpler overrides", partial(simplify_overrides, misses))
         scenario = Pass("scenario", partial(shrink_scenario, misses))
-        events = Pass("events", self._cut_events)
         numbers = Pass("numbers", partial(change_numbers, misses))
         self._shorter_runs = [
             Pass("short runs", resampler.shorten).only(lambda _: any_timing),
             Pass("steps", at_steps.shorten).only(lambda it: it.events > 2 * LONG),
         ]
+        self._trim = [end, nemesis, end._replace(run=partial(cut_run, oracle)).only(is_long)]
         self._cut = [
-            end,
-            nemesis,
-            end._replace(run=partial(cut_run, oracle)).only(is_long),
+            *self._trim,
             Pass("calm start", self._start_calmly),
             Pass("faults", self._remove_faults, ALLOWANCE),
             Pass("kinds", partial(remove_kinds, oracle), ALLOWANCE),
@@ -114,7 +110,7 @@ class Shrinker:
                 lambda it: not is_long(it)
             ),
             scenario.only(lambda it: not is_long(it)),
-            events.only(lambda it: it.size > LARGE),
+            Pass("events", self._cut_events).only(lambda it: is_long(it) and not _is_small(it)),
             Pass("workload", partial(cut_workload, oracle), ALLOWANCE),
         ]
         self._reduce = [
@@ -126,8 +122,8 @@ class Shrinker:
             overrides.only(lambda it: any_timing and _is_small(it)),
         ]
         self._restarts = [
-            events.only(lambda it: it.size > FEW),
-            aligned.only(lambda it: it.size > READABLE and misses.is_new(it)),
+            Pass("events", self._cut_events).only(lambda it: it.size > FEW),
+            aligned.only(lambda it: not _is_small(it) and misses.is_new(it)),
             Pass("other seeds", resampler.with_next_seed, ALLOWANCE // 2).only(
                 lambda _: any_timing or oracle.is_final
             ),
@@ -171,7 +167,7 @@ class Shrinker:
             if not is_done or oracle.run_pass("overrides", partial(ddmin, oracle), best) != best:
                 self._shrink_stall()
             return
-        first = oracle.best
+        first = self._run(self._trim, oracle.best)
         if not oracle.is_final:
             events_max = min(first.events**2 // EVENTS_PER_TRY, 2 * ALLOWANCE)
             first = self._run(self._shorter_runs, first, events_max)
@@ -274,9 +270,13 @@ class Shrinker:
         self._polish()
 
     def _remove_overrides(self, failing: FailingSchedule) -> FailingSchedule:
-        """Of the few that aligned cuts leave, hardly a half or a quarter can go at once."""
+        """Of a dozen that aligned cuts leave, hardly a half or a quarter can go at once."""
         failing = self.oracle.still_fails(failing.scenario, ()) or failing
-        return ddmin(self.oracle, failing, singly=failing.events > TINY and _is_small(failing))
+        return ddmin(
+            self.oracle,
+            failing,
+            singly=failing.events > TINY and FEW_LEFT < failing.size <= 4 * READABLE,
+        )
 
     def _start_calmly(self, failing: FailingSchedule) -> FailingSchedule:
         is_large = failing.events > COSTLY and len(failing.schedule) > 4 * READABLE
