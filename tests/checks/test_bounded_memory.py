@@ -3,8 +3,8 @@
 import tracemalloc
 
 import pytest
+from checks.story import ACCEPTORS, LEADERS, Story
 from failures import duel_failure
-from story import ACCEPTORS, LEADERS, Story
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.result import StatsCollector

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from story import ACCEPTORS, HIGH, LEADERS, LOW, Stories, Story, command
+from checks.story import ACCEPTORS, HIGH, LEADERS, LOW, Stories, Story, command
 
 from paxos_des.checks.values import describe_value
 from paxos_des.paxos.messages import Accept

@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from histories import MODELS, is_linearizable, random_history
+from checks.histories import MODELS, is_linearizable, random_history
 from hypothesis import given, settings
 from shell import CODES, in_process, mutations
 

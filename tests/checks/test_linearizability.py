@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from histories import MODELS, Machine, busy_history, is_linearizable, random_history
+from checks.histories import MODELS, Machine, busy_history, is_linearizable, random_history
 
 from paxos_des.checks.linearizability.checker import Linearizability, check_linearizability
 from paxos_des.checks.linearizability.models import Model

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from story import ACCEPTORS, LEADERS, Story, command
+from checks.story import ACCEPTORS, LEADERS, Story, command
 
 from paxos_des.paxos.messages import Prepare, Request
 from paxos_des.paxos.types import Ballot

@@ -1,7 +1,7 @@
 """The check `proposals`: a leader proposes what a quorum of promises allows, and nothing else."""
 
 import pytest
-from story import ACCEPTORS, HIGH, LEADERS, LOW, Story, command
+from checks.story import ACCEPTORS, HIGH, LEADERS, LOW, Story, command
 
 from paxos_des.paxos.messages import Accept, Nack, Promise
 from paxos_des.paxos.types import Ballot, Vote

@@ -1,6 +1,6 @@
 """The `exactly-once` and `in-order-apply` checks, on traces that are written by hand."""
 
-from story import LEADERS, Stories, Story, command
+from checks.story import LEADERS, Stories, Story, command
 
 from paxos_des.sim.events import RestartEvent
 

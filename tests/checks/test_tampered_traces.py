@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tampering import Checker, Entry, SavedTrace, first_duel_where
+from checks.tampering import Checker, Entry, SavedTrace, first_duel_where
 
 from paxos_des.checks.suite import CHECKS
 

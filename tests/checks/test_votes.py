@@ -1,6 +1,6 @@
 """The checks of voted values see every new value, even after one is chosen in the slot."""
 
-from story import HIGH, LOW, Story, command
+from checks.story import HIGH, LOW, Story, command
 
 from paxos_des.names import acceptor_name
 from paxos_des.paxos.types import Ballot, Command, Value

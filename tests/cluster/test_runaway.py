@@ -10,7 +10,7 @@ from pathlib import Path
 from threading import current_thread
 
 import pytest
-import runaway_nodes as nodes
+from cluster import runaway_nodes as nodes
 from hypothesis import given, settings
 from shell import in_process
 

@@ -12,8 +12,8 @@ import sys
 import tracemalloc
 from pathlib import Path
 
-import durable_logs as logs
 import pytest
+from hosting import durable_logs as logs
 from programs import outcome, results_of, scenario_of
 
 from paxos_des import Program, Scenario, simulate

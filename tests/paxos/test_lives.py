@@ -3,10 +3,10 @@
 from collections import Counter
 
 import pytest
-from pool import Pool
 from roles import command, settings
 
 from paxos_des.paxos.types import Command
+from tests.paxos.pool import Pool
 
 
 def test_nothing_chosen_is_lost_and_all_come_to_the_same() -> None:

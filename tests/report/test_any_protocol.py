@@ -5,8 +5,8 @@ import json
 from contextlib import closing
 
 import pytest
-from odd_nodes import Hello
 from pages import ROOT
+from report.odd_nodes import Hello
 from shell import in_process
 
 from paxos_des import Node, Scenario, simulate

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from odd_nodes import Greeter, Idle, Odd
+from report.odd_nodes import Greeter, Idle, Odd
 from shell import in_process
 
 from paxos_des import Scenario, simulate

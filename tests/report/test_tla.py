@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
+from report.tla import refused_event
 from shell import assert_refuses, in_process
-from tla import refused_event
 
 from paxos_des import Run, Scenario, simulate
 from paxos_des.paxos.mutants.mutant import saved_schedule

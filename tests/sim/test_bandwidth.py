@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
 
-import large_messages as large
 import pytest
 from fixes import Bug, assert_needs_its_bug, find
 from programs import scenario_of
+from sim import large_messages as large
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.cluster.scheduled_run import schedulable

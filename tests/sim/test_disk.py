@@ -3,7 +3,7 @@
 from itertools import product
 
 import pytest
-from disks import Desk, notes, of_append, of_crash
+from sim.disks import Desk, notes, of_append, of_crash
 
 from paxos_des.errors import ScheduleError
 from paxos_des.sim.choices import Choice, RecordChoices

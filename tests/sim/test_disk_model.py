@@ -1,9 +1,9 @@
 """Any sequence of appends, rewrites, waits and crashes does to a disk what it does to a list."""
 
 import pytest
-from disks import Desk, notes, of_crash
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sim.disks import Desk, notes, of_crash
 
 from paxos_des.node import Write
 from paxos_des.sim.disk import CorruptDisk

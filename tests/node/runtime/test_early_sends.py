@@ -2,9 +2,9 @@
 
 from typing import NamedTuple
 
-import early_nodes
 import pytest
 from fixes import Bug, assert_needs_its_bug, find
+from node.runtime import early_nodes
 from programs import scenario_of
 
 from paxos_des import Node, Program, Scenario, simulate

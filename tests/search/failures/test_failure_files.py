@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 from failures import DUEL, duel_failure, supposed_failures, violated_by
-from hostile import fuzzed
+from search.failures.hostile import fuzzed
 from shell import assert_refuses, in_process
 
 import paxos_des.search.failures

@@ -1,10 +1,10 @@
 import gc
 from itertools import pairwise
 
-import long_timeouts
 import pytest
 from garbage import only_new_garbage
 from hypothesis import Phase, given, seed, settings
+from search.fuzzing.strategies import long_timeouts
 from shell import ROOT
 
 from paxos_des import Scenario, simulate
