@@ -124,7 +124,8 @@ class Tally:
             sentences += [f"liveness was not checked in any run: {why}" for why in self.liveness]
         sentences += [
             f"the test passes, but {check} is violated in {pluralize(count, 'run')}, "
-            f"for example: {self.messages[check]}"
+            f"for example: {self.messages[check]}. To fail with a small schedule, assert that "
+            'run.verdict != "violated"'
             for check, count in self.ignored.items()
         ]
         for sentence in sentences:

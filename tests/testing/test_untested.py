@@ -102,6 +102,7 @@ def test_a_test_may_expect_an_exception():
         (UNBOUNDED, assert_safe, "liveness was not checked in any run"),
         (STUCK, assert_safe, "the test passes, but liveness is violated in 5 runs"),
         (BROKEN, id, "the test passes, but promises is violated"),
+        (STUCK, assert_safe, 'assert that run.verdict != "violated"'),
     ],
 )
 def test_a_test_that_passes_warns_once(scenario, test, sentence):
