@@ -103,4 +103,6 @@ def _changes(failing: FailingSchedule, candidate: Smaller) -> Iterator[_Change]:
 def _changed_fields(name: Hashable, old: Fault, new: Fault) -> Iterator[_Change]:
     for field, value in asdict(new).items():
         if value != getattr(old, field):
-            yield (name, field), getattr(old, field), value
+            # The moment that a fault needs may also come in an earlier round of the protocol.
+            is_own_try = field == "at_us" and digit_cost(value) <= 1
+            yield (name, field, value if is_own_try else None), getattr(old, field), value
