@@ -197,6 +197,7 @@ def test_a_database_from_before_the_run_is_not_changed(folder, name):
         assert shared.db is database
     finally:
         database.close()
+        vars(shared).clear()  # else each later run would search all objects for its owner
 
 
 @pytest.mark.parametrize("is_sampled", [False, True])
