@@ -48,7 +48,8 @@ def test_a_failure_is_described_and_saved_in_the_folder(
 
     done.assert_outcomes(failed=tests)
     text = done.stdout.str()
-    assert "1  lose the Accept of slot 0, ballot (1, 1) from leader-1 to acceptor-1" in text
+    assert "1  lose the Accept of slot 0, ballot (1, 1) from leader-1 to acceptor-0" in text
+    assert "proposals is violated at 43 ms" not in text  # the first line has said it
     assert re.search(r"16\.5 ms .*o-Accept-+>V", text)
     assert ("run=simulate(Scenario.named('duel')" in text) == (tests == 2)
     commands = set(re.findall(r"paxos-des replay (\S+\.json)", text))

@@ -164,9 +164,10 @@ def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.lengthy
 def test_the_database_repeats_a_failure_which_is_shown_without_idle_keys() -> None:
     verdicts, shown = [], []
+    keys = {"transport": "datagram", "batch_size": 1}  # so that the two keys below are idle
 
     @settings(database=InMemoryExampleDatabase(), derandomize=False)
-    @given(runs(scenarios(protocol="learns-from-one-vote", transport_retry="9ms", batch_size=1)))
+    @given(runs(scenarios(protocol="learns-from-one-vote", transport_retry="9ms", **keys)))
     def is_safe(run: Run) -> None:
         verdicts.append(run.verdict)
         assert_safe(run)
