@@ -67,7 +67,9 @@ def failure_page(
         lines += labelled("found", ", ".join(found))
     is_repeated = failure.found.get("strategy") == "random-delays" and as_found(failure) is not None
     if "seed" in failure.found and not is_repeated and commands and not failure.is_edited:
-        advice = "the file has only this one" if as_found(failure) is None else "use `replay --as-found`"
+        advice = (
+            "the file has only this one" if as_found(failure) is None else "use `replay --as-found`"
+        )
         lines += labelled("", f"`run --seed` may give another run; {advice}")
     faults = run.words.faults
     if faults:

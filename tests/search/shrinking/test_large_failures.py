@@ -198,7 +198,7 @@ def test_a_long_stall_is_shrunk_with_a_short_deadline_but_misses_the_whole_one()
 class ThirdStart(Node):
     def on_start(self):
         self.storage["starts"] = self.storage.get("starts", 0) + 1
-        assert self.storage["starts"] < 3
+        assert self.storage["starts"] < 3 or self.now < 0.009
 
 
 def test_the_faults_of_a_result_are_in_the_order_of_their_times():
