@@ -201,7 +201,8 @@ class ThirdStart(Node):
         assert self.storage["starts"] < 3 or self.now < 0.009
 
 
-def test_the_faults_of_a_result_are_in_the_order_of_their_times():
+def test_the_faults_of_a_result_are_in_the_order_of_their_times(monkeypatch):
+    monkeypatch.setattr(Aligner, "shrink", lambda _, failing: failing)  # it sorts them, too
     scenario = Scenario(protocol=ThirdStart, nodes=1, requests=0, disks="on", horizon="1s")
     crashes = [Fault(at_us, "crash", ("node-0",), duration_us=1_000) for at_us in (9_000, 1_000)]
     schedule = tuple(injection(number, one.to_text()) for number, one in enumerate(crashes, 1))
