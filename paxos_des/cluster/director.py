@@ -123,7 +123,7 @@ class Director:
 
     def _on_step(self, step: SendStep) -> None:
         node, cause, targets, message, _ = step
-        if self._env._now < self._plan.nemesis.from_us:  # such steps are of no use as rules
+        if not targets or self._env._now < self._plan.nemesis.from_us:  # of no use as a rule
             return
         sent = self._sent
         if self._env._now != self._sent_us:

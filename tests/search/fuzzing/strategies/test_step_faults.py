@@ -1,5 +1,6 @@
 import gc
 from itertools import pairwise
+from typing import NamedTuple
 
 import pytest
 from garbage import only_new_garbage
@@ -7,7 +8,7 @@ from hypothesis import Phase, given, seed, settings
 from search.fuzzing.strategies import long_timeouts
 from shell import ROOT
 
-from paxos_des import Scenario, simulate
+from paxos_des import Node, Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.fuzzing.fuzz import fuzz
@@ -56,6 +57,22 @@ def test_a_nemesis_of_the_user_keeps_its_kinds_period_durations_and_rate(kinds):
         assert all(10_000 <= start < end <= min(400_000, start + 60_000) for start, end in found)
         intervals = [(start - 10_000) // 20_000 for start, _ in found]
         assert len(set(intervals)) == len(intervals)
+
+
+class TellsNobody(Node):
+    def on_request(self, request):
+        self.send([], Note())
+        self.reply(request)
+
+
+class Note(NamedTuple):
+    pass
+
+
+def test_a_message_to_nobody_is_no_step():
+    scenario = OWN.replace(protocol=TellsNobody, nemesis={**NEMESIS, "kinds": ["cut"]})
+
+    assert any(short.faults for short in short_runs(scenario, 12))
 
 
 def test_a_short_run_leaves_no_garbage():
