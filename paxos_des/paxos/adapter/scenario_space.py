@@ -108,7 +108,7 @@ def _duels(fixed: Keys, unit_us: int) -> Aspect:
         *[{}] * 4,
         duel,
         small,
-        small,
+        {**small, **_STATE_MACHINES[0], "requests": 3 * leaders},  # one read follows another
         # Clients soon ask another leader, so that one has other values after its restart.
         {**small, "nemesis": crashes, **request_timeouts(3 * unit_us, fixed)},
         {**small, "nemesis": losing},

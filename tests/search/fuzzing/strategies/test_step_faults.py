@@ -1,6 +1,5 @@
 import gc
 from itertools import pairwise
-from typing import NamedTuple
 
 import pytest
 from garbage import only_new_garbage
@@ -8,7 +7,7 @@ from hypothesis import Phase, given, seed, settings
 from search.fuzzing.strategies import long_timeouts
 from shell import ROOT
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.fuzzing.fuzz import fuzz
@@ -59,20 +58,11 @@ def test_a_nemesis_of_the_user_keeps_its_kinds_period_durations_and_rate(kinds):
         assert len(set(intervals)) == len(intervals)
 
 
-class TellsNobody(Node):
-    def on_request(self, request):
-        self.send([], Note())
-        self.reply(request)
+@pytest.mark.lengthy
+def test_the_heartbeat_of_a_single_leader_goes_to_nobody_and_is_no_step():
+    scenario = paxos("cut", leaders=1, requests=6, heartbeat_interval="15ms")
 
-
-class Note(NamedTuple):
-    pass
-
-
-def test_a_message_to_nobody_is_no_step():
-    scenario = OWN.replace(protocol=TellsNobody, nemesis={**NEMESIS, "kinds": ["cut"]})
-
-    assert any(short.faults for short in short_runs(scenario, 12))
+    assert any(short.faults for short in short_runs(scenario, 40))
 
 
 def test_a_short_run_leaves_no_garbage():
