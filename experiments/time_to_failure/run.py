@@ -32,7 +32,7 @@ PAPERS: dict[str, tuple[str, dict[str, Any]]] = {
     ),
     "EarlyChange": ("raft/membership.py:EarlyChange", {"nodes": 5}),
 }  # fmt: skip
-IN_SYNC = "in-sync replicas (held out)"
+IN_SYNC = "in-sync replicas"
 BUGS = {
     "mutants": tuple(MUTANTS),
     "Raft": (

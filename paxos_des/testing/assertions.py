@@ -80,10 +80,8 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
             return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
         run = failure.replay("trace")
         # The file has the core, and says how the failure was found.
-        shown, is_told = (
-            replace(failure, core=None, found={}),
-            failure.message == self.violation.message,
-        )
+        shown = replace(failure, core=None, found={})
+        is_told = failure.message == self.violation.message
         text = failure_page(shown, commands=False, run=run, verdict=not is_told).lstrip("\n")
         diagram = diagram_of_run(run, LINES_MAX)
         added = EXAMPLE_LINES + 2 * len(failure.schedule) if _is_drawn(self.run) else 0

@@ -2,7 +2,7 @@
 
 1. *Cut*: a few large cuts make the run short, and so all later runs cheap.
 2. *Reduce*: remove overrides, faults and nodes.
-3. *Restart*: do both again from other failing runs, for as long as the size that is left is worth.
+3. *Restart*: do both again from other failing runs. A larger result gets a larger budget.
 4. *Polish*: round numbers and simplify, until nothing helps.
 
 A failure of progress has cuts of its own, and no restarts. `experiments/shrinking` measures what
@@ -86,7 +86,7 @@ class Shrinker:
         may_be_cut = not oracle.is_final  # a run that is cut short says nothing about a final check
 
         def is_long(it: FailingSchedule) -> bool:
-            """Else it keeps time to spare: a later violation may need fewer overrides."""
+            """Only a long run is cut at its violation: a later one may need fewer overrides."""
             return it.events > 2 * LONG or not any_timing
 
         end = Pass("end of the run", partial(shorten_run, oracle))

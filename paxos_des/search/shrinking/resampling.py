@@ -64,7 +64,7 @@ class Resampler:
         return failing
 
     def with_next_seed(self, failing: FailingSchedule) -> FailingSchedule:
-        """Return the next run of a seed that fails, and is short or no longer."""
+        """Return the failing run of the next seed that has one. Long runs are given up."""
         scenario, events_max = self._found.scenario, max(LONG, failing.events)
         seeds = islice(self._seeds, TRIES_MAX)
         runs = (self._oracle.random_failure(scenario, seed, events_max) for seed in seeds)

@@ -43,6 +43,8 @@ def shrink_scenario(misses: Misses, failing: FailingSchedule) -> FailingSchedule
     failing = remove_faults(misses.oracle, failing)
     for smaller in passes():
         while found := misses.first_failing(failing, smaller(failing.scenario, failing.schedule)):
+            if found == failing:  # a protocol's own pass may offer the same scenario again
+                break
             failing = found
     return failing
 
