@@ -89,6 +89,10 @@ class ProgramHooks:
         """Return why the violation of a finished run is no bug, if a repetition shows that."""
         return None
 
+    def kept_between_runs(self, simulate: Callable[[], Any]) -> str | None:
+        """Return which packages may make a run depend on earlier ones, and what to do."""
+        return None
+
     # What a run has not tested.
 
     def doubts_about_classes(self, scenario: Any) -> Iterable[Any]:

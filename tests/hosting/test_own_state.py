@@ -1,5 +1,7 @@
 """Each life of a node has the standard library to itself, and sees what is installed."""
 
+import os
+import socket
 import sys
 from importlib import import_module, invalidate_caches
 from textwrap import dedent
@@ -9,6 +11,8 @@ from programs import scenario_of
 
 from paxos_des import Program, simulate
 from paxos_des.hosting.imports import code_cache
+from paxos_des.search.failures.fresh_process import RunRequest
+from paxos_des.search.failures.reproducibility import find_difference
 from paxos_des.support.text import InputWarning
 
 pytestmark = pytest.mark.lengthy
@@ -241,6 +245,59 @@ def test_a_failure_that_is_due_to_a_shared_package_names_it(host, where):
     assert (run.verdict, run.violations) == ("unknown", ())
     assert "change registry, " in run.gap
     assert run.gap.endswith("add front, registry to packages")
+
+
+HOLDER = """
+import time
+BUSY = []
+def hold():
+    assert not BUSY
+    BUSY.append(1)
+    try: time.sleep(0.5)
+    finally: BUSY.pop()
+"""
+
+
+def test_a_shared_package_is_named_although_it_has_undone_its_change(host):
+    run, _ = host("import holder; holder.hold()", holder=HOLDER)
+    assert (run.verdict, run.violations) == ("unknown", ())
+    assert run.gap.endswith("add holder to packages")
+
+
+def test_a_bug_is_violated_although_a_package_is_shared(host):
+    run, _ = host("import idle", "idle.N == 2", idle="N = 1")
+    assert (run.verdict, run.gap) == ("violated", None)
+
+
+COUNTING = """
+from paxos_des import Program
+class Counts(Program):
+    packages = ()
+    def on_request(self, request):
+        import registry
+        self.reply(request, registry.add())
+"""
+
+
+def test_a_run_that_depends_on_an_earlier_one_names_the_package(host, tmp_path, monkeypatch):
+    host("", registry=REGISTRIES["counter"], counting=COUNTING)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    scenario = scenario_of(import_module("counting").Counts, clients=1, requests=1)
+    found = find_difference(RunRequest.of(scenario, checks=("no-exceptions",)))
+    assert found.cause == "the nodes share and change registry: add registry to packages"
+
+
+def test_a_shared_module_may_import_the_class_of_sockets(host):
+    opener = """
+    from socket import socket
+    def port():
+        with socket() as one:
+            one.bind(("", 7))
+            return isinstance(one, socket) and one.getsockname()[1]
+    """
+    assert_passes_twice(host, "import opener", "opener.port() == 7", opener=opener)
+    with socket.socket() as real:
+        assert type(real) is socket.socket
 
 
 def test_a_bug_is_violated_although_a_shared_package_has_changed(host):

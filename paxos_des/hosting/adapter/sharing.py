@@ -10,9 +10,16 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from paxos_des.checks.check import Violation
+from paxos_des.checks.suite import Suite
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.run import Run
 from paxos_des.hosting.hosted_state import hosted_state, programs_among
-from paxos_des.hosting.isolation.shared_packages import imported_by, is_changed, with_imports
+from paxos_des.hosting.isolation.shared_packages import (
+    imported_by,
+    is_changed,
+    is_compiled,
+    with_imports,
+)
 from paxos_des.support.text import warn_about_input
 
 _CONFIRMED: WeakKeyDictionary[type, set[tuple[str, ...]]] = WeakKeyDictionary()
@@ -22,43 +29,78 @@ _CONFIRMED: WeakKeyDictionary[type, set[tuple[str, ...]]] = WeakKeyDictionary()
 def gap_of_sharing(
     cluster: Cluster, violation: Violation, repeat: Callable[..., Any]
 ) -> str | None:
-    imported, bug = hosted_state(cluster.roster).imported, (violation.check, *violation.cause)
+    imported, bug = hosted_state(cluster.roster).imported, _bug_of(violation)
     if not imported or violation.runaway:
         return None
     programs = programs_among(cluster.scenario.definition.classes)
     if bug in (confirmed := _CONFIRMED.setdefault(programs[0], set())):
         return None
     adapters = {base.__module__ for kind in programs for base in kind.__mro__}
-    shared = with_imports(imported) - {name.partition(".")[0] for name in adapters}
-    if not (changed := set(filter(is_changed, shared))):
-        confirmed.add(bug)
-        return None
-    wanted = {name for name in shared if with_imports([name]) & changed}
+    shared = _shared_by(cluster)
     # The adapter would go on with the original, and might miss what it looks for.
     at_top = with_imports(name for one in adapters for name in imported_by(sys.modules.get(one)))
-    copied = {name for name in wanted if with_imports([name]) & changed - at_top} - at_top
-
-    def with_copies(other: Cluster, _: object) -> None:
-        hosted_state(other.roster).copied = tuple(copied)
-
+    changed = set(filter(is_changed, shared))
+    wanted = _users_of(changed, shared)
+    copied = _users_of(changed - at_top, shared) - at_top
     advice = f"add {_listed(wanted)} to packages, and import it inside the adapter's methods"
+    is_cleared = not changed
     if copied:
-        suite = repeat(observe=with_copies).suite
+        suite = _with_copies(repeat, copied)
         if not suite.violations and suite.gap is None:
-            return (
-                f"the nodes share and change {_listed(changed & copied)}, and with copies of their "
-                f"own the run passes: add {_listed(copied)} to packages"
-            )
-        if copied == wanted and any((one.check, *one.cause) == bug for one in suite.violations):
-            confirmed.add(bug)
-            return None
+            return _passes(f"share and change {_listed(changed & copied)}", copied)
+        is_cleared = copied == wanted and bug in map(_bug_of, suite.violations)
         if suite.gap is not None:
             advice = "copies for each node cannot be simulated, so check that yourself"
+    # A package may also have undone its change, as in `finally`.
+    others = shared - at_top - _users_of(set(filter(is_compiled, shared)), shared)
+    if not others <= copied:
+        suite = _with_copies(repeat, others)
+        if not suite.violations and suite.gap is None:
+            return _passes(f"share {_listed(others)}", others)
     confirmed.add(bug)
-    warn_about_input(
-        f"the nodes share and change {_listed(changed)}, which may cause the violation: {advice}"
-    )
+    if not is_cleared:
+        what = f"the nodes share and change {_listed(changed)}"
+        warn_about_input(f"{what}, which may cause the violation: {advice}")
     return None
+
+
+def kept_between_runs(simulate: Callable[[], Run]) -> str | None:
+    """Name the shared packages of a run that nodes have changed."""
+    shared = _shared_by(simulate()._simulate("nothing").cluster)
+    if not (changed := set(filter(is_changed, shared))):
+        return None
+    wanted = _listed(_users_of(changed, shared))
+    return f"the nodes share and change {_listed(changed)}: add {wanted} to packages"
+
+
+def _bug_of(violation: Violation) -> tuple[str, ...]:
+    return violation.check, *violation.cause
+
+
+def _shared_by(cluster: Cluster) -> set[str]:
+    programs = programs_among(cluster.scenario.definition.classes)
+    own = {base.__module__.partition(".")[0] for kind in programs for base in kind.__mro__}
+    return with_imports(hosted_state(cluster.roster).imported) - own
+
+
+def _users_of(packages: set[str], shared: set[str]) -> set[str]:
+    """Return some packages, and the shared ones that need them."""
+    return {name for name in shared if with_imports([name]) & packages}
+
+
+def _with_copies(repeat: Callable[..., Any], packages: set[str]) -> Suite:
+    """Return the checks of a repetition in which some packages count as listed."""
+
+    def copy(cluster: Cluster, _: object) -> None:
+        hosted_state(cluster.roster).copied = tuple(packages)
+
+    suite: Suite = repeat(observe=copy).suite
+    return suite
+
+
+def _passes(what: str, copied: set[str]) -> str:
+    advice = f"add {_listed(copied)} to packages"
+    return f"the nodes {what}, and with copies of their own the run passes: {advice}"
 
 
 def _listed(names: set[str]) -> str:

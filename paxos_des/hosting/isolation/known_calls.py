@@ -83,7 +83,7 @@ _NAMES = {
     **dict.fromkeys(("ctypes.dlopen", "ctypes.dlsym"), "a C library"),
     "builtins.input": "standard input",
     **{f"socket.{name}": "a real socket" for name in ("bind", "connect", "sendto", "sendmsg")},
-    "socket.__new__": "a real socket (if its module imports the class, add it to packages)",
+    "socket.__new__": "a real socket (if its module derives a class, add it to packages)",
     **{
         f"socket.{name}": "a real name server"
         for name in ("getaddrinfo", "gethostbyname", "gethostbyaddr", "getnameinfo")

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import lru_cache
+from importlib.machinery import EXTENSION_SUFFIXES
 from inspect import unwrap
 from itertools import count
 from random import Random
@@ -167,3 +168,10 @@ def is_changed(package: str) -> bool:
     passed = set[int]()
     modules = _seen.get(package, {}).items()
     return any(_checksum(name, one.module, set(), passed) != one.checksum for name, one in modules)
+
+
+def is_compiled(package: str) -> bool:
+    """Whether a watched package has a module that is not written in Python."""
+    modules = _seen.get(package, {}).values()
+    files = (str(attributes_of(one.module).get("__file__")) for one in modules)
+    return any(file.endswith(tuple(EXTENSION_SUFFIXES)) for file in files)

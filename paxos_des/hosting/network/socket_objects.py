@@ -446,3 +446,12 @@ class Socket(_RealSocket, ABC):
 for _name in dir(_RealSocket):
     if not (_name.startswith("_") or _name in (*vars(Socket), "close")):
         setattr(Socket, _name, gap_function(f"socket.{_name}"))
+
+
+def _new_socket(kind: Any, *_: Any, **__: Any) -> Any:
+    is_simulated = kind is _RealSocket and RUNNING.system is not None
+    return socket.SocketType.__new__(Socket if is_simulated else kind)
+
+
+SOCKET_METHODS: dict[type, dict[str, Any]] = {_RealSocket: {"__new__": staticmethod(_new_socket)}}
+"""A shared module has the real class after `from socket import socket`."""

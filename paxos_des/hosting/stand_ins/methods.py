@@ -26,6 +26,7 @@ from paxos_des.hosting.isolation.node_logging import patch_logging
 from paxos_des.hosting.isolation.refused_methods import GUARDED_MODULES, guard_methods
 from paxos_des.hosting.isolation.registrations import separate_caches
 from paxos_des.hosting.loops.loop_functions import LOOP_METHODS
+from paxos_des.hosting.network.socket_objects import SOCKET_METHODS
 from paxos_des.hosting.patches import patch, patch_alias
 from paxos_des.hosting.threads.locks import LOCK_METHODS
 from paxos_des.hosting.threads.thread_functions import THREAD_METHODS
@@ -64,7 +65,7 @@ _CLOCKS: dict[type, dict[str, Any]] = {
     dt.datetime: {name: _class_method(vars(dt.datetime)[name], _now) for name in ("now", "utcnow")},
     dt.date: {"today": _class_method(vars(dt.date)["today"], _today)},
 }
-_MEMBERS = _CLOCKS | {Random: {"seed": _seed}} | THREAD_METHODS | LOOP_METHODS
+_MEMBERS = _CLOCKS | {Random: {"seed": _seed}} | THREAD_METHODS | LOOP_METHODS | SOCKET_METHODS
 
 
 def _is_replaced(method: Any) -> bool:

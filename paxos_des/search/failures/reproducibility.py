@@ -16,12 +16,14 @@ import msgspec
 
 from paxos_des.errors import InputError, short_repr
 from paxos_des.names import NodeId
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.user_code import homes_of
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.sim.describe import format_duration
 
 _VALUE_MAX = 80
 """Characters of a value that are shown."""
+_KEPT_STATE = "state that a module or a class keeps from one run to the next"
 _ADDRESS = re.compile("0x[0-9a-f]{6,}")
 
 
@@ -80,9 +82,12 @@ def find_difference(request: RunRequest) -> Difference | None:
         for name, cause in (
             ("same", "the clock, random numbers, or the address of an object"),
             ("other", "the order of a set: sort it first"),
-            ("again", "state that a module or a class keeps from one run to the next"),
+            ("again", _KEPT_STATE),
         ):
             found = _first_difference(folder / "first", folder / name, cause)
+            if found is not None and found.cause == _KEPT_STATE:
+                cause_in_library = program_hooks().kept_between_runs(request.run)
+                return msgspec.structs.replace(found, cause=cause_in_library or cause)
             if found is not None:
                 return found
     return None
