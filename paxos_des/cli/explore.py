@@ -16,6 +16,8 @@ from paxos_des.cli.console import (
 from paxos_des.cli.files import save_with_test, scenario_of
 from paxos_des.search.exploring import explore as search
 from paxos_des.search.failures.shell_commands import replay_as_found
+from paxos_des.search.fuzzing.fuzz import with_free_file
+from paxos_des.search.fuzzing.worker import ShrinkReport
 from paxos_des.search.shrinking.shrink import shrink, signature
 
 TELL_EVERY_S = 5
@@ -48,7 +50,8 @@ def explore(
     file = None
     if out is not None and found.failure is not None:
         failure = shrink(found.failure, runs_max=SHRINK_RUNS).failure
-        file = out / f"{signature(failure)}.json"
+        report = ShrinkReport(0, failure.check, signature(failure))
+        file = out / with_free_file(report, out).file
         save_with_test(failure, file)
     if as_json:
         names = "verdict", "reason", "complete", "states", "steps"

@@ -186,7 +186,7 @@ def results_folder(folder: Path | str | None) -> Path | None:
     return path
 
 
-def _with_free_file(report: ShrinkReport, folder: Path) -> ShrinkReport:
+def with_free_file(report: ShrinkReport, folder: Path) -> ShrinkReport:
     """Name a file that does not replace the failure of a bug that was fixed: it is a regression
     test now, and another bug may have the same signature.
     """
@@ -439,7 +439,7 @@ class _Fuzzer:
                 needs_shrinking and self._has_bug(check, finding.cause)
             ):
                 if self.folder is not None:
-                    found = _with_free_file(found, self.folder)
+                    found = with_free_file(found, self.folder)
                     self._save(found, failure, self.folder, Failure.save)
                 self._add(found, failure)
             raise
@@ -484,7 +484,7 @@ class _Fuzzer:
             self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
         else:
             if self.folder is not None and self._is_new(report):
-                report = _with_free_file(report, self.folder)
+                report = with_free_file(report, self.folder)
             self._save_and_tell(report, shrunk.failure)
             self._note(report, shrunk.failure)
         return shrunk

@@ -71,6 +71,36 @@ def test_the_election_of_the_guide_needs_its_stored_term(removed, code, tmp_path
     assert len(list(tmp_path.glob("one-leader-per-term-*.json"))) == code
 
 
+TWO_BUGS = """
+from paxos_des import Node
+
+class Decides(Node):
+    def on_start(self):
+        self.set_timer("decide", 0.1)
+        {first}
+
+    def on_timer(self, name):
+        self.learned(0, self.name)
+"""
+
+
+@pytest.mark.lengthy
+def test_the_failure_of_a_fixed_bug_is_not_replaced_by_that_of_another(tmp_path):
+    def find(first):
+        (tmp_path / "decides.py").write_text(TWO_BUGS.format(first=first))
+        command = "explore --protocol decides.py:Decides --timeouts 2 --set requests=0 --out found"
+        done = subprocess.run(
+            [sys.executable, "-B", "-m", "paxos_des", *command.split()],
+            cwd=tmp_path, capture_output=True, check=False,
+        )  # fmt: skip
+        assert done.returncode == 1, done
+        return {one.read_text() for one in tmp_path.glob("found/*.json")}
+
+    before = find("self.learned(0, self.name)")
+
+    assert before < find("")
+
+
 class Ping(NamedTuple):
     number: int
 
