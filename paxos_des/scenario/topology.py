@@ -8,7 +8,7 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocol.message_types import is_message_type
-from paxos_des.scenario.protocol.topology import Topology
+from paxos_des.scenario.protocol.topology import PRIMARY, Topology
 from paxos_des.scenario.rules import FailureRepairRule
 
 _NAMES_SHOWN = 8
@@ -43,7 +43,19 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
         parse.reject(where, " → ".join(fault.nodes), expected)
     if aim == "parts" and not has_link(fault, roles):
         found = fault.shape or [list(group) for group in fault.groups]
-        parse.reject(where, found, "a partition that cuts some link of the cluster")
+        parse.reject(where, found, "a partition that cuts some link" + _why_uncut(fault, roles))
+
+
+def _why_uncut(fault: Fault, roles: Topology) -> str:
+    groups = [
+        {name for one in group for name in roles.targets(one, roles.all, roles.leaders[0])}
+        for group in fault.groups
+    ]
+    if sum(map(len, groups)) == len(set().union(*groups)):
+        return " of the cluster"
+    has_primary = any(PRIMARY in group for group in fault.groups)
+    advice = 'use "primary-alone"' if has_primary else "name each node once"
+    return f" (a node in two groups reaches both: {advice})"
 
 
 def require_known(where: str, name: str, known: tuple[str, ...]) -> None:

@@ -110,6 +110,8 @@ BAD: list[tuple[str, dict[str, object]]] = [
     ("one of after-durable, after-send, before-durable, now", fault(crash="leader-0", when="soon")),
     ("did you mean 'Accept'", fault(filter=["leader-0", "*"], types=["Acept"])),
     ("cuts some link", fault(partition=[["acceptor-0"], ["acceptor-1"]])),
+    ("name each node once", fault(partition=[["leader-0"], ["*"]])),
+    ('use "primary-alone"', fault(partition=[["primary"], ["*"]])),
     ("one of halves, isolate", fault(partition="quarters")),
     ("from 0.1 to 10", fault(clock_rate="leader-0", to=0)),
     ("got '-50ms'", fault(clock_jump="leader-0", amount="--50ms")),
