@@ -294,8 +294,8 @@ def _confidence(report: FuzzReport) -> Iterator[str]:
     )
     if report.learns:
         yield (
-            f"Both assume independent schedules. {report.strategy} learns from earlier ones, so "
-            "they describe this search, not the protocol."
+            "Both numbers are only a guide: they assume independent schedules, but "
+            f"{report.strategy} learns from earlier ones. A rare bug may remain."
         )
     for one in report.depths:
         yield (

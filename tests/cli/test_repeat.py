@@ -91,7 +91,7 @@ def first_found(folder="found"):
 @pytest.mark.usefixtures("_without_shrinking")
 def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
     _, printed, told = in_process("fuzz", *DUEL, "--seeds", "3:200", *ONE, "--out", "found")
-    note = "`run --seed 5` may differ without --strategy coverage-guided --first-seed 3"
+    note = "to repeat it, give `run` --seed 5 --strategy coverage-guided --first-seed 3"
 
     assert in_process("run", *DUEL, "--seed", "5")[0] == 0
     assert "first with seed 5\nunshrunk  paxos-des run " in printed
@@ -106,7 +106,7 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
         _, printed, _ = in_process("fuzz", *arguments, "--seeds", "0:1")
 
         assert command_after("unshrunk", printed).endswith("--seed 0")
-        assert "may differ" not in printed
+        assert "give `run`" not in printed
 
 
 @pytest.mark.slow
@@ -152,7 +152,7 @@ def test_a_seed_without_a_verdict_is_explained():
     _, printed, _ = in_process("fuzz", "duel", "--set", "drop=1", "--seeds", "2:3")
 
     assert "first with seed 2" in printed
-    assert "`run --seed 2` may differ without --strategy coverage-guided --first-seed 2" in printed
+    assert "to repeat it, give `run` --seed 2 --strategy coverage-guided --first-seed 2" in printed
 
 
 def test_a_first_seed_without_effect_is_refused():

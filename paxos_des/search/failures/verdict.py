@@ -181,9 +181,8 @@ def _replay(failure: Failure, *, keeps_horizon: bool = False) -> Replayed:
     if doubt is not None:
         return Replayed(failure, "unknown", doubt, run)
     by = " by this exception" * (failure.check == NoErrors.name)  # similar runs may raise others
-    reason = (
-        f"{failure.check} is no longer violated{by}, also in similar runs, and no other check is"
-    )
+    reason = f"{failure.check} is no longer violated{by}, also in similar runs"
+    reason += ", and no other check is violated"
     if run.unused_overrides:
         reason += f"; the run no longer reaches {_unused(failure, run)}"
     return Replayed(failure, "ok", reason, run)

@@ -169,7 +169,7 @@ class FuzzReport:
         """Return what to add to a sentence that names a seed, so that nobody runs another one."""
         if self.strategy == "random-delays":
             return ""
-        return f"; `run --seed {seed}` may differ without {' '.join(self.strategy_options)}"
+        return f"; to repeat it, give `run` --seed {seed} {' '.join(self.strategy_options)}"
 
     @property
     def verdict(self) -> Verdict:
