@@ -264,6 +264,26 @@ def test_a_shared_package_is_named_although_it_has_undone_its_change(host):
     assert run.gap.endswith("add holder to packages")
 
 
+TAKES = """
+from paxos_des import Program
+class Takes(Program):
+    packages = ()
+    def on_request(self, request):
+        import registry
+        is_first = registry.add() == 1
+        assert is_first and len(self.nodes) > 1
+        self.reply(request)
+"""
+
+
+def test_a_bug_in_one_scenario_does_not_hide_a_shared_package_in_another(host):
+    host("", registry="N = []\ndef add(): N.append(1); return len(N)", takes=TAKES)
+    kind = import_module("takes").Takes
+    runs = [simulate(scenario_of(kind, nodes=nodes, clients=1, requests=1)) for nodes in (1, 2)]
+    assert [run.verdict for run in runs] == ["violated", "unknown"]
+    assert runs[1].gap.endswith("add registry to packages")
+
+
 def test_a_bug_is_violated_although_a_package_is_shared(host):
     run, _ = host("import idle", "idle.N == 2", idle="N = 1")
     assert (run.verdict, run.gap) == ("violated", None)

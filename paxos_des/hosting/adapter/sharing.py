@@ -22,8 +22,9 @@ from paxos_des.hosting.isolation.shared_packages import (
 )
 from paxos_des.support.text import warn_about_input
 
-_CONFIRMED: WeakKeyDictionary[type, set[tuple[str, ...]]] = WeakKeyDictionary()
-"""By adapter, the bugs that have stayed violations. A search meets each many times."""
+_CONFIRMED: WeakKeyDictionary[type, set[tuple[int, tuple[str, ...]]]] = WeakKeyDictionary()
+"""By adapter, the bugs that have stayed violations, each with the hash of its scenario. A search
+meets each many times."""
 
 
 def gap_of_sharing(
@@ -33,7 +34,8 @@ def gap_of_sharing(
     if not imported or violation.runaway:
         return None
     programs = programs_among(cluster.scenario.definition.classes)
-    if bug in (confirmed := _CONFIRMED.setdefault(programs[0], set())):
+    case = hash(cluster.scenario), bug  # the scenario itself would keep the adapter alive
+    if case in (confirmed := _CONFIRMED.setdefault(programs[0], set())):
         return None
     adapters = {base.__module__ for kind in programs for base in kind.__mro__}
     shared = _shared_by(cluster)
@@ -57,7 +59,7 @@ def gap_of_sharing(
         suite = _with_copies(repeat, others)
         if not suite.violations and suite.gap is None:
             return _passes(f"share {_listed(others)}", others)
-    confirmed.add(bug)
+    confirmed.add(case)
     if not is_cleared:
         what = f"the nodes share and change {_listed(changed)}"
         warn_about_input(f"{what}, which may cause the violation: {advice}")
