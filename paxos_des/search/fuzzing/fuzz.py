@@ -151,7 +151,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             journal = stack.enter_context(closing(Journal(folder, config, seeds.start)))
             if journal.has_other_code:
                 changed = "Python or the code has changed since the last run with this folder"
-                tell(f"{changed}, or a data file beside it: starting again")
+                tell(f"{changed}, or a data file beside it: starting again from the first seed")
             before = sum(chunk.stop - chunk.start for chunk in journal.chunks)
         worker.start_process()
         report = FuzzReport(

@@ -375,7 +375,7 @@ def test_the_answer_names_a_handler_that_is_never_called():
 
 def test_text_and_json_name_the_order_of_sets():
     command = "explore", "--protocol", f"{__file__}:Chooser", "--set=nodes=2", "--set=requests=0"
-    limit = "other orders of the members of a set"
+    limit = "code that depends on the order of a set"
 
     assert limit in " ".join(in_process(*command)[1].split())
     assert limit in " ".join(json.loads(in_process(*command, "--json")[1])["not_covered"])
