@@ -18,6 +18,7 @@ from paxos_des.hosting.isolation.shared_packages import (
     imported_by,
     is_changed,
     is_compiled,
+    is_watched,
     with_imports,
 )
 from paxos_des.support.text import warn_about_input
@@ -55,7 +56,7 @@ def gap_of_sharing(
             advice = "copies for each node cannot be simulated, so check that yourself"
     # A package may also have undone its change, as in `finally`.
     others = shared - at_top - _users_of(set(filter(is_compiled, shared)), shared)
-    others &= sys.modules.keys()  # a compiled package gives its parts names that cannot be imported
+    others = set(filter(is_watched, others))
     if not others <= copied:
         suite = _with_copies(repeat, others)
         if not suite.violations and suite.gap is None:

@@ -164,6 +164,11 @@ def with_imports(packages: Iterable[str]) -> set[str]:
     return set(found)
 
 
+def is_watched(package: str) -> bool:
+    """Whether it was imported by this name. Parts of a compiled package may have any name."""
+    return bool(_seen.get(package))
+
+
 def is_changed(package: str) -> bool:
     passed = set[int]()
     modules = _seen.get(package, {}).items()
