@@ -10,6 +10,7 @@ import pytest
 from programs import scenario_of
 
 from paxos_des import Program, simulate
+from paxos_des.hosting.adapter import sharing
 from paxos_des.hosting.imports import code_cache
 from paxos_des.search.failures.fresh_process import RunRequest
 from paxos_des.search.failures.reproducibility import find_difference
@@ -282,6 +283,20 @@ def test_a_bug_in_one_scenario_does_not_hide_a_shared_package_in_another(host):
     runs = [simulate(scenario_of(kind, nodes=nodes, clients=1, requests=1)) for nodes in (1, 2)]
     assert [run.verdict for run in runs] == ["violated", "unknown"]
     assert runs[1].gap.endswith("add registry to packages")
+
+
+def test_a_bug_is_not_repeated_for_a_module_that_no_import_finds(host, monkeypatch):
+    """Compiled packages make such modules."""
+    copies, with_copies = [], sharing._with_copies
+    monkeypatch.setattr(
+        sharing,
+        "_with_copies",
+        lambda repeat, names: copies.append(names) or with_copies(repeat, names),
+    )
+    maker = "import sys\npart = sys.modules['made'] = type(sys)('made')"
+    monkeypatch.setitem(sys.modules, "made", None)  # so it is removed afterwards
+    run, _ = host("import maker", "False", maker=maker)
+    assert (run.verdict, copies) == ("violated", [{"maker"}])
 
 
 def test_a_bug_is_violated_although_a_package_is_shared(host):
