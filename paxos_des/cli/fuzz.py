@@ -179,7 +179,10 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         runs = f"{pluralize(len(seeds), 'schedule')}, first with seed {seeds[0]}"
         why = why_unknown(check, report.scenario)
         yield "unknown", f"{check} in {runs}: {why}{report.about_seed(seeds[0])}"
-    yield "behaviours", f"{report.behaviours:,} distinct, {report.once:,} seen once"
+    yield (
+        "behaviours",
+        f"{report.behaviours:,} distinct, {report.once:,} of them in only one schedule",
+    )
     scenario = report.scenario
     awaited = summary_of(scenario).awaited(scenario)
     expects_answers = scenario.definition.client_habits.gets_answers and awaited == "request"
@@ -252,7 +255,7 @@ def _origin(bug: Bug, report: FuzzReport, folder: Path | None) -> Iterator[Row]:
     if "nemesis" in varied and found["nemesis"] != "none":
         old, new = varied.pop("nemesis")
         varied |= {f"nemesis.{key}": (old[key], new[key]) for key in old if old[key] != new[key]}
-    yield from rows_of_changes("scenario", varied, "the search has varied ")
+    yield from rows_of_changes("scenario", varied, "to find it, the search has changed ")
     yield from changed_rows(failure)
     if folder is not None:
         file = folder / bug.report.file

@@ -296,7 +296,7 @@ def _faults(done: Run) -> Iterator[Row]:
     faults = done.nemesis
     if faults is None:
         return
-    limit = "at most as many as the protocol tolerates" if faults.bounded else "without a limit"
+    limit = "only what the protocol has to survive" if faults.bounded else "without a limit"
     some = "some of " if done.scenario.definition.fault_mix.swarms and len(faults.kinds) > 1 else ""
     yield "faults", f"{some}{', '.join(faults.kinds) or 'none'}; {limit}"
     yield "injected", format_counts(faults.happened)

@@ -70,7 +70,7 @@ def failure_page(
         advice = (
             "the file has only this one" if as_found(failure) is None else "use `replay --as-found`"
         )
-        lines += labelled("", f"`run --seed` may give another run; {advice}")
+        lines += labelled("", f"the seed alone may give another run; {advice}")
     faults = run.words.faults
     if faults:
         lines += ["", f"faults     {len(faults):,} of the scenario", *_numbered(faults)]

@@ -210,7 +210,7 @@ def test_a_file_without_the_run_as_it_was_found_says_so(tmp_path):
     shown = in_process("show", str(file))[1]
     code, printed, _ = in_process("replay", str(file), "--as-found")
 
-    assert "`run --seed` may give another run; the file has only this one" in shown
+    assert "the seed alone may give another run; the file has only this one" in shown
     assert "--as-found" not in shown
     assert (code, "keeps no separate run as it was found" in printed) == (1, True)
 

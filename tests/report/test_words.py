@@ -34,7 +34,7 @@ slot 0     acceptor-0    acceptor-1    acceptor-2
 scenario   duel, protocol accept-below-promise
            3 acceptors, 2 leaders, 2 clients, 2 requests; delay uniform 1ms 10ms
 found      seed 0, strategy 'random-delays'
-           `run --seed` may give another run; the file has only this one
+           the seed alone may give another run; the file has only this one
 
 schedule   3 overrides; all else by default: median delays, no loss, no faults
   1  let the Prepare of ballot (1, 1), slot 0 from leader-1 to acceptor-0 take 1.712 ms
