@@ -215,7 +215,7 @@ def test_run_says_that_it_uses_some_faults_and_goes_on_after_a_violation_at_its_
     printed = in_process("run", "--protocol", f"{__file__}:FailsAtOnce", "--set", "requests=1")[1]
 
     assert "despite a violation at 0 µs" in printed
-    assert "some of crash, pause, partition; at most" in printed
+    assert "some of crash, pause, partition; only what" in printed
 
 
 def test_run_gives_no_reason_for_a_check_that_was_not_selected():
