@@ -125,7 +125,7 @@ class CommonKeys:
     """Longest time between two requests of a client, with open arrivals."""
     first_contact: Text = "highest"
     """Leader that a client asks first: `highest`, `spread` (each in turn), `own` (client i asks
-    leader i), or a name. Clients of your own protocol take turns also with `highest`.
+    leader i), or a name. In your own protocol, the default also asks each node in turn.
     """
     client_retries: Literal["on", "off"] = "on"
     """`off`: a client sends a request once. After `request_timeout` its outcome is unknown, and the
