@@ -1,14 +1,12 @@
 """The first passes for a large failure. Each takes few runs, and makes all later runs cheaper."""
 
 from collections.abc import Callable
-from contextlib import suppress
 from itertools import product
 from typing import Any
 
 from msgspec.structs import replace
 
 from paxos_des.cluster.faults.fault_injector import injection
-from paxos_des.errors import InputError
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
@@ -118,17 +116,6 @@ def cut_run(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     return (
         oracle.still_fails(with_end(failing.scenario, failing.at_us), failing.schedule) or failing
     )
-
-
-def cut_workload(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
-    """Halve the number of requests as often as possible."""
-    with suppress(InputError):
-        while (requests := failing.scenario.requests) > 1:
-            fewer = failing.scenario.replace(requests=requests // 2)
-            if (found := oracle.still_fails(fewer, failing.schedule)) is None:
-                break
-            failing = found
-    return failing
 
 
 def remove_late_overrides(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:

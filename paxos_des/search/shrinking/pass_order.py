@@ -24,7 +24,6 @@ from paxos_des.search.shrinking.cuts import (
     COSTLY,
     LONG,
     cut_run,
-    cut_workload,
     remove_kinds,
     remove_late_overrides,
     remove_types_and_links,
@@ -105,13 +104,15 @@ class Shrinker:
             *self._trim,
             Pass("calm start", self._start_calmly),
             Pass("faults", self._remove_faults, ALLOWANCE),
-            Pass("kinds", partial(remove_kinds, oracle), ALLOWANCE),
+            # With real timers, a short run gets longer this way, and ends with more overrides.
+            Pass("kinds", partial(remove_kinds, oracle), ALLOWANCE).only(
+                lambda it: any_timing or it.events > COSTLY // 2
+            ),
             Pass("groups", partial(remove_types_and_links, oracle)).only(
                 lambda it: not is_long(it)
             ),
             scenario.only(lambda it: not is_long(it)),
             Pass("events", self._cut_events).only(lambda it: is_long(it) and not _is_small(it)),
-            Pass("workload", partial(cut_workload, oracle), ALLOWANCE),
         ]
         self._reduce = [
             aligned.only(lambda it: it.size > READABLE or is_long(it)),
@@ -121,17 +122,18 @@ class Shrinker:
             numbers.only(lambda it: any_timing and _is_small(it) and it.events > 2 * TINY),
             overrides.only(lambda it: any_timing and _is_small(it)),
         ]
-        self._restarts = [
+        self._same_run = [
             Pass("events", self._cut_events).only(lambda it: it.size > FEW),
             aligned.only(lambda it: not _is_small(it) and misses.is_new(it)),
+        ]
+        self._other_runs = [
             Pass("other seeds", resampler.with_next_seed, ALLOWANCE // 2).only(
                 lambda _: any_timing or oracle.is_final
             ),
-            Pass("other times", resampler.perturb, ALLOWANCE // 2).only(
-                lambda it: it.size > FEW and _is_small(it)
-            ),
             Pass("steps", at_steps.resample, ALLOWANCE).only(lambda _: may_be_cut),
-            Pass("short runs", resampler.resample, 2 * ALLOWANCE).only(lambda _: may_be_cut),
+            Pass("short runs", resampler.resample, 2 * ALLOWANCE).only(
+                lambda _: may_be_cut and (any_timing or not at_steps.kinds)
+            ),
         ]
         self._one_stall = Pass(
             "one stall", partial(with_single_stall, oracle, found), 4 * ALLOWANCE
@@ -189,13 +191,14 @@ class Shrinker:
         """Leave a local minimum: take turns among the passes that find other failing runs."""
         oracle, size = self.oracle, self.oracle.best.size
         ends_at = oracle.events + self._worth(size)
-        for source in cycle(self._restarts):
+        for source in cycle(self._same_run + self._other_runs):
             if oracle.events >= ends_at:
                 break
             best = oracle.best
             if (other := self._run([source], best, ends_at - oracle.events)) != best:
                 self._misses.forget()
-                self._run([*self._cut, *self._reduce], other, 2 * max(self._worth(size), ALLOWANCE))
+                cuts = self._cut if source in self._other_runs else []
+                self._run(cuts + self._reduce, other, 2 * max(self._worth(size), ALLOWANCE))
                 self._misses.forget()
             ends_at -= START_EVENTS  # so it also ends if no pass applies
             if 20 * oracle.best.size < 19 * size:

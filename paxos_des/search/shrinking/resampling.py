@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.failures import fault_of, shift_times
-from paxos_des.search.failures.possible_runs import WatchedChoices, could_be_drawn
+from paxos_des.search.failures import fault_of
+from paxos_des.search.failures.possible_runs import WatchedChoices
 from paxos_des.search.shrinking.cuts import COSTLY, LONG, schedule_without_period, without_nemesis
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.reductions import Pass, reductions_of
@@ -70,17 +70,6 @@ class Resampler:
         runs = (self._oracle.random_failure(scenario, seed, events_max) for seed in seeds)
         return next((one for one in runs if one and one != self._found), failing)
 
-    def perturb(self, failing: FailingSchedule) -> FailingSchedule:
-        """Walk from one failing schedule to a similar one that has no more overrides."""
-        for _ in range(TRIES_MAX):
-            other = self._similar_run(failing)
-            if other is not None and (len(other.schedule), other.events) <= (
-                len(failing.schedule),
-                failing.events,
-            ):
-                failing = other
-        return failing
-
     def _short_run(self, events_max: int = COSTLY) -> FailingSchedule | None:
         random = self._random
         mix = _Mix(
@@ -133,21 +122,3 @@ class Resampler:
                 )
             return calm.replace(**keys), calm
         return calm, calm
-
-    def _similar_run(self, failing: FailingSchedule) -> FailingSchedule | None:
-        """Try a schedule without some overrides or without a period, and with other times."""
-        random, left = self._random, list(failing.schedule)
-        for _ in range(min(len(left), random.choice((0, 1, 1, 2, len(left) // 4)))):
-            left.pop(random.randrange(len(left)))
-        share, one_in = random.choice((50, 10, 3)), random.choice((1, 4))
-        for place, override in enumerate(left):
-            if random.chance(one_in) and (override.key.kind != "timer" or random.chance(4)):
-                shifted = shift_times(override, share, random)
-                left[place] = shifted if could_be_drawn(failing.scenario, (shifted,)) else override
-        schedule = tuple(left)
-        if random.chance(3):
-            start_us = random.randrange(failing.at_us + 1)
-            schedule = schedule_without_period(
-                schedule, start_us, random.randrange(failing.at_us // 4 + 1)
-            )
-        return self._oracle.still_fails(failing.scenario, schedule)
