@@ -153,7 +153,6 @@ class Shrinker:
             nemesis,
             Pass("other seeds", stall.draw_other_times),
             Pass("late faults", stall.remove_late_faults),
-            Pass("losses", stall.remove_losses),
             Pass("faults", stall.remove_faults),
             Pass("workload", stall.remove_requests),
             Pass("waits", stall.remove_waits),

@@ -55,11 +55,6 @@ class StallCutter:
                     return min(failing, found, key=lambda one: len(one.schedule))
         return failing
 
-    def remove_losses(self, failing: FailingSchedule) -> FailingSchedule:
-        """Remove all losses and duplicates."""
-        left = tuple(one for one in failing.schedule if one.key.kind not in _LOSSES)
-        return self._with_any_seed(failing.scenario, left, 2 * TRIES) or failing
-
     def remove_late_faults(self, failing: FailingSchedule) -> FailingSchedule:
         """Keep only the first 0, 1, 2, 4 … faults."""
         faults = [one for one in failing.schedule if fault_of(one)]
