@@ -130,7 +130,7 @@ class Shrinker:
             Pass("other seeds", resampler.with_next_seed, ALLOWANCE // 2).only(
                 lambda _: any_timing or oracle.is_final
             ),
-            Pass("steps", at_steps.resample, ALLOWANCE).only(lambda _: may_be_cut),
+            Pass("steps", at_steps.resample).only(lambda _: may_be_cut),
             Pass("short runs", resampler.resample, 2 * ALLOWANCE).only(
                 lambda _: may_be_cut and (any_timing or not at_steps.kinds)
             ),
