@@ -104,7 +104,7 @@ class Shrinker:
             *self._trim,
             Pass("calm start", self._start_calmly),
             Pass("faults", self._remove_faults, ALLOWANCE),
-            # With real timers, a short run gets longer this way, and ends with more overrides.
+            # If timing matters, this makes a short run longer, and its result larger.
             Pass("kinds", partial(remove_kinds, oracle), ALLOWANCE).only(
                 lambda it: any_timing or it.events > COSTLY // 2
             ),
@@ -131,6 +131,7 @@ class Shrinker:
                 lambda _: any_timing or oracle.is_final
             ),
             Pass("steps", at_steps.resample).only(lambda _: may_be_cut),
+            # If timing matters, random runs hardly find a bug that has needed faults at steps.
             Pass("short runs", resampler.resample, 2 * ALLOWANCE).only(
                 lambda _: may_be_cut and (any_timing or not at_steps.kinds)
             ),
