@@ -40,9 +40,9 @@ def scenario_keys() -> str:
 The same keys are used in a scenario's TOML file, in `Scenario(…)`, and in `--set KEY=VALUE`. All of
 them are optional.
 
-A duration has a unit: `500us`, `2ms`, `1.5s` or `1m`. Python also accepts whole microseconds if the
-key ends in `_us`: `horizon_us=60_000_000` is the same as `horizon="60s"`. A delay is a duration or
-a distribution: see [Delays](scenarios.md#delays).
+A duration has a unit: `500us`, `2ms`, `1.5s`, `1m` or `2h`. Python also accepts whole microseconds
+if the key ends in `_us`: `horizon_us=60_000_000` is the same as `horizon="60s"`. A delay is a
+duration or a distribution: see [Delays](scenarios.md#delays).
 
 ## Every protocol
 

@@ -24,7 +24,7 @@ from paxos_des.names import did_you_mean
 from paxos_des.support.files import read_bytes, short_path
 from paxos_des.support.text import NESTING_MAX, TOO_DEEP, decode_text
 
-UNITS_US = {"us": 1, "ms": 1_000, "s": 1_000_000, "m": 60_000_000}
+UNITS_US = {"us": 1, "ms": 1_000, "s": 1_000_000, "m": 60_000_000, "h": 3_600_000_000}
 DURATION_US_MAX = 10 * 365 * 86_400 * 1_000_000
 """Ten years. A longer duration is probably a mistake."""
 MEASURED_US_MAX = 2_000_000_000
@@ -32,8 +32,8 @@ MEASURED_US_MAX = 2_000_000_000
 TEXT_MAX = 200
 MILLION = 1_000_000
 
-_DURATION = re.compile(r" *(-?\d{1,18}(?:\.\d{1,18})?) *(us|µs|ms|s|m) *", re.ASCII)
-_DURATION_ALLOWED = "a duration with a unit (us, ms, s, m), such as 2ms or 1.5s"
+_DURATION = re.compile(r" *(-?\d{1,18}(?:\.\d{1,18})?) *(us|µs|ms|s|m|h) *", re.ASCII)
+_DURATION_ALLOWED = "a duration with a unit (us, ms, s, m, h), such as 2ms or 1.5s"
 
 
 def reject(where: str, found: object, allowed: str, hint: str = "") -> NoReturn:

@@ -122,8 +122,8 @@ def _rounded(value: Decimal) -> int:
     return int(value + Decimal("0.5"))
 
 
-DELAY_US_MAX = 2**31 - 1
-"""Some 35 minutes: products with a 32-bit fraction stay within 64 bits."""
+DELAY_US_MAX = 10 * 365 * 86_400 * 1_000_000
+"""Ten years. A longer time is probably a mistake."""
 SIGMA_MAX = 3
 SAMPLES_MAX = 500_000
 """More than a day of five pings a second."""
@@ -168,7 +168,9 @@ class Exponential:
         _require_us("delay, minimum", self.minimum_us)
         mean_us_max = (DELAY_US_MAX - self.minimum_us) // 17  # the tail has to fit
         if self.mean_us > mean_us_max:
-            _refuse("delay", f"{self.mean_us / 1e6}s", f"a mean of up to {mean_us_max / 1e6}s")
+            hour_us = 3_600_000_000
+            found = f"{self.mean_us / hour_us:g}h"
+            _refuse("delay", found, f"a mean of up to {mean_us_max // hour_us}h")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -184,7 +186,7 @@ class Lognormal:
             _refuse("delay, sigma", short_repr(self.sigma), f"above 0, up to {SIGMA_MAX}")
         if self.median_us * 2.72 ** (5.4 * self.sigma) > DELAY_US_MAX:
             found = f"median {self.median_us}us with sigma {self.sigma}"
-            _refuse("delay", found, f"a tail up to {DELAY_US_MAX}us")
+            _refuse("delay", found, "a tail up to ten years")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -277,9 +279,14 @@ class QuantileFunction:
         self._lows_array = np.array(self._lows, dtype=np.int64)
         self._spans_array = np.array(self._spans, dtype=np.uint64)
         self._units_array = np.array(self._units, dtype=np.uint64)
+        # A wider span times a 32-bit fraction does not fit into 64 bits.
+        self._is_wide = max(self._spans) > 2**32
 
     def sample_many(self, bits: NDArray[np.uint64]) -> NDArray[np.int64]:
         """Return the delay for each 64 bits; any shape."""
+        if self._is_wide:
+            each = list(map(self.sample, bits.ravel().tolist()))
+            return np.array(each, dtype=np.int64).reshape(bits.shape)
         if len(self._starts) == 1:  # all of the probability: a third of the steps
             shares = bits >> _32
             shares *= self._spans_array[0]
@@ -387,7 +394,7 @@ def _is_number(found: object) -> bool:
 
 def _require_us(where: str, found: object) -> None:
     if type(found) is not int or not 0 <= found <= DELAY_US_MAX:
-        _refuse(where, f"{short_repr(found)}us", f"0 to {DELAY_US_MAX}us")
+        _refuse(where, f"{short_repr(found)}us", "0us to ten years")
 
 
 def _require_few(what: str, count: int, count_max: int = MEASURED_MAX) -> None:

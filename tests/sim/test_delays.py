@@ -50,6 +50,8 @@ CURVES: dict[Delay, str] = {
 DELAYS: tuple[Delay, ...] = (
     *PINNED_US, *CURVES, Uniform(low_us=0, high_us=2**31 - 1), Exponential(mean_us=0),
     Lognormal(median_us=100, sigma=3.0), Empirical((3_000, 1_000, 2_000, 2_000, 50_000, 0, 9)),
+    Uniform(low_us=1, high_us=2**32), Uniform(low_us=0, high_us=2**32 + 1),
+    Exponential(mean_us=10**13),
 )  # fmt: skip
 
 
@@ -189,7 +191,7 @@ def forget_tables() -> None:
 
 def refusals() -> list[tuple[str, type[Delay], dict[str, object]]]:
     nan = float("nan")
-    most = 2**31
+    most = 10 * 365 * 86_400 * 1_000_000 + 1
     return [
         ("delay", Constant, {"delay_us": -1}),
         ("delay", Constant, {"delay_us": True}),

@@ -157,7 +157,7 @@ def test_left_out_combinations_are_listed_in_a_warning() -> None:
         ({"replications": 0}, "sweep, replications: expected"),
         ({"replication": 3}, "sweep: .*replication"),
         ({"deadline": 3}, "sweep, deadline: expected a duration"),
-        ({"warm_up": "1h"}, "warm_up|expected"),
+        ({"warm_up": "1d"}, "warm_up|expected"),
         ({"out": __file__}, "cannot use folder"),
     ],
 )

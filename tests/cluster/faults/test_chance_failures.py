@@ -60,6 +60,7 @@ STATIONARY = {
         {"failure_probability": 0.5, "failed_at": "2ms"},
         {"failure_probability": 0.5, "failed_nodes": 1, "failed_order": "random"},
         {"random_failures": [STATIONARY]},
+        {"random_failures": [STATIONARY | {"time_to_repair": "exponential 4000h"}]},
     ],
 )
 def test_the_schedule_repeats_the_run(keys):
@@ -100,9 +101,11 @@ def test_the_rest_of_a_time_is_that_of_renewal_theory(delay, mean_us, rest_us):
 
 
 @pytest.mark.lengthy
-@pytest.mark.parametrize("up", ["3s", "exponential 3s"])
-def test_the_share_of_nodes_that_are_down_is_the_same_at_any_time(up):
-    rule = {"node": "*", "time_to_failure": up, "time_to_repair": "1s", "fault": "fail"}
+@pytest.mark.parametrize(
+    ("up", "repair"), [("3s", "1s"), ("exponential 3s", "1s"), ("exponential 3000h", "1000h")]
+)
+def test_the_share_of_nodes_that_are_down_is_the_same_at_any_time(up, repair):
+    rule = {"node": "*", "time_to_failure": up, "time_to_repair": repair, "fault": "fail"}
     scenario = Scenario(protocol=Idle, nodes=20, random_failures=[rule | {"start": "stationary"}])
     down = dict.fromkeys((1, 500_000, 1_500_000, 2_900_000), 0)
 
