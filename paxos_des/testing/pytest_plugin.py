@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 FOLDER = "PAXOS_DES_FAILURES"
 """Name of the environment variable that says the same as the option."""
+REGRESSION_TEST = "The bug of the failure file beside this test stays fixed."
+"""The docstring of each test that `fuzz` and `shrink` write."""
 
 _CONFIGS: list["pytest.Config"] = []
 """Those of the running pytest sessions, the innermost last."""
@@ -46,6 +48,17 @@ def pytest_configure(config: "pytest.Config") -> None:
         compat("old_pytest").use_profile(config, profile)
     if config.getoption("--paxos-replay"):
         config.pluginmanager.register(compat("old_pytest").ReplayPlugin())
+
+
+def pytest_collectstart(collector: "pytest.Collector") -> None:
+    """Let two folders have a regression test of the same name, as two searches for one bug do.
+
+    pytest imports a test file by its name, and refuses it if another file has been imported so.
+    """
+    earlier = sys.modules.get(collector.path.stem)
+    is_file = isinstance(collector, sys.modules["pytest"].Module)
+    if is_file and getattr(earlier, "__doc__", None) == REGRESSION_TEST:
+        del sys.modules[collector.path.stem]
 
 
 def _old_fixture(request: "pytest.FixtureRequest") -> object:

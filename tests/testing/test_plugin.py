@@ -2,11 +2,13 @@
 
 import re
 import sys
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
+from paxos_des.cli.files import save_with_test
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search.failures import Failure
 from paxos_des.testing import SafetyViolation, assert_safe
@@ -58,6 +60,16 @@ def test_a_failure_is_described_and_saved_in_the_folder(
     assert {Path(name).name for name in commands} == {
         path.name for path in (pytester.path / "found").glob("*.json")
     }
+
+
+@pytest.mark.lengthy
+def test_two_folders_may_have_a_regression_test_of_the_same_name(pytester):
+    failure = Failure.load(saved_schedule("accept-below-promise"))
+    fixed = replace(failure, scenario=failure.scenario.replace(protocol="multi-paxos"))
+    save_with_test(failure, pytester.mkdir("broken") / "bug.json")
+    save_with_test(fixed, pytester.mkdir("fixed") / "bug.json")
+
+    pytester.runpytest_subprocess().assert_outcomes(failed=1, passed=1)
 
 
 @pytest.mark.slow
