@@ -28,7 +28,12 @@ from paxos_des.cluster.check_selection import checks_of, current_checks, deadlin
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.result import format_counts, quantiles, summary_of
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.cluster.untested import warn_of_unused_classes, why_skipped, why_unknown
+from paxos_des.cluster.untested import (
+    NOTHING_TO_JUDGE,
+    warn_of_unused_classes,
+    why_skipped,
+    why_unknown,
+)
 from paxos_des.errors import InputError, mismatch, short_repr
 from paxos_des.names import group_of
 from paxos_des.scenario.own_protocol import short_name
@@ -238,6 +243,15 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
         )
     yield "ended", _end(done)
     yield from verdict_rows(done.verdicts)
+    yield from _reasons(done)
+    yield "digest", done.digest or "none"
+    yield "took", f"{wall_s:.2f} s for {stats.events:,} steps of the simulator"
+
+
+def _reasons(done: Run) -> Iterator[Row]:
+    """Yield why checks are undecided, or were skipped."""
+    if done.verdicts.get("something-chosen") == "unknown" and done.gap is None:
+        yield "", f"something-chosen: {NOTHING_TO_JUDGE}"
     if done.no_quorum is not None:
         yield "", f"liveness: {done.no_quorum}"
     is_skipped = "liveness" in done.checks and done.verdicts.get("liveness") == "not checked"
@@ -250,8 +264,6 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
             done.checks == CHECKS or check in done.checks
         ):
             yield "", f"{check}: {why_skipped(check, done.scenario)}"
-    yield "digest", done.digest or "none"
-    yield "took", f"{wall_s:.2f} s for {stats.events:,} steps of the simulator"
 
 
 def _latencies(times_us: Sequence[int]) -> str:

@@ -18,6 +18,7 @@ from paxos_des.cli.console import (
     progress,
 )
 from paxos_des.cli.files import scenario_of
+from paxos_des.cluster.untested import NOTHING_TO_JUDGE
 from paxos_des.errors import FailureError, InputError, ScenarioError
 from paxos_des.scenario.parse import read_toml
 from paxos_des.scenario.scenario import Scenario, pluralize
@@ -114,6 +115,8 @@ def sweep(  # noqa: C901, PLR0913 - one for each option
             print_text(CLOSED_LOOP)
         told = ", ".join(f"{count:,} {name}" for name, count in counts.items())
         print_text("", f"{pluralize(len(table), 'run')}: {told}")
+        if (table.loc[table["verdict"] == "unknown", "throughput"] == 0).any():
+            print_text(f"A run is unknown if {NOTHING_TO_JUDGE}.")
         print_table([("table", str(out / TABLE)), *(("figure", str(one)) for one in figures)])
         for place in moved:
             print_text(f"The results of the sweep before are now in {place}")

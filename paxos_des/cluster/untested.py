@@ -15,6 +15,7 @@ UNDECIDED = (
     "the run ended before the deadline (set a horizon of liveness_deadline after the last fault "
     "and the last answer), or too few nodes ran and reached each other"
 )
+NOTHING_TO_JUDGE = "no request is answered, so that the checks have nothing to judge"
 
 
 class UntestedWarning(InputWarning):

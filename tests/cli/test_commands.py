@@ -76,10 +76,10 @@ def test_the_command_that_a_violation_prints_saves_the_same_failure(
 
 
 def test_a_run_in_which_nothing_is_chosen_is_unknown_and_exits_with_3() -> None:
-    code, printed, _ = in_process(
-        "run", "2009", "--set", "failed_acceptors=3", "--set", "requests=3", "--json"
-    )
+    command = "run", "2009", "--set", "failed_acceptors=3", "--set", "requests=3"
+    code, printed, _ = in_process(*command, "--json")
 
+    assert "something-chosen: no request is answered" in in_process(*command)[1]
     document = json.loads(printed)
     assert (code, document["verdict"]) == (3, "unknown")
     assert document["verdicts"]["something-chosen"] == "unknown"
