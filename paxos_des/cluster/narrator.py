@@ -241,8 +241,7 @@ class Narrator:
         if key in self._set_us and isinstance(answer, int) and not self._scenario.has_clocks:
             due = key.place[0], _name_of(msgspec.json.decode(key.what)), self._set_us[key] + answer
             if due not in self._fired:
-                timer = describe_timer(key)
-                return f"set {timer} to {format_duration(answer)}; it does not fire at that time"
+                return f"set {describe_timer(key)} to {format_duration(answer)}"
         added_us = self._added_us.get(key)
         added = f"; a fault adds {format_duration(added_us)}" if added_us else ""
         return describe(override) + added

@@ -58,7 +58,7 @@ def failure_page(
         *(_hanging("", _verdict(failure, run), 2 * _LINES_MAX) if verdict else ()),
         *_explanation(run),
         "",
-        *labelled("scenario", variation(failure.scenario)),
+        *labelled("scenario", variation(failure.scenario, has_faults=False)),
         *labelled("", failure.scenario.summary_of_run(has_seed=False)),
     ]
     if found := [
@@ -147,7 +147,7 @@ def _first_of(items: Sequence[str]) -> Iterator[str]:
         yield f"  … and {len(items) - ITEMS_MAX:,} more"
 
 
-def variation(scenario: Scenario) -> str:
+def variation(scenario: Scenario, *, has_faults: bool = True) -> str:
     """Return a scenario's name and protocol, and how it differs from the preset of that name."""
     named = f"{scenario.name}, protocol {short_name(scenario.protocol)}"
     if scenario.name not in Scenario.names():
@@ -156,7 +156,8 @@ def variation(scenario: Scenario) -> str:
             if scenario.params
             else named
         )
-    changed = [_setting(*one) for one in scenario.changes.items() if one[0] != "protocol"]
+    left_out = ("protocol",) if has_faults or not scenario.faults else ("protocol", "faults")
+    changed = [_setting(*one) for one in scenario.changes.items() if one[0] not in left_out]
     return f"{named}, with {', '.join(changed)}" if changed else named
 
 

@@ -448,8 +448,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def summary_of_run(self, *, has_seed: bool) -> str:
         """Return the summary. Without a seed, no message is lost or duplicated at random."""
         nodes = [pluralize(len(names), group) for group, names in self.groups.items()]
-        requests = self.requests + self.scripted_requests
-        nodes += [pluralize(self.clients, "client"), pluralize(requests, "request")]
+        nodes += [pluralize(self.clients, "client"), self._describe_load()]
         network = ["delays between cities"]
         if self.latency_matrix is None:
             network = [f"delay {shorten(format_delay(self.delay), 60, placeholder=' …')}"]
@@ -473,6 +472,14 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             faults.append(f"random faults until {unparse_duration(self.nemesis.until_us)}")
             faults += ["then lasting ones"] if self.nemesis.leaves else []
         return "; ".join(", ".join(part) for part in (nodes, network, faults) if part)
+
+    def _describe_load(self) -> str:
+        """Return the number of requests, or their rate if the horizon comes before the last one."""
+        gap_us = (self.interarrival_min_us + self.interarrival_max_us) / 2
+        rate = self.clients * (self.arrival_rate if self.arrivals == "poisson" else 1e6 / gap_us)
+        if self.arrivals != "closed" and self.requests > rate * self.horizon_us / 1e6:
+            return f"about {float(f'{rate:.3g}'):,.12g} requests per second"
+        return pluralize(self.requests + self.scripted_requests, "request")
 
     def link_model(self, source: NodeId, target: NodeId) -> LinkConfig:
         """Return how a link behaves. Link rules override other keys, and later rules win."""

@@ -55,7 +55,7 @@ def _why_uncut(fault: Fault, roles: Topology) -> str:
         return " of the cluster"
     has_primary = any(PRIMARY in group for group in fault.groups)
     advice = 'use "primary-alone"' if has_primary else "name each node once"
-    return f" (a node in two groups reaches both: {advice})"
+    return f": a node in two groups reaches both, so {advice}"
 
 
 def require_known(where: str, name: str, known: tuple[str, ...]) -> None:

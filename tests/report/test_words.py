@@ -102,6 +102,14 @@ def test_a_scenario_is_described_by_its_differences_from_the_preset() -> None:
     )
 
 
+def test_a_failure_names_each_fault_of_its_scenario_once():
+    failure = duel_failure()
+    faults = [{"at": "1us", "pause": "acceptor-1", "duration": "1us"}]
+    paused = Failure.of(failure.scenario.replace(faults=faults), failure.schedule, failure.check)
+
+    assert failure_page(paused).count("pause acceptor-1") == 1
+
+
 def test_durations_keep_all_digits() -> None:
     for time_us, words in (
         (0, "0 µs"), (999, "999 µs"), (1_000, "1 ms"), (3_771, "3.771 ms"), (2_040, "2.04 ms"),

@@ -99,6 +99,21 @@ def test_a_fault_has_the_time_of_the_trace(asked, real):
     assert simulate(run.scenario, schedule=run.schedule).digest == run.digest
 
 
+def test_a_timer_is_said_to_fire_only_if_it_does():
+    class Random(Peer):
+        def on_start(self):
+            self.set_timer("write", 0.05, 0.1)
+
+    scenario = peers(Random, nodes=1)
+    (timer,) = (one for one in simulate(scenario, seed=1).schedule if one.key.kind == "timer")
+    fired, early = (
+        simulate(scenario.replace(horizon=it), schedule=[timer]) for it in ("1s", "9ms")
+    )
+
+    assert "fire" in fired.words.overrides[0]
+    assert early.words.overrides == (f"set node-0's timer write to {times(fired, 'timer')[0]}",)
+
+
 def test_a_crash_that_waits_for_a_write_has_the_time_of_the_write():
     crash = {"at": "10ms", "crash": "node-1", "when": "before-durable", "duration": "100ms"}
     run = simulate(peers(faults=[crash]))

@@ -211,6 +211,19 @@ def test_a_file_is_named_after_itself_unless_it_says_another_name(tmp_path: Path
     assert Scenario.load(str(tmp_path / "other.toml")).name == "told"
 
 
+@pytest.mark.parametrize(
+    ("keys", "load"),
+    [
+        ({}, "about 50 requests per second"),
+        ({"arrivals": "poisson", "arrival_rate": 1234, "clients": 2}, "about 2,470 requests per"),
+        ({"requests": 100}, "100 requests;"),
+        ({"arrivals": "closed"}, "30,000 requests;"),
+    ],
+)
+def test_the_summary_has_the_rate_of_requests_that_outlast_the_horizon(keys, load):
+    assert f", {load}" in Scenario.named("steady").replace(**keys).summary
+
+
 def test_the_summary_is_one_line() -> None:
     small = Scenario(clients=1, requests=1, delay="2ms", drop=0.125).summary
     crashes = Scenario.named("crashes").summary

@@ -31,7 +31,7 @@ def failure_of_steps(
 
 
 def describe_node_step(step: NodeStep, inputs: Sequence[Input]) -> str:
-    torn = (f"it crashes before write {durable + 1} of its start" for durable in step.torn)
+    torn = (f"{_describe_crash(durable)} of its start" for durable in step.torn)
     return "; ".join((_describe_event(step, inputs), *torn))
 
 
@@ -44,7 +44,12 @@ def _describe_event(step: NodeStep, inputs: Sequence[Input]) -> str:
     text = (
         f"{node} gets {content} from {sender}" if sender else f"{node}'s timer {content.name} fires"
     )
-    return f"{text}; it crashes before write {step.durable + 1}" if step.cost.crashes else text
+    return f"{text}; {_describe_crash(step.durable)} of this step" if step.cost.crashes else text
+
+
+def _describe_crash(durable: int) -> str:
+    few = {0: "no write", 1: "only the first write"}
+    return f"it crashes, and keeps {few.get(durable, f'only the first {durable} writes')}"
 
 
 class _Playback:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -208,7 +209,7 @@ def test_a_node_crashes_before_the_writes_of_its_start(protocol, crashes, full):
     found = explore(pair_of(protocol), crashes=crashes, full=full)
 
     assert found.failure.replay().verdict == "violated"
-    assert "of its start" in found.steps[0]
+    assert re.search("keeps (no|only the first) write of its start", found.steps[0])
     assert explore(pair_of(protocol), crashes=crashes - 1, full=full).verdict == "ok"
 
 
