@@ -148,8 +148,14 @@ trace](../traces.md) for an example.
 {_table(("event", "fields", "what happened"), rows)}"""
 
 
+SHARED_OPTIONS = ("--protocol", "--set", "--check", "--plugin", "--trust", "--dask")
+
+
 def commands() -> str:
     program = PROGRAM.make_context("paxos-des", [], resilient_parsing=True, terminal_width=80)
+    options = (one for command in PROGRAM.commands.values() for one in command.params)
+    records = dict(filter(None, (one.get_help_record(program) for one in options)))
+    shared = {one: text for one, text in records.items() if one.split()[0] in SHARED_OPTIONS}
     parts = [
         f"""# Commands
 
@@ -157,12 +163,15 @@ def commands() -> str:
 {PROGRAM.get_help(program)}
 ```
 
-Each command also takes `--help`, and `--json` to print one JSON document."""
+Each command also takes `--help`, and `--json` to print one JSON document. Several take these:
+
+{_table(("option", "meaning"), ((f"`{one}`", text) for one, text in shared.items()))}"""
     ]
     for name, command in PROGRAM.commands.items():
         context = command.make_context(name, [], parent=program, resilient_parsing=True)
         text = re.sub(r"\n  (--json|-h, --help) .*", "", command.get_help(context))
         text = text.replace("Options:\n\n", "")
+        text = re.sub(rf"(\n  (?:{'|'.join(shared)})) .*(\n    .*)*", r"\1", text)
         parts.append(f"## {name}\n\n```text\n{text}\n```")
     parts.append("""## Exit codes
 

@@ -6,7 +6,6 @@ interactive pages to the website.
 
 import re
 from collections.abc import Iterator
-from html import escape
 from typing import TYPE_CHECKING, Any
 
 from paxos_des import Run, Scenario, simulate
@@ -82,7 +81,7 @@ def gallery() -> str:
     for group in (*GROUPS[1:], GROUPS[0]):  # the program of 2009 has many bugs: last
         mutants = [one for one in MUTANTS.values() if one.group == group]
         if mutants:
-            header = "| bug | what is wrong | what breaks first |\n|---|---|---|"
+            header = "| bug | what is wrong | first violated check |\n|---|---|---|"
             rows.append(f"\n## {group[:1].upper()}{group[1:]}\n\n{header}")
         rows += (_row(mutant, _failing_run(mutant)) for mutant in mutants)
     return "\n".join((_INTRODUCTION, *rows))
@@ -105,9 +104,8 @@ bug, use `--check agreement`."""
 
 def _row(mutant: Mutant, run: Run) -> str:
     broken = next(one for one in tell(run).steps if one.kind.endswith("broken"))
-    first = "".join(broken.text).partition(". ")[0]
-    first = re.sub(r"^check (\S+) is violated", r"`\1`", first)
-    cells = f"**{mutant.name}**", mutant.summary, escape(first, quote=False)
+    check = re.findall(r"^check (\S+) is violated", "".join(broken.text))[0]
+    cells = f"**{mutant.name}**", mutant.summary, f"`{check}`"
     return f"| {' | '.join(cell.replace('|', '&#124;') for cell in cells)} |"
 
 
