@@ -87,6 +87,14 @@ def test_workers_join_at_once_unless_a_failure_may_end_the_search(monkeypatch, m
     assert (report.jobs, report.schedules) == (jobs, 24)
 
 
+@pytest.mark.lengthy
+def test_a_search_for_one_failure_does_not_wait_for_a_whole_round():
+    told = []
+    fuzz(Scenario.named("duel"), range(130), jobs=2, max_failures=1, on_progress=told.append)
+
+    assert (told[0].schedules, told[-1].schedules) == (1, 130)
+
+
 def test_no_more_rounds_than_jobs_are_tried_at_a_time_while_this_process_has_one(monkeypatch):
     sent, counts = [], {}
 

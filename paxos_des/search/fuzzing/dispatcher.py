@@ -70,7 +70,8 @@ class Dispatcher:
         """Yield the results of some seeds in their order; workers try them in any order."""
         scenario, jobs = self.config.scenario, self.report.jobs
         begun = seeds[: self._left_in_round(seeds.start) if self.starts_alone else 0]
-        if self.worker.ends_at < inf:  # a worker would tell its failures too late to shrink them
+        # A worker tells its failures only after a whole round: too late for a search that may end.
+        if self.worker.ends_at < inf or (self.max_failures is not None and self.executor is None):
             begun = seeds[: self._left_in_round(seeds.start + 1) + 1]
         remote = RemoteWorker(self.config, self.worker.ends_at)
         size, unsent, files = 1, seeds[len(begun) :], hashes_of(scenario.protocol)
