@@ -36,6 +36,7 @@ from paxos_des.cluster.untested import mark_hint, why_skipped, why_unknown
 from paxos_des.errors import InputError, printable
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
+from paxos_des.search.failures.failure import SHRINKING
 from paxos_des.search.failures.shell_commands import file_command, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
@@ -199,7 +200,8 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     yield from (("not tried", one) for one in (() if report.bugs else report.not_tried))
     now = max(0, done - report.before)  # before, more schedules may have been tried
     speed = f", {rate(now, report.seconds)} schedules/s" if now else ""
-    before = f"; {report.before:,} schedules were done before" if report.before else ""
+    earlier = "1 schedule was" if report.before == 1 else f"{report.before:,} schedules were"
+    before = f"; {earlier} done before" if report.before else ""
     yield "took", f"{report.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
     yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
     if report.not_shrunk:
@@ -276,7 +278,8 @@ def _schedule(bug: Bug) -> Iterator[Row]:
         yield "", MOVED_TIMERS
     is_as_found = bug.report.is_unfinished and failure.original is None
     before = "not shrunk" if is_as_found else f"{bug.report.before:,} before shrinking"
-    more = "" if bug.report.is_minimal else "; `paxos-des shrink` may make it smaller"
+    cut = "cut short, so " * (SHRINKING in failure.found)
+    more = "" if bug.report.is_minimal else f"; {cut}`paxos-des shrink` may make it smaller"
     yield "schedule", f"{pluralize(len(failure.schedule), 'override')}, {before}{more}"
     yield from (("", f"- {override}") for override in schedule[:OVERRIDES_SHOWN])
     if len(failure.schedule) > OVERRIDES_SHOWN:

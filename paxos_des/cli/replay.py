@@ -23,6 +23,7 @@ from paxos_des.errors import printable
 from paxos_des.report.comparison import comparison
 from paxos_des.report.failure_text import ITEMS_MAX, variation
 from paxos_des.search.failures import Failure, is_same_bug, shell_commands
+from paxos_des.search.failures.failure import SHRINKING
 from paxos_des.search.failures.shell_commands import (
     file_command,
     replay_as_found,
@@ -129,6 +130,8 @@ def _next_steps(
         return
     if replayed.verdict == "violated" and replayed.similar is None:
         yield "To see how it happens", show
+        if SHRINKING in failure.found and not what_if.words:
+            yield "Shrinking was cut short. To finish it", file_command("shrink", path, protocol)
         if not (what_if.words or "as found" in dict(notes)) and shell_commands.as_found(failure):
             yield "To repeat the run before shrinking", replay_as_found(failure, path)
     elif failure.is_edited:

@@ -1,11 +1,14 @@
 """`paxos-des shrink`: make a failure smaller."""
 
+import time
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
 from paxos_des import __version__
 from paxos_des.cli.console import (
     EXIT_CODES,
+    Progress,
     print_command,
     print_json,
     print_page,
@@ -25,6 +28,7 @@ from paxos_des.search.shrinking.shrink import shrink as shrink_failure
 from paxos_des.search.shrinking.shrink import signature
 from paxos_des.support.first_release import compat
 
+TELL_EVERY_S = 10
 SEARCH_EVENTS = 2_000_000
 """Events of similar runs that are tried if the schedule no longer fits: some ten seconds."""
 
@@ -41,7 +45,7 @@ def shrink(
     if out is None:  # the failures of mutants belong to the package: write beside, not over them
         name = failure.check if is_token(file) else file.name
         out = file if _is_saved(file) else Path(f"{name}.json")
-    shrunk = shrink_failure(current, on_progress=lambda best: _moved(best, file, out).save(out))
+    shrunk = shrink_failure(current, on_progress=_saver(file, out))
     small = _moved(shrunk.failure, file, out)
     test, page = save_with_test(small, out), out.with_suffix(".html")
     if shrunk.was_interrupted:
@@ -84,6 +88,22 @@ def shrink(
         print_text("")
         print_command("To share it in one line", f"paxos-des replay {token}")
     return 0
+
+
+def _saver(file: Path, out: Path) -> Callable[[Failure], None]:
+    """Return a function that saves the best result so far, and now and then says so."""
+    told_s = time.monotonic()
+
+    def save(best: Failure) -> None:
+        nonlocal told_s
+        _moved(best, file, out).save(out)
+        if time.monotonic() - told_s >= TELL_EVERY_S:
+            told_s = time.monotonic()
+            overrides = pluralize(len(best.schedule), "override")
+            requests = pluralize(best.scenario.requests, "request")
+            Progress("runs").tell(f"{overrides} and {requests} so far, saved in {out}")
+
+    return save
 
 
 def _is_saved(file: Path) -> bool:

@@ -17,7 +17,7 @@ from paxos_des.report.story.story import NO_FAULTS, Story
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import MADE_WITH
+from paxos_des.search.failures.failure import MADE_WITH, NO_ANSWER
 from paxos_des.search.failures.shell_commands import (
     as_found,
     file_command,
@@ -61,9 +61,8 @@ def failure_page(
         *labelled("scenario", variation(failure.scenario, has_faults=False)),
         *labelled("", failure.scenario.summary_of_run(has_seed=False)),
     ]
-    if found := [
-        f"{key} {short_repr(one)}" for key, one in failure.found.items() if key != MADE_WITH
-    ]:
+    shown = {key: one for key, one in failure.found.items() if key not in (MADE_WITH, NO_ANSWER)}
+    if found := [f"{key} {short_repr(one)}" for key, one in shown.items()]:
         lines += labelled("found", ", ".join(found))
     is_repeated = failure.found.get("strategy") == "random-delays" and as_found(failure) is not None
     if "seed" in failure.found and not is_repeated and commands and not failure.is_edited:

@@ -39,6 +39,8 @@ from paxos_des.sim.trace import Recording, Trace
 
 RUNS_MAX = 1_000
 """Runs that the search takes by default."""
+PAST_MAX = 500
+"""With a limit on events, a longer causal past does not become a core that anybody could read."""
 PERMUTATIONS_MAX = 6
 """Number of ways in which nodes are permuted."""
 
@@ -146,7 +148,7 @@ class CausalCoreSearch:
         if self.is_over:
             return ()
         past = self.start(executed_events(self._failure) if events is None else events)
-        if past is None:
+        if past is None or (len(past) > PAST_MAX and self.events_max < inf):
             return ()
         best, before = self.shrink(past), None
         while best != before and not self.is_over:

@@ -146,7 +146,9 @@ class Oracle:
         self._runs_max = inf if runs_max is None else runs_max
         self._all_events_max = inf if events_max is None else events_max
         self.deadline_s = inf  # on the clock `time.monotonic`
-        self.on_best: Callable[[FailingSchedule], object] = bool
+        self.on_best: Callable[[FailingSchedule], object] = (
+            bool  # for a new one, and before each run
+        )
         self.ends_at_s = self._stalls_at = inf
         self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
@@ -393,6 +395,7 @@ class Oracle:
             raise BudgetExhaustedError
         if self.events >= self._stalls_at:
             raise _PassStalledError
+        self.on_best(self.best)
         self.runs += 1
         self._pass.runs += 1
         try:

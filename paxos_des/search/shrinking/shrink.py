@@ -24,6 +24,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import blake2b
 from math import inf
+from time import process_time
 from typing import Any
 
 import msgspec
@@ -49,9 +50,11 @@ from paxos_des.search.shrinking.oracle import (
 from paxos_des.search.shrinking.pass_order import Shrinker
 from paxos_des.sim.choices import Choice
 
-CORE_EVENTS = 10_000
-"""The share of a limited budget that the causal core may take. A core that is short enough to read
-rarely needs more."""
+CORE_EVENTS, CORE_EVENTS_MAX = 10_000, 100_000
+"""What the causal core may take of a limited budget, and of an unlimited one. A core that is short
+enough to read rarely needs more."""
+UNTOLD_S = 2.0
+"""Even a small gain is passed to `on_progress` once the last call is so many CPU-seconds ago."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,7 +84,8 @@ def shrink(
     If the maximum number of runs, of simulated events or of seconds of CPU time is reached, if
     `time.monotonic` reaches `deadline_s`, or if the user presses Ctrl-C, the best result so far is
     returned. It may lack its `core`, and its `found` says that it was cut short. `on_progress` is
-    called with such a result each time that it is a tenth smaller, for example to save it.
+    called with such a result, for example to save it: at once if it has a tenth fewer overrides,
+    and within seconds after any other gain.
 
     If the schedule does not violate the check, it is an InputError.
     """
@@ -99,9 +103,11 @@ def shrink(
     try:
         with guessing():
             Shrinker(oracle).shrink()
+            if on_progress is not None and not (is_limited or guesses):  # the core may take long
+                on_progress(_result(oracle, is_finished=False))
             if not is_limited or oracle.best.events <= COSTLY:
                 core = oracle.core_of(
-                    oracle.to_failure(oracle.best), CORE_EVENTS if is_limited else inf
+                    oracle.to_failure(oracle.best), CORE_EVENTS if is_limited else CORE_EVENTS_MAX
                 )
         is_minimal = not oracle.is_exhausted
     except BudgetExhaustedError:
@@ -156,13 +162,15 @@ def _with_faults_in_order(failure: Failure) -> Failure:
 def _progress_teller(
     oracle: Oracle, on_progress: Callable[[Failure], object]
 ) -> Callable[[FailingSchedule], None]:
-    told = oracle.best.size
+    told, due_s = oracle.best, process_time() + UNTOLD_S
 
     def on_best(best: FailingSchedule) -> None:
-        nonlocal told
-        if 10 * best.size < 9 * told:
-            told = best.size
+        nonlocal told, due_s
+        if best is not told and (10 * best.size < 9 * told.size or process_time() >= due_s):
+            began_s = process_time()
             on_progress(_result(oracle, is_finished=False))
+            spent_s = process_time() - began_s  # to save a huge failure takes seconds
+            told, due_s = best, process_time() + max(UNTOLD_S, 10 * spent_s)
 
     return on_best
 

@@ -70,6 +70,7 @@ def test_a_kill_while_shrinking_leaves_the_best_result(tmp_path):
 
     for file in best, found:
         assert len(Failure.load(file).schedule) == size
-        assert in_process("replay", str(file))[0] == 1
+        code, said, _ = in_process("replay", str(file))
+        assert (code, "Shrinking was cut short" in said) == (1, True)
     assert in_process(*search)[0] == 1
     assert ["unfinished" in one.name for one in tmp_path.glob("*.json")] == [False]

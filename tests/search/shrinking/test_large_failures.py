@@ -125,6 +125,36 @@ def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(t
     assert_needs_its_bug(small, Counter)
 
 
+class Overflowing(Node):
+    count = 0
+
+    def on_request(self, request):
+        self.count += 1
+        assert self.count < 300
+        self.reply(request)
+
+
+@pytest.mark.lengthy
+def test_a_bug_that_depends_on_hundreds_of_events_gets_no_core():
+    scenario = Scenario(protocol=Overflowing, nodes=1, requests=300, max_in_flight=1)
+    shrunk = shrink(Failure.of(scenario, (), "no-exceptions"))
+
+    assert (shrunk.is_minimal, shrunk.failure.core) == (True, None)
+    assert shrunk.statistics["causal core"].runs <= 2
+
+
+@pytest.mark.parametrize(("untold_s", "limits"), [(0, {"events_max": 10**6}), (1e9, {})])
+def test_a_smaller_scenario_is_told_before_the_end(monkeypatch, untold_s, limits):
+    monkeypatch.setattr("paxos_des.search.shrinking.shrink.UNTOLD_S", untold_s)
+    monkeypatch.setattr("paxos_des.search.shrinking.shrink.process_time", lambda: 0)
+    scenario = COUNTING.replace(protocol=VolatileCounter, requests=40, faults=[crash("50ms")])
+    told = []
+    small = shrink(Failure.of(scenario, (), "never-falls"), on_progress=told.append, **limits)
+
+    assert told[-1].scenario == small.failure.scenario
+    assert small.failure.scenario.requests < 40
+
+
 @pytest.mark.lengthy
 @pytest.mark.parametrize("cutter", [Aligner, ScriptCutter])
 def test_a_fault_of_the_scenario_moves_when_a_period_before_it_is_cut(cutter):
