@@ -189,6 +189,19 @@ def test_each_operation_of_a_counterexample_has_its_result() -> None:
 # Long histories.
 
 
+def test_the_wrong_result_is_named_even_without_steps_to_make_the_proof_small(monkeypatch):
+    monkeypatch.setattr("paxos_des.checks.linearizability.counterexample.STEPS_MAX", 0)
+    history = busy_history(seed=2, size=200, clients=4, keys=1)
+    place = plant_stale_read(history)
+    read = history[place]
+
+    result = check_linearizability(history, "kv")
+
+    assert result.message.startswith(f"{read.client}'s command {read.sequence} ")
+    assert place in result.counterexample
+    assert all(history[one].invoked <= read.completed for one in result.counterexample)
+
+
 def test_a_long_history_takes_few_steps_and_a_stale_read_in_it_is_named() -> None:
     history = busy_history(seed=2, size=2_000, clients=10, keys=5)
     right = check_linearizability(history, "kv")

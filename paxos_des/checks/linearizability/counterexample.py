@@ -30,9 +30,9 @@ _JSON_MAX = 60
 
 
 class Counterexample(NamedTuple):
-    """The indices of operations that contradict each other, ordered by completion. The last one is
-    the first operation whose result cannot be explained. `is_minimal` is False if a search ran out
-    of steps: then some of the others may not matter.
+    """The indices of operations that contradict each other, ordered by completion; but the last one
+    is the first whose result cannot be explained. `is_minimal` is False if a search ran out of
+    steps: then some of the others may not matter.
     """
 
     indices: list[int]
@@ -76,6 +76,8 @@ def find_counterexample(
     # The search of a list looks ahead, and may have ended too early.
     size = found.place + 1
     if not contradicts(set(order[:size])):
+        if not is_minimal and model.kind != "list":
+            return _as_searched(operations, order, found.place)
         size = bisect_left(
             range(len(order)), x=True, lo=size, key=lambda size: contradicts(set(order[:size]))
         )
@@ -96,6 +98,16 @@ def find_counterexample(
         needed += others
     kept = set(needed)
     return Counterexample([index for index in order if index in kept], is_minimal)
+
+
+def _as_searched(
+    operations: Sequence[ClientOperation], order: Sequence[int], place: int
+) -> Counterexample:
+    """Return all operations that a search has seen before it failed at a place of `order`."""
+    end = operations[order[place]].ended or 0
+    last = next(one for one in order[place::-1] if operations[one].completed is not None)
+    others = [one for one in order if operations[one].invoked <= end and one != last]
+    return Counterexample([*others, last], is_minimal=False)
 
 
 def describe_counterexample(
