@@ -323,6 +323,10 @@ def _fewer_requests(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]
         yield from each_change(scenario, schedule, {"requests": values})
         if earlier != schedule:
             yield from each_change(scenario, earlier, {"requests": values})
+    # Requests may only keep the run going until a timer fires.
+    if scenario.stop_when != "horizon" and not scenario.definition.is_asynchronous:
+        lasting = ({"requests": values, "stop_when": "horizon"} for values in few[:3])
+        yield from each_change(scenario, schedule, *lasting)
 
 
 def _simpler_settings(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:

@@ -125,6 +125,23 @@ def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(t
     assert_needs_its_bug(small, Counter)
 
 
+class Expiring(Node):
+    def on_start(self):
+        self.set_timer("expire", 1)
+
+    def on_request(self, request):
+        self.reply(request)
+
+    def on_timer(self, _):
+        raise KeyError
+
+
+def test_requests_do_not_stay_only_to_keep_the_run_going():
+    scenario = Scenario(protocol=Expiring, nodes=1, requests=20, max_in_flight=1, delay="50ms")
+
+    assert shrink(Failure.of(scenario, (), "no-exceptions")).failure.scenario.requests == 1
+
+
 class Overflowing(Node):
     count = 0
 
