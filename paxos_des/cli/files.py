@@ -220,11 +220,11 @@ def save_with_test(failure: Failure, path: Path) -> Path:
     from paxos_des.report.page.page import save_page  # noqa: PLC0415 - few commands need it
 
     failure.save(path)
-    save_page(failure, path)
     words = re.sub(r"[^a-z0-9]+", "_", path.stem.lower()).strip("_") or "failure"
     test = path.with_name(f"test_{words}.py")
     if not test.exists():
         write_text(test, regression_test(failure, path.name))
+    save_page(failure, path)  # last, as it may take seconds
     return test
 
 

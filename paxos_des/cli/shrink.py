@@ -26,6 +26,7 @@ from paxos_des.search.failures.tokens import is_token, token_of
 from paxos_des.search.failures.verdict import replay_failure
 from paxos_des.search.shrinking.shrink import shrink as shrink_failure
 from paxos_des.search.shrinking.shrink import signature
+from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.support.first_release import compat
 
 TELL_EVERY_S = 10
@@ -45,6 +46,8 @@ def shrink(
     if out is None:  # the failures of mutants belong to the package: write beside, not over them
         name = failure.check if is_token(file) else file.name
         out = file if _is_saved(file) else Path(f"{name}.json")
+    with reject_os_errors(f"{short_path(out)}: cannot write file"):
+        out.parent.mkdir(parents=True, exist_ok=True)
     shrunk = shrink_failure(current, on_progress=_saver(file, out))
     small = _moved(shrunk.failure, file, out)
     test, page = save_with_test(small, out), out.with_suffix(".html")

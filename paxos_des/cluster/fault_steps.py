@@ -25,7 +25,8 @@ class FaultSteps:
     """Watches a run. `steps` has that of each fault, and `clauses` continue their sentences.
 
     A fault of links gets the first step whose message it affects; a partition, the first of its
-    smaller side. A fault that stops a node gets the node's last step.
+    smaller side. Its clause says if it affects further ones. A fault that stops a node gets the
+    node's last step.
     """
 
     def __init__(self, cluster: Cluster) -> None:
@@ -60,10 +61,13 @@ class FaultSteps:
         for (fault, at_us), links in tuple(self._waiting.items()):
             is_over = fault.duration_us is not None and self._env.now >= at_us + fault.duration_us
             is_hit = not is_over and any((step.node, one) in links for one in step.targets)
-            if is_hit:
+            is_again = is_hit and (fault, at_us) in self.steps
+            if is_again:
+                self.clauses[fault, at_us] += ", and later"
+            elif is_hit:
                 self.steps[fault, at_us] = step
                 self.clauses[fault, at_us] = self._clause(fault, links, step)
-            if is_hit or is_over or not links:
+            if is_again or is_over or not links:
                 del self._waiting[fault, at_us]
 
     def _clause(self, fault: Fault, links: set[tuple[NodeId, ...]], step: SendStep) -> str:

@@ -35,13 +35,19 @@ def diagram_of(
     return draw(select_events(events, violation, lines_max), wording, violation)
 
 
+def _heading(name: str) -> str:
+    """Return the name of a node; if it is too long for a column, with less of its group."""
+    group, dash, index = name.rpartition("-")
+    return (group[: max(_COLUMN - 2 - len(index), 1)] + dash + index)[: _COLUMN - 1]
+
+
 def draw(
     selected: Sequence[TimelineEvent | str], wording: Wording, *violations: Violation | None
 ) -> str:
     """Return a diagram of events. A text stands for events that are left out."""
     events = [one for one in selected if not isinstance(one, str)]
     nodes = nodes_of(events)
-    lines = [" " * _TIME + "".join(f"{name[: _COLUMN - 1]:{_COLUMN}}" for name in nodes)]
+    lines = [" " * _TIME + "".join(f"{_heading(name):{_COLUMN}}" for name in nodes)]
     for one in selected:
         if isinstance(one, str):
             lines.append(f"{'':{_TIME}}{one}")

@@ -38,7 +38,7 @@ def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
 
 @pytest.mark.lengthy
 def test_another_file_may_be_written(path: Path) -> None:
-    before, out = path.read_bytes(), path.with_name("small.json")
+    before, out = path.read_bytes(), path.parent / "new" / "small.json"
     code, printed, _ = in_process("shrink", str(path), "--out", str(out), "--json")
 
     document = json.loads(printed)

@@ -10,7 +10,7 @@ from paxos_des.paxos import Acceptor, Prepare
 from paxos_des.paxos.mutants.mutant import schedule_path
 from paxos_des.paxos.view.paxos_wording import PaxosWording
 from paxos_des.report.failure_text import failure_page
-from paxos_des.report.page.page import tell
+from paxos_des.report.page.page import _alternatives, tell
 from paxos_des.report.run_diagram import diagram_of_run
 from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import Choice, ChoiceKey
@@ -97,6 +97,19 @@ def test_the_diagram_has_the_change_that_breaks_a_rule_and_does_not_repeat_the_v
     assert "somebody sleeps" not in diagram
 
 
+def test_a_long_name_keeps_its_index_above_its_column():
+    class Greets(Node):
+        def on_start(self):
+            self.send(self.peers, StillAliveHere("hello"))
+
+        def on_message(self, *_):
+            pass
+
+    run = simulate(Scenario(protocol={"coordinator": Greets}, nodes={"coordinator": 2}, requests=0))
+
+    assert diagram_of_run(run).split()[:2] == ["coordina-0", "coordina-1"]
+
+
 def test_no_fault_of_a_scenario_is_left_out():
     faults = [{"at": f"{at}ms", "pause": "node-2", "duration": "1ms"} for at in range(5, 65, 5)]
     failure = Failure.of(beats(faults=faults), (), "is-awake")
@@ -136,6 +149,15 @@ def test_a_core_is_printed_only_if_it_is_short_of_this_run_and_enough():
     for other in (of_other_run, core[1:]):
         assert "\ncore " not in failure_page(replace(failure, core=other))
     assert "\ncore " not in failure_page(saved("accept-below-promise"))
+
+
+def test_a_page_has_no_alternatives_that_would_be_too_long_together(monkeypatch):
+    run = Failure.load(schedule_path("ignores-accepted-values")).replay()
+    story = tell(run)
+    assert len(list(_alternatives(run, story))) == 2
+
+    monkeypatch.setattr("paxos_des.report.page.page.ROWS_OF_ALTERNATIVES", len(story.rows))
+    assert not list(_alternatives(run, story))
 
 
 def test_a_page_shows_what_a_node_does_after_its_answer_is_lost():

@@ -51,6 +51,8 @@ CHART_WIDTHS = (364, 620, 1240)
 """Charts are drawn in each of these widths, so that their text has its size on any screen."""
 ROWS_WITH_ALTERNATIVES = 3_000
 """Of a longer run, the page has no alternatives."""
+ROWS_OF_ALTERNATIVES = 12_000
+"""Nor if they would have more rows together: they would take many seconds."""
 
 
 def write_page(run: Run, path: str | Path, title: str | None = None, command: str = "") -> None:
@@ -355,6 +357,8 @@ def _alternatives(run: Run, story: Story) -> Iterator[tuple[int, Story]]:
     """Yield the runs without one of the overrides, each with the number of the override."""
     overrides = run.overrides
     if len(story.rows) > ROWS_WITH_ALTERNATIVES or len(overrides) > ALTERNATIVES_MAX:
+        return
+    if len(story.rows) * len(overrides) > ROWS_OF_ALTERNATIVES:
         return
     end_us = story.rows[-1].at_us if story.rows else 0
     for number in range(len(overrides)):

@@ -492,7 +492,8 @@ class _Fuzzer:
     def _save_and_tell(self, report: ShrinkReport, failure: Failure) -> None:
         after = f"the same bug as before, {report.signature}"
         if self._is_new(report):
-            done = "shrunk to" if self.shrinks else "not shrunk, with"
+            is_as_found = not self.shrinks or (report.is_unfinished and failure.original is None)
+            done = "not shrunk, with" if is_as_found else "shrunk to"
             after = f"{done} {pluralize(len(failure.schedule), 'override')}"
             if self.folder is not None:
                 self._save(report, failure, self.folder, self.save)
