@@ -1,9 +1,8 @@
 """The trace events of the roles of Paxos."""
 
-from typing import Any
-
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent, TruncateEvent
+from paxos_des.paxos.types import Ballot
 from paxos_des.sim.events import TraceEvent
 
 __all__ = ["ApplyEvent", "InstallEvent", "Phase1CompleteEvent", "SnapshotEvent", "TruncateEvent"]
@@ -14,7 +13,7 @@ class Phase1CompleteEvent(
 ):
     """A leader has a phase-1 quorum, and uses these promises: for one slot, or for all from one."""
 
-    ballot: Any
+    ballot: Ballot
     promises: tuple[NodeId, ...]
     slot: int | None = None
     from_slot: int | None = None
