@@ -203,7 +203,7 @@ def test_an_interrupt_at_a_terminal_ends_it_in_one_line_and_it_goes_on(tmp_path:
     assert "Traceback" not in said
     code, printed, complaint = in_process(*RIGHT, "--seeds", "0:16", *folder)
     assert (code, complaint) == (0, "")
-    assert "schedules were done before" in printed
+    assert re.search("(1 schedule was|schedules were) done before", printed)
 
 
 def test_there_are_no_more_processes_than_schedules() -> None:

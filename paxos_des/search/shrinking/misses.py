@@ -15,6 +15,7 @@ from paxos_des.search.failures import fault_of
 from paxos_des.search.shrinking.choice_passes import digit_cost
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.reductions import Smaller
+from paxos_des.search.shrinking.scenario_passes import MANY_REQUESTS
 
 TINY = 50
 """If a run has fewer events, every candidate is tried."""
@@ -81,7 +82,9 @@ def _change(failing: FailingSchedule, candidate: Smaller) -> _Change:
 
 
 def _changes(failing: FailingSchedule, candidate: Smaller) -> Iterator[_Change]:
-    """With an override or a fault less, a change of the scenario counts as a new one."""
+    """With an override or a fault less, a change of the scenario counts as a new one. So does one
+    of many requests in another run, which may need fewer.
+    """
     scenario, schedule = candidate
     for key in () if scenario is failing.scenario else scenario.fields:
         old, new = getattr(failing.scenario, key), getattr(scenario, key)
@@ -89,7 +92,8 @@ def _changes(failing: FailingSchedule, candidate: Smaller) -> Iterator[_Change]:
             for place, faults in enumerate(zip(old, new, strict=True)):
                 yield from _changed_fields((place, failing.size), *faults)
         elif old != new:
-            yield (key, failing.size), old, new
+            is_load = key == "requests" and old > MANY_REQUESTS
+            yield (key, failing.size, is_load and failing.events), old, new
     if len(schedule) != len(failing.schedule):
         yield "schedule", None, [one.key for one in schedule]
         return
