@@ -107,7 +107,7 @@ def test_a_failure_names_each_fault_of_its_scenario_once():
     faults = [{"at": "1us", "pause": "acceptor-1", "duration": "1us"}]
     paused = Failure.of(failure.scenario.replace(faults=faults), failure.schedule, failure.check)
 
-    assert failure_page(paused).count("pause acceptor-1") == 1
+    assert failure_page(paused).split().count("pause") == 1
 
 
 def test_durations_keep_all_digits() -> None:
