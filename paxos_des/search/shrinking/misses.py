@@ -82,8 +82,8 @@ def _change(failing: FailingSchedule, candidate: Smaller) -> _Change:
 
 
 def _changes(failing: FailingSchedule, candidate: Smaller) -> Iterator[_Change]:
-    """With an override or a fault less, a change of the scenario counts as a new one. So does one
-    of many requests in another run, which may need fewer.
+    """With an override or a fault less, a change of the scenario counts as a new one. A large
+    number of requests is also reduced anew once the run has another length.
     """
     scenario, schedule = candidate
     for key in () if scenario is failing.scenario else scenario.fields:
@@ -92,8 +92,8 @@ def _changes(failing: FailingSchedule, candidate: Smaller) -> Iterator[_Change]:
             for place, faults in enumerate(zip(old, new, strict=True)):
                 yield from _changed_fields((place, failing.size), *faults)
         elif old != new:
-            is_load = key == "requests" and old > MANY_REQUESTS
-            yield (key, failing.size, is_load and failing.events), old, new
+            length = failing.events if key == "requests" and old > MANY_REQUESTS else None
+            yield (key, failing.size, length), old, new
     if len(schedule) != len(failing.schedule):
         yield "schedule", None, [one.key for one in schedule]
         return

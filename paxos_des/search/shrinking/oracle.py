@@ -146,9 +146,8 @@ class Oracle:
         self._runs_max = inf if runs_max is None else runs_max
         self._all_events_max = inf if events_max is None else events_max
         self.deadline_s = inf  # on the clock `time.monotonic`
-        self.on_best: Callable[[FailingSchedule], object] = (
-            bool  # for a new one, and before each run
-        )
+        # It is called with each new best result, and again before each run.
+        self.on_best: Callable[[FailingSchedule], object] = bool
         self.ends_at_s = self._stalls_at = inf
         self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
