@@ -14,7 +14,7 @@ from paxos_des import Node, Scenario
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.mutants import MUTANTS
-from paxos_des.paxos.mutants.paxos_2009 import with_bugs
+from paxos_des.paxos.mutants.paxos_2009 import program_2009
 from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime
 from paxos_des.scenario.protocols import register
 from paxos_des.search.failures.verdict import replay_failure
@@ -35,7 +35,7 @@ class Bug(NamedTuple):
 
 @cache
 def _twin_of_2009(*, has_deadline):
-    twin = with_bugs()
+    twin = program_2009("paxos-2009-twin", ())  # it stays registered, so it needs its own name
     if has_deadline:
         twin = twin.replace(f"{twin.name}-in-time", checks=(*twin.checks, LearnedInTime))
     register(twin)

@@ -21,7 +21,9 @@ SHIPPED: dict[str, tuple[str, ...]] = {
     "skewed-clocks": ("crash", "pause", "clock-rate", "clock-jump"),
     "reconfigure": ("crash", "cut", "pause"),
     "small-log": ("crash", "crash-loop"),
-    "everything": tuple(label for label in FAULT_LABELS if label != "partition"),
+    "everything": tuple(
+        label for label in FAULT_LABELS if label not in ("partition", "reset", "wipe", "power-loss")
+    ),
 }  # fmt: skip
 """The faults of each; a partition is named by its shape."""
 
