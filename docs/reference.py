@@ -10,7 +10,7 @@ from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from paxos_des.checks import CHECKS, Check
 from paxos_des.cli.commands import PROGRAM
-from paxos_des.paxos import MULTI_PAXOS
+from paxos_des.paxos import MULTI_PAXOS, PARTS
 from paxos_des.paxos.adapter.partitions import ROLE_SHAPES
 from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime, OneSlotEach, PumpsRun
 from paxos_des.scenario.faults import OPTIONS, Fault
@@ -111,8 +111,8 @@ def checks() -> str:
 Every run is checked while it goes on. These checks read only the trace, so `paxos-des check` can
 apply them to a saved trace. [Limits](../limits.md) says what a result proves.
 
-With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state_machine`, and
-`liveness` needs a `liveness_deadline`, and a nemesis has to be bounded.
+With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state_machine`.
+`liveness` needs a `liveness_deadline`. It is not checked if the nemesis is unbounded.
 [Nodes](nodes.md#checks) has the checks of your own protocol.
 
 {_table(("check", "what must hold"), rows)}
@@ -148,7 +148,10 @@ trace](../traces.md) for an example.
 {_table(("event", "fields", "what happened"), rows)}"""
 
 
-SHARED_OPTIONS = ("--protocol", "--set", "--check", "--plugin", "--trust", "--dask")
+SHARED_OPTIONS = (
+    "--protocol", "--set", "--check", "--plugin", "--trust", "--jobs", "--dask",
+    "--as-found", "--exact", "--without",
+)  # fmt: skip
 
 
 def commands() -> str:
@@ -156,11 +159,14 @@ def commands() -> str:
     options = (one for command in PROGRAM.commands.values() for one in command.params)
     records = dict(filter(None, (one.get_help_record(program) for one in options)))
     shared = {one: text for one, text in records.items() if one.split()[0] in SHARED_OPTIONS}
+    usage = re.sub(r"Commands:\n(.+\n)+\n", "", PROGRAM.get_help(program))
     parts = [
         f"""# Commands
 
+{", ".join(f"[`{name}`](#{name})" for name in PROGRAM.commands)}
+
 ```text
-{PROGRAM.get_help(program)}
+{usage}
 ```
 
 Each command also takes `--help`, and `--json` to print one JSON document. Several take these:
@@ -170,7 +176,9 @@ Each command also takes `--help`, and `--json` to print one JSON document. Sever
     for name, command in PROGRAM.commands.items():
         context = command.make_context(name, [], parent=program, resilient_parsing=True)
         text = re.sub(r"\n  (--json|-h, --help) .*", "", command.get_help(context))
-        text = text.replace("Options:\n\n", "")
+        text = text.replace("Options:\n\n", "").replace("Positional arguments:\n", "")
+        if name != "run":
+            text = re.sub(r"(\n  \[SCENARIO\]) .*(\n    .*)*", r"\1  As for run.", text)
         text = re.sub(rf"(\n  (?:{'|'.join(shared)})) .*(\n    .*)*", r"\1", text)
         parts.append(f"## {name}\n\n```text\n{text}\n```")
     parts.append("""## Exit codes
@@ -194,7 +202,8 @@ def strategies() -> str:
 
 
 def metrics() -> str:
-    rows = ((f"`{name}`", says) for name, says in COLUMNS.items())
+    rows = ((f"`{name}`", says) for name, says in COLUMNS.items() if name not in PARTS)
+    parts = ((f"`{name}`", says) for name, says in PARTS.items())
     return f"""# Metrics of sweeps
 
 The table of a sweep has one row for each run: the settings that vary, `seed`, `verdict`, the
@@ -203,7 +212,11 @@ file), and these columns. Those that end in `_us` are
 in microseconds. Latencies, their parts and times without a leader are arrays, with a value for each
 request or time.
 
-{_table(("column", "what it holds"), rows)}"""
+{_table(("column", "what it holds"), rows)}
+
+In Paxos, these parts add up to each latency:
+
+{_table(("column", "time"), parts)}"""
 
 
 PAGES: dict[str, Callable[[], str]] = {
