@@ -185,10 +185,9 @@ def test_a_core_is_as_small_as_known_or_there_is_a_reason(
         assert is_larger == (name in LARGER_CORES), name
 
 
-@pytest.mark.deep
+@pytest.mark.lengthy
 def test_no_part_of_a_schedule_can_be_removed(failures: dict[str, Failure]) -> None:
-    for name, failure in failures.items():
-        assert removable(failure) == (), name
+    assert [name for name, failure in failures.items() if removable(failure)] == []
 
 
 @pytest.mark.deep
