@@ -107,8 +107,11 @@ class _Fitter:
         self.space = property_hooks_of(protocol).scenario_space(protocol, parsed)
         self._legal = self._first_legal()
         if CONTENTION in self.space:  # one that does not fit would leave only the simplest options
-            options = self.space[CONTENTION].options
+            options, spares = self.space[CONTENTION]
             fitting = [one for one in options if not one or self._fits({CONTENTION: one})]
+            if not any(fitting):  # half of the draws stay without contention
+                busy = [one for one in spares if self._fits({CONTENTION: one})]
+                fitting = [{}] * len(busy) + busy or fitting
             self.space = self.space | {CONTENTION: Aspect(fitting)}
 
     def _fits(self, change: Picks) -> bool:
@@ -157,7 +160,8 @@ class _Fitter:
     def _neighbours(self, picks: Picks) -> list[Picks]:
         aspects = self.space.items()
         changes = [{name: one} for name, aspect in aspects for one in aspect.options]
-        changes += [{name: one} for name, aspect in aspects for one in aspect.spares]
+        quiet = (one for one in aspects if one[0] != CONTENTION)
+        changes += [{name: one} for name, aspect in quiet for one in aspect.spares]
         return [picks | change for change in changes]
 
     def _make(self, picks: Picks) -> Scenario | str:

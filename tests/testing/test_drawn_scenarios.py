@@ -9,6 +9,8 @@ from hypothesis import strategies as st
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
+from paxos_des.paxos import Leader
+from paxos_des.paxos.lease import Lease
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.testing import SafetyViolation, assert_histories_agree, assert_safe, runs, scenarios
 
@@ -200,6 +202,29 @@ def is_found(protocol, check=assert_safe, number=0, **fixed):
 @pytest.mark.lengthy
 def test_bugs_that_need_a_crash_or_a_takeover_are_found(protocol):
     assert is_found(protocol)
+
+
+class SameLease(Lease):
+    pass
+
+
+class WithSameLease(Leader):
+    def __init__(self, *arguments):
+        super().__init__(*arguments, lease=SameLease)
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("number", range(3))
+def test_a_bug_of_a_lease_is_found(number):
+    assert is_found("leased-read-of-old-state", number=number)
+
+
+@pytest.mark.slow
+def test_a_correct_lease_survives_takeovers():
+    drawn = examples(scenarios(protocol=WithSameLease), 20)
+
+    assert {one.reads for one in drawn} == {"lease"}
+    assert not is_found(WithSameLease)
 
 
 @pytest.mark.deep

@@ -40,8 +40,7 @@ def paxos_space(fixed: Keys) -> Space:
     faults = _faults(fixed, unit_us)
     space = common_space(fixed, unit_us, FAULT_PERIOD * unit_us, faults, "acceptor")
     failed = fixed.get("failed_leaders", 0)
-    # A lease is safe only within `max_clock_drift`, which the user's faults may exceed.
-    may_lease = not any(fixed.get(key) for key in ("clocks", "faults", "nemesis"))
+    may_lease = _may_lease(fixed)
     return space | {
         "acceptors": _acceptors(fixed, change_every_us=20 * unit_us),
         "standby": Aspect([{}], [{"standby_acceptors": count} for count in (1, 2, 3, 5, 10)]),
@@ -77,7 +76,8 @@ def paxos_space(fixed: Keys) -> Space:
 def _duels(fixed: Keys, unit_us: int) -> Aspect:
     """Return three leaders that compete for a few slots, with and without short crashes.
 
-    Most bugs of Paxos need three ballots in one slot, which independent draws rarely give.
+    Most bugs of Paxos need three ballots in one slot, which independent draws rarely give. A duel
+    has no leases, so a protocol with its own `Lease` gets takeovers instead.
     """
     # A duel would be over before the faults and changes that the user has fixed.
     if _needs_election(fixed) or last_fault_us(fixed) or fixed.get("reconfigurations"):
@@ -114,7 +114,35 @@ def _duels(fixed: Keys, unit_us: int) -> Aspect:
         {**small, "nemesis": losing},
         {**small, "nemesis": crashes, "fsync": f"uniform 1us {duration(4 * unit_us)}"},
         {**duel, **sizes[-1], "requests": 2 * leaders},
-    ])  # fmt: skip
+    ], _takeovers(fixed, unit_us) if _may_lease(fixed) else ())  # fmt: skip
+
+
+def _takeovers(fixed: Keys, unit_us: int) -> list[Keys]:
+    """Return a small cluster whose primary is often replaced or restarted while clients read."""
+    reading = {
+        **_acceptors(fixed, change_every_us=1).options[0], **_STATE_MACHINES[0],
+        "phase1": "stable", "reads": "lease", "lease_duration": duration(6 * unit_us),
+        "clients": 4, "requests": 48, "first_contact": "own", "arrivals": "closed",
+        "max_in_flight": 1, **time_range("think", 0, 12 * unit_us, fixed),
+        **request_timeouts(5 * unit_us, fixed), "transport": "datagram", "drop": 0.2,
+    }  # fmt: skip
+    often = {"every": duration(max(1_000, 12 * unit_us)), "until": duration(FAULT_PERIOD * unit_us)}
+    return [
+        {
+            **reading,
+            "leaders": leaders + fixed.get("failed_leaders", 0),
+            "nemesis": {**often, "kinds": kinds, "lasts": lasts, "bounded": "no"},
+        }
+        for leaders, kinds, lasts in (
+            (1, ["crash"], [duration(unit_us / 5), duration(4 * unit_us)]),
+            (2, ["crash", "pause", "partition"], [duration(6 * unit_us), duration(20 * unit_us)]),
+        )
+    ]
+
+
+def _may_lease(fixed: Keys) -> bool:
+    """A lease is safe only within `max_clock_drift`, which the user's faults may exceed."""
+    return not any(fixed.get(key) for key in ("clocks", "faults", "nemesis"))
 
 
 def _needs_election(fixed: Keys) -> bool:
