@@ -37,6 +37,16 @@ def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
 
 
 @pytest.mark.lengthy
+def test_a_long_shrinking_says_what_it_has_saved(path, monkeypatch):
+    monkeypatch.setattr("paxos_des.cli.shrink.TELL_EVERY_S", 0)
+
+    _, printed, told = in_process("shrink", str(path), "--json")
+
+    after = json.loads(printed)["after"]
+    assert f"{after} overrides and 2 requests so far, saved in" in told
+
+
+@pytest.mark.lengthy
 def test_another_file_may_be_written(path: Path) -> None:
     before, out = path.read_bytes(), path.parent / "new" / "small.json"
     code, printed, _ = in_process("shrink", str(path), "--out", str(out), "--json")

@@ -74,3 +74,13 @@ def test_a_kill_while_shrinking_leaves_the_best_result(tmp_path):
         assert (code, "Shrinking was cut short" in said) == (1, True)
     assert in_process(*search)[0] == 1
     assert ["unfinished" in one.name for one in tmp_path.glob("*.json")] == [False]
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(("events", "is_cut_short"), [(300, True), (10**6, False)])
+def test_the_report_says_if_shrinking_was_cut_short(monkeypatch, events, is_cut_short):
+    monkeypatch.setattr("paxos_des.search.fuzzing.worker.EVENTS_MAX", events)
+
+    _, printed, _ = in_process(*COMMAND[3:9], "--seeds", "0:1", "--jobs", "1")
+
+    assert ("cut short" in " ".join(printed.split())) == is_cut_short
