@@ -78,12 +78,14 @@ def schedule_without(schedule: Schedule, name: NodeId, scenario: Scenario) -> Sc
     found: list[Choice] = []
     for override in schedule:
         key, answer = override.key, override.answer
-        with suppress(_RemovedError):
+        with suppress(_RemovedError, InputError):
             place = tuple(_renamed(node, name, scenario) for node in key.place)
             what = canonical_json(_renamed(msgspec.json.decode(key.what), name, scenario))
             if isinstance(answer, str) and answer.startswith("{"):
                 answer = canonical_json(_renamed(msgspec.json.decode(answer), name, scenario))
-            found.append(Choice(replace(key, place=place, what=what), answer))
+            renamed = Choice(replace(key, place=place, what=what), answer)
+            fault_of(renamed)  # refuses a link with one end, or a partition with one side
+            found.append(renamed)
     return tuple(found)
 
 
