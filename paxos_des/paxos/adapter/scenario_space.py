@@ -141,7 +141,7 @@ def _takeovers(fixed: Keys, unit_us: int) -> list[Keys]:
 
 
 def _may_lease(fixed: Keys) -> bool:
-    """A lease is safe only within `max_clock_drift`, which the user's faults may exceed."""
+    # A lease is safe only within `max_clock_drift`, which the user's faults may exceed.
     return not any(fixed.get(key) for key in ("clocks", "faults", "nemesis"))
 
 
