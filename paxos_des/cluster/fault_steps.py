@@ -63,7 +63,7 @@ class FaultSteps:
             is_hit = not is_over and any((step.node, one) in links for one in step.targets)
             is_again = is_hit and (fault, at_us) in self.steps
             if is_again:
-                self.clauses[fault, at_us] += ", and later"
+                self.clauses[fault, at_us] += ", and again later"
             elif is_hit:
                 self.steps[fault, at_us] = step
                 self.clauses[fault, at_us] = self._clause(fault, links, step)
