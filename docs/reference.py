@@ -42,7 +42,8 @@ them are optional.
 
 A duration has a unit: `500us`, `2ms`, `1.5s`, `1m` or `2h`. Python also accepts whole microseconds
 if the key ends in `_us`: `horizon_us=60_000_000` is the same as `horizon="60s"`. A delay is a
-duration or a distribution: see [Delays](scenarios.md#delays).
+duration or a distribution: see [Delays](scenarios.md#delays). For the table `nemesis`, see
+[Random faults](scenarios.md#random-faults).
 
 ## Every protocol
 

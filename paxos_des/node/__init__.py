@@ -117,6 +117,9 @@ class Node:
     nodes_needed
         How many nodes of its group make progress possible: a number, or "all". By default, it is
         a majority.
+    cluster_sizes
+        The sizes of its group for which the protocol is correct, such as `(3, 5)`. Shrinking tries
+        the smaller ones, and `scenarios` draws from them. `fuzz` searches only that of `nodes`.
     params
         Settings with their defaults, as a dict. The key `params` of a scenario changes them.
     host

@@ -58,10 +58,11 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     the damage. After `fsync-fails`, `wipe` and `power-loss`, it then restarts."""
     when: When = "now"
     """`now`, or at the next write to disk: `before-durable` or `after-durable`. `duration` counts
-    from `at` all the same. With `after-send`, the node crashes once it has sent a message just
-    before a write, or one that waited for a write; that needs an `fsync` above 0. It restarts after
-    1 ms. Without such a message, it crashes and restarts at the end of `duration`. Faults that
-    wait for the same write share one crash, within the `duration` that ends last."""
+    from `at` all the same. `after-send` waits until the node sends a message just before a write,
+    or just after a write has become durable; that needs an `fsync` above 0. The node then crashes,
+    and restarts after 1 ms. Without such a message, it does so at the end of `duration`. If several
+    faults wait for the same write, the node crashes once, and the `duration` that ends last counts.
+    """
     ways: Ways = "one"
     """Directions of the link that are affected: `one` or `both`."""
     amount_us: SignedDuration = 0
