@@ -52,7 +52,10 @@ APART = [["node-0", "node-2"], ["node-1"]]
         ),
         (
             {"hold": ["node-*", "node-0"]},
-            ", so node-1 is heard late by node-0 when it answers a Ping with an Echo, and again later",
+            (
+                ", so node-1 is heard late by node-0 when it answers a Ping with an Echo, "
+                "and again later"
+            ),
         ),
         (
             {"partition": [["node-0"], ["node-2"]]},
