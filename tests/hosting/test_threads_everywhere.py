@@ -168,11 +168,20 @@ CELL = f"""
 import sys; sys.path.insert(0, {str(GUESTS)!r})
 from desk_adapter import Swaps
 from paxos_des import Scenario, simulate
+from threading import Event
+stream, is_loud = sys.stdout, False  # a handler of `logging` also keeps its stream
+send, wait = stream._flush, Event().wait
+stream._flush = lambda: (wait(0.05), send())  # as on a busy machine
 class Loud(Swaps):
     def on_request(self, request):
-        print("a request", flush=True)
+        if is_loud:
+            print("a request", flush=True)
+            print("a record", file=stream, flush=True)
         super().on_request(request)
-run = simulate(Scenario(protocol=Loud, nodes=1, requests=2))
+quiet = simulate(Scenario(protocol=Loud, nodes=1, requests=2))
+is_loud = True
+run = simulate(quiet.scenario)
+assert run.digest == quiet.digest
 print(run.first_violation.message)
 run
 """

@@ -25,17 +25,27 @@ from paxos_des.hosting.gaps import (
 )
 from paxos_des.hosting.isolation.registrations import REGISTRATIONS
 from paxos_des.hosting.patches import patch
+from paxos_des.program_hooks import program_hooks
 
 Guard = Callable[..., Any]
 """Stands for a method in a node. Its first argument is the real method."""
 
 
 def _zeromq(real: Any, *arguments: Any, **options: Any) -> Any:
-    """Refuse all but the kernel of a notebook, which sends what a node prints."""
+    """Refuse all but the kernel of a notebook, which sends what a node displays."""
     modules = map(module_of, callers())
     if next(one for one in modules if not one.startswith(("zmq.", __name__))) != _OF_NOTEBOOKS:
         gap("ZeroMQ")
     return real(*arguments, **options)
+
+
+def _print_in_notebook(real: Any, *arguments: Any, **options: Any) -> Any:
+    """Wait for the kernel's thread in real time. Otherwise, its speed would change the run."""
+    results: list[Any] = []
+    program_hooks().call_outside(
+        lambda: results.append(real(*arguments, **options)), is_switching=False
+    )
+    return results[0]
 
 
 def _load_certificate(real: Any, *arguments: Any, **options: Any) -> Any:
@@ -90,6 +100,7 @@ _GUARDS: dict[str, dict[str, Guard]] = {
         f"Socket.{name}": _zeromq for name in ("__init__", "bind", "connect", "send", "recv")
     },
     "zmq.sugar.poll": {"Poller.poll": _zeromq},
+    _OF_NOTEBOOKS: dict.fromkeys(("OutStream.write", "OutStream.flush"), _print_in_notebook),
     "uvloop": dict.fromkeys(("Loop.__init__", "run"), gap_function("uvloop")),
     "gevent.hub": {"Hub.__init__": gap_function("gevent")},
 }
