@@ -2,6 +2,7 @@
 
 import os
 import time
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, nullcontext
 from pathlib import Path
@@ -311,7 +312,7 @@ def _faults(done: Run) -> Iterator[Row]:
     limit = "only what the protocol has to survive" if faults.bounded else "without a limit"
     some = "some of " if done.scenario.definition.fault_mix.swarms and len(faults.kinds) > 1 else ""
     yield "faults", f"{some}{', '.join(faults.kinds) or 'none'}; {limit}"
-    yield "injected", format_counts(faults.happened)
+    yield "injected", format_counts(Counter(faults.happened) + Counter(faults.from_schedule))
     for name, reason in faults.refused.items():
         yield "stopped", f"{name} did not restart: {reason}"
 

@@ -1,6 +1,7 @@
 """The parts of a run's result: leader histories, client history, trace and statistics."""
 
 from array import array
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
@@ -16,6 +17,7 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Command, Slot
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.program_hooks import ProgramWords
+from paxos_des.scenario.nemesis_config import label_of
 from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import hashes_of_classes
@@ -105,6 +107,7 @@ class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
     happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
     refused: dict[NodeId, str]
     """Nodes that refused to recover after a restart, each with what its disk had lost."""
+    from_schedule: dict[str, int] = {}  # like `happened`, for the faults that a schedule has added
 
 
 def nemesis_record(cluster: Cluster) -> NemesisRecord | None:
@@ -115,6 +118,7 @@ def nemesis_record(cluster: Cluster) -> NemesisRecord | None:
         bounded=nemesis.bounded,
         kinds=nemesis.kinds,
         happened=dict(sorted(nemesis.happened.items())),
+        from_schedule=dict(Counter(sorted(map(label_of, cluster.injector().from_schedule)))),
         refused={
             name: node.refused
             for name, node in cluster.machines.items()

@@ -101,6 +101,7 @@ class FaultInjector:
         self._healings = 0
         self._last_start_us = self._last_end_us = 0
         self.effects = Effects(machines, network)
+        self.from_schedule: list[Fault] = []  # those that have begun
         self.damaged: set[NodeId] = set()  # nodes whose disks may have lost data
         self._left: dict[int, list[Place]] = {}  # the nodes of faults `leave`, by number
         self._asking: set[NodeId] | None = None  # clients without an answer since such a fault
@@ -136,7 +137,8 @@ class FaultInjector:
     def _apply_chosen(self, it: tuple[ChoiceSource, Choice, Fault]) -> None:
         chooser, decision, fault = it
         chooser.resolve(decision.key, NOTHING, NOTHING)
-        self.apply(fault)
+        if self.apply(fault):
+            self.from_schedule.append(fault)
 
     def record(self, fault: Fault) -> bool:
         """Apply a fault of the scenario now, and record what it changes."""

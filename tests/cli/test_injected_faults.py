@@ -1,0 +1,29 @@
+"""`run` counts the faults that a search has put in place of those of the nemesis."""
+
+import re
+
+import pytest
+from shell import ROOT, in_process
+
+from paxos_des import Scenario, simulate
+from paxos_des.cluster.faults.fault_injector import injection
+from paxos_des.scenario.faults import Fault
+
+
+def test_only_faults_of_the_schedule_that_have_begun_count():
+    scenario = Scenario.named("duel").replace(nemesis={"until": "10ms"}, horizon="1s")
+    cuts = [Fault(at_us, "cut", ("leader-0", "acceptor-0")) for at_us in (0, 5, 2_000_000)]
+    schedule = [injection(number, one.to_text()) for number, one in enumerate(cuts, 1)]
+
+    record = simulate(scenario, schedule=schedule).nemesis
+
+    assert (record.happened, record.from_schedule) == ({}, {"cut": 2})
+
+
+@pytest.mark.lengthy
+def test_faults_at_steps_are_listed_as_injected():
+    raft = f"{ROOT}/experiments/raft/raft.py:Raft"
+
+    _, printed, _ = in_process("run", "--protocol", raft, "--seed=17", "--strategy=coverage-guided")
+
+    assert re.search(r"^injected +\d", printed, re.MULTILINE)
