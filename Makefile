@@ -19,7 +19,7 @@ PYTHONS := 3.11 3.12 3.13 3.14 3.15
 OLDEST := .cache/python-$(firstword $(PYTHONS))/bin/python
 NEWEST := .cache/python-$(lastword $(PYTHONS))/bin/python
 PYTEST := -m pytest -q -n 2 --dist worksteal
-QUICK_AND_LENGTHY := -m 'not slow and not deep and not browser'
+QUICK_AND_LENGTHY := -m 'not slow and not deep and not browser and not compare'
 
 # A .venv of another Python is made anew, if PYTHON is given.
 ifneq ($(origin PYTHON),file)
@@ -27,7 +27,7 @@ OTHER_PYTHON := $(shell [ "$$($(PYTHON) -V 2>&1)" = "$$($(BIN)/python -V 2>&1)" 
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: other-python lengthy newest pythons windows
+.PHONY: other-python snapshots lengthy newest pythons windows
 .PHONY: help demo test suite lint slow platforms deep fixes browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
@@ -113,6 +113,12 @@ docs: .venv/docs.stamp  ## build the documentation as a website
 reference: .venv/docs.stamp  ## write the pages in docs/ that are made from the code
 	@$(BIN)/python -m docs.generate
 
+snapshots: .venv/slow.stamp  ## renew the snapshots of the tests, and all outputs that the manual shows
+	@$(BIN)/python -m docs.generate
+	@$(BIN)/python -m docs.notebook_outputs
+	@$(BIN)/python $(PYTEST) -m snapshot --snapshot-update
+	@echo "snapshots: read what has changed with git diff"
+
 notebook-outputs: .venv/notebooks.stamp  ## run all notebooks and renew their saved outputs
 	@$(BIN)/python -m docs.notebook_outputs $(ARGS)
 
@@ -132,8 +138,9 @@ bench: .venv/bench.stamp  ## measure what users wait for, beside plain SimPy and
 fuzz-parsers: .venv/core.stamp  ## give damaged files to each parser, for CPU_SECONDS=60 each
 	@$(BIN)/python -m tests.parser_fuzzing --cpu-seconds $(or $(CPU_SECONDS),60) $(ARGS)
 
-compare: .venv/core.stamp  ## compare the results with those of an earlier commit
-	@$(BIN)/python -m tests.reference.compare $(ARGS)
+compare: .cache/lowest/made.stamp  ## compare runs, failures and measured times with those of the releases
+	@echo "compare: pytest -m compare, on the oldest Python, on which all releases run"
+	@env -u PYTHONDONTWRITEBYTECODE .cache/lowest/bin/python $(PYTEST) -m compare --durations 5
 
 clean:  ## remove .venv and all caches
 	@echo "clean: removing .venv and caches"

@@ -1,0 +1,53 @@
+"""The code of the releases, from the history of this repository, and a way to run it."""
+
+import io
+import json
+import os
+import subprocess
+import sys
+import tarfile
+import tempfile
+from contextlib import suppress
+from pathlib import Path
+
+from shell import ROOT
+
+COMPARED = ("66b47dc7", "9c2dc33c")
+"""The releases that today's code is compared with. Add each new one."""
+SEED = int(os.environ.get("COMPARE_SEED", "0"))
+"""It draws the inputs of the comparisons."""
+
+
+def checkout(commit):
+    """Return a folder with the package and the experiments of a commit."""
+    folder = ROOT / ".cache" / "releases" / commit
+    if not folder.exists():
+        command = ["git", "archive", commit, "paxos_des", "experiments"]
+        done = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
+        assert done.returncode == 0, f"this test needs a clone with all commits: {done.stderr}"
+        folder.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=folder.parent) as aside:
+            with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
+                archive.extractall(Path(aside) / commit, filter="data")
+            with suppress(OSError):  # another process of pytest was faster
+                (Path(aside) / commit).rename(folder)
+    return folder
+
+
+def call_in(commit, script, function, *arguments, cwd):
+    """Call a function of a script in a new process, with the package of a commit; None is today's.
+    The arguments and the result are JSON.
+    """
+    root = ROOT if commit is None else checkout(commit)
+    code = (
+        "import json, runpy, sys, paxos_des\n"
+        f"assert paxos_des.__path__[0] == {str(root / 'paxos_des')!r}, paxos_des.__path__\n"
+        f"result = runpy.run_path({str(script)!r})[{function!r}](*json.load(sys.stdin))\n"
+        "print('\\n' + json.dumps(result))"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", code], cwd=cwd, env={**os.environ, "PYTHONPATH": str(root)},
+        input=json.dumps(arguments), capture_output=True, text=True, check=False,
+    )  # fmt: skip
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout.splitlines()[-1])
