@@ -4,9 +4,9 @@ Each seed stands for ten scenarios: after ten examples, Hypothesis mostly varies
 so many short tests see more than a long one. The same seed draws the same scenarios. What fails is
 shrunk, and printed. To repeat the ten of seed 17, to run all 10,000, or to repeat ten of them:
 
-    python -m pytest tests/test_random_scenarios.py -k "short and 17"
-    python -m pytest tests/test_random_scenarios.py -m deep
-    python -m pytest tests/test_random_scenarios.py -m deep -k 1017
+    python -m pytest tests/test_random_scenarios.py -m deep -k 17
+    FULL_SIZE=1 python -m pytest tests/test_random_scenarios.py -m deep
+    FULL_SIZE=1 python -m pytest tests/test_random_scenarios.py -m deep -k 1017
 """
 
 from collections.abc import Callable
@@ -16,13 +16,13 @@ import pytest
 from drawn_scenarios import scenarios
 from hypothesis import HealthCheck, given, seed, settings
 from hypothesis import strategies as st
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.sim.fault_kinds import FaultKind
 from tests.scenario_keys import FIELDS
 
 SEEDS = range(20)
-SEEDS_DEEP = range(1_000, 2_000)
 TEN = settings(
     max_examples=10, deadline=None, database=None, suppress_health_check=list(HealthCheck)
 )
@@ -47,15 +47,10 @@ def judge(scenario: Scenario, run_seed: int) -> None:
     assert replayed.unused_overrides == ()
 
 
-@pytest.mark.parametrize("number", SEEDS)
+@pytest.mark.parametrize("number", sized(ci=SEEDS, full=range(1_000, 2_000)))
 @pytest.mark.lengthy
-def test_short_runs_of_any_scenario_pass_all_checks_and_replay(number: int) -> None:
-    draw_ten(number, judge)
-
-
 @pytest.mark.deep
-@pytest.mark.parametrize("number", SEEDS_DEEP)
-def test_ten_thousand_scenarios_pass_all_checks_and_replay(number: int) -> None:
+def test_short_runs_of_any_scenario_pass_all_checks_and_replay(number: int) -> None:
     draw_ten(number, judge)
 
 
@@ -79,6 +74,8 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "handler_cpu_limit_us",
         "stall_max_us",
         "program_rules",
+        "power_loss_rules",
+        "crash_rules",
         "timed_out",  # it may choose a command after its timeout
     }  # Paxos does not use them
     kinds = {fault.kind for one in drawn for fault in one.faults}

@@ -44,8 +44,8 @@ def replay(
 ) -> int:
     del bisect  # `main` changes the exit code, also if this is never called
     what_if = WhatIf(**options)
-    failure = what_if.load(file, trust=trust)
     with limited_time():
+        failure = what_if.load(file, trust=trust)
         chosen, notes, _ = what_if.apply(failure)
         if what_if.as_found and shell_commands.as_found(failure) and _seems_fixed(chosen):
             what_if = replace(what_if, as_found=False)

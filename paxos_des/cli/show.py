@@ -5,6 +5,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from hashlib import sha256
+from itertools import product
 from pathlib import Path
 from typing import Any, Literal
 
@@ -20,7 +21,9 @@ from paxos_des.cli.files import (
     suite_without_code,
 )
 from paxos_des.cli.what_if import WhatIf, moved_overrides
+from paxos_des.cluster.corrected_rules import RunInput, rules_of_file
 from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.overrides import read_schedule
 from paxos_des.cluster.run import Run, require_simulated, simulate
 from paxos_des.cluster.trace_reader import LINE_MAX, check_lines, read_known_entries, read_trace
 from paxos_des.errors import InputError, NotSimulatedError, mismatch, printable
@@ -130,13 +133,16 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
     it is another run now.
     """
     header, lines = read_trace(path)
-    scenario = scenario_of_trace(path, header, trust=trust)
+    schedule = read_schedule(header.schedule)
+    given = RunInput(scenario_of_trace(path, header, trust=trust), schedule, header.seed)
+    scenarios = rules_of_file(given, has_made_with=bool(header.made_with))
     saved = _unordered_digest(json.loads(line.decode(errors="replace")) for line, _ in lines)
-    for stop_at in (None, ("agreement",), ()):  # a trace does not say which violations it passed
+    # A trace does not say which violations it passed.
+    for stop_at, scenario in product((None, ("agreement",), ()), scenarios):
         run = simulate(
             scenario,
             seed=header.seed,
-            schedule=header.schedule,
+            schedule=schedule,
             checks=header.checks,
             extend=limit_trace,
             stop_at=stop_at,
@@ -160,9 +166,8 @@ def _unordered_digest(entries: Iterable[object]) -> bytes:
 
 
 def _failure(path: Path, what_if: WhatIf, *, trust: bool, has_text: bool) -> Shown:
-    failure = what_if.load(path, trust=trust)
     with limited_time():
-        failure, notes, numbers = what_if.apply(failure)
+        failure, notes, numbers = what_if.apply(what_if.load(path, trust=trust))
         run = failure.replay("trace")
     if not has_text:
         _warn_of_moves(failure, run)

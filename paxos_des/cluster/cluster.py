@@ -304,6 +304,7 @@ class Cluster:
         injector = self.fault_injector = FaultInjector(
             roles, self.machines, self.network, self.stop_condition.await_request
         )
+        injector.has_old_rules = scenario.crash_rules == "v1"
         if scenario.failed_at_us:
             self.env.call_at(scenario.failed_at_us, self.failed.fail, injector)
         if scenario.has_script:

@@ -25,6 +25,13 @@ def read_schedule(schedule: Iterable[Choice | dict[str, Any]]) -> tuple[Choice, 
     )
 
 
+def fault_of(choice: Choice) -> Fault | None:
+    """Return the fault that an override injects; None if it injects none."""
+    if choice.key.kind not in ("nemesis", "fault") or not str(choice.answer).startswith("{"):
+        return None
+    return Fault.from_text(str(choice.answer), "schedule")
+
+
 def timing_overrides(
     key: ChoiceKey,
     delays_us: Sequence[int | None],

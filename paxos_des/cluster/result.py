@@ -12,6 +12,7 @@ import msgspec
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.chosen import ChosenValues
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
+from paxos_des.cluster.corrected_rules import RunInput, rules_to_save
 from paxos_des.errors import Tolerated
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Command, Slot
@@ -276,10 +277,11 @@ def header_of(
 ) -> TraceHeader:
     has_model = callable(scenario.definition.check_context(scenario).replica)
     checks = tuple(name for name, verdict in verdicts.items() if verdict != "not checked")
+    schedule = tuple(schedule)
     return TraceHeader(
         TRACE_FORMAT,
         TRACE_VERSION,
-        scenario.to_dict(),
+        scenario.to_dict() | rules_to_save(RunInput(scenario, schedule, seed)),
         seed,
         tuple(override.to_dict() for override in schedule),
         scenario.protocol,

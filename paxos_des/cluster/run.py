@@ -13,6 +13,8 @@ from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import CHECKS, Suite, worst
 from paxos_des.cluster.check_selection import current_checks, names_of_checks
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.corrected_rules import RunInput, older_rules, rules_to_save
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import WATCH, IdleSettings, SettingsWatch
 from paxos_des.cluster.narrator import Words, narrate
 from paxos_des.cluster.overrides import check_choice, read_schedule
@@ -89,7 +91,9 @@ def simulate(
     schedule
         Overrides of single choices, as `Choice` objects or as the dicts that failure files contain.
         All other choices are random if there is a seed. Without one, they have their default
-        values: median delays, no loss, no faults.
+        values: median delays, no loss, no faults. A list of dicts without a seed may be an
+        example that an earlier release has printed: if it fits the rules of that release better
+        than today's, `Run.scenario` has those.
     record
         `digest` computes the hash of the trace, `trace` also keeps the trace, `nothing` does
         neither.
@@ -122,6 +126,8 @@ def simulate(
     if seed is not None and not overrides:
         warn_of_unused_classes(scenario)
     run = partial(Run, scenario, seed, overrides, record, checks, extend, observe, stop_at)
+    if seed is None and extend is None and observe is None and _is_code(schedule):
+        return _with_fitting_rules(run(), record)
     if schedule is not None or WATCH.get() is not None:  # a repetition, or one of many runs
         return run()
     watch = SettingsWatch(scenario)
@@ -131,6 +137,35 @@ def simulate(
         done = run()
     IdleSettings([watch]).warn()
     return done
+
+
+def _is_code(schedule: object) -> bool:
+    """Return whether a schedule has the form in which the code of a `Run` has it."""
+    return isinstance(schedule, list) and all(isinstance(one, dict) for one in schedule)
+
+
+def _with_fitting_rules(run: "Run", record: Recording) -> "Run":
+    """Return the run of code that any release may have printed, by the rules that it fits best."""
+    is_of_failure = run.checks != CHECKS or run.stop_at is not None
+    for scenario in older_rules(RunInput(run.scenario, run.overrides)):
+        if run.unused_overrides or (is_of_failure and run.verdict != "violated"):
+            with quiet_nodes():
+                old = Run(
+                    scenario, None, run.overrides, record, run.checks, None, None, run.stop_at
+                )
+            run = better_fit(run, old)
+    return run
+
+
+def better_fit(new: "Run", old: "Run") -> "Run":
+    """Return one of two runs of a schedule. That with older rules counts only if it uses more
+    overrides or has a violation that the other lacks, and is no worse in either way.
+    """
+    gains = (
+        len(new.unused_overrides) - len(old.unused_overrides),
+        (old.verdict == "violated") - (new.verdict == "violated"),
+    )
+    return old if min(gains) >= 0 < max(gains) else new
 
 
 def require_simulated(run: "Run") -> "Run":
@@ -269,7 +304,8 @@ class Run:
 
     def __repr__(self) -> str:
         """Return code that repeats the run. Comments say what the overrides of its schedule do."""
-        given = [repr(self.scenario)]
+        rules = rules_to_save(RunInput(self.scenario, self.overrides), is_code=True)
+        given = [self.scenario._code(rules if self.seed is None else {})]
         if self.seed is not None:
             given.append(f"seed={self.seed}")
         if self.overrides:

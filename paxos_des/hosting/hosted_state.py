@@ -33,6 +33,7 @@ class HostedDisk:
 
     def __init__(self) -> None:
         self.power_losses = 0  # the next life applies them to its files
+        self.repeats_power_loss = False  # see the key `power_loss_rules`
         self.notes: list[tuple[int, Any]] = []  # see `file_tree`
         self.logs: dict[str, UnseenLog] = {}  # by path
         self.has_unrecorded_write = False  # an earlier life had one: see `MappedFile`

@@ -5,6 +5,7 @@ from pathlib import Path
 from textwrap import wrap
 from typing import Any
 
+from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.cluster.narrator import Narrator
 from paxos_des.cluster.run import Run
 from paxos_des.errors import printable, short_repr
@@ -149,14 +150,13 @@ def _first_of(items: Sequence[str]) -> Iterator[str]:
 def variation(scenario: Scenario, *, has_faults: bool = True) -> str:
     """Return a scenario's name and protocol, and how it differs from the preset of that name."""
     named = f"{scenario.name}, protocol {short_name(scenario.protocol)}"
-    if scenario.name not in Scenario.names():
-        return (
-            f"{named}, with {_setting('params', dict(scenario.params))}"
-            if scenario.params
-            else named
-        )
-    left_out = ("protocol",) if has_faults or not scenario.faults else ("protocol", "faults")
-    changed = [_setting(*one) for one in scenario.changes.items() if one[0] not in left_out]
+    if scenario.name in Scenario.names():
+        left_out = ("protocol",) if has_faults or not scenario.faults else ("protocol", "faults")
+        changed = [_setting(*one) for one in scenario.changes.items() if one[0] not in left_out]
+    else:
+        changed = [_setting("params", dict(scenario.params))] if scenario.params else []
+        old = (one for one in CORRECTIONS if getattr(scenario, one.key) == one.old)
+        changed += [_setting(one.key, one.old) for one in old]
     return f"{named}, with {', '.join(changed)}" if changed else named
 
 

@@ -73,6 +73,14 @@ class CommonKeys:
     and a failed task or a cycle of locks is judged at once. Failures that were saved without this
     key replay with `v1`.
     """
+    power_loss_rules: Literal["v1", "v2"] = "v2"
+    """With `v1`, each crash of a `Program` after a `power-loss` is a loss of power, too. Failures
+    that were found with `v1` replay with it.
+    """
+    crash_rules: Literal["v1", "v2"] = "v2"
+    """With `v1`, a crash at a write that overlaps another crash of its node can come after its
+    `duration`, or keep the node down for longer. Failures that were found with `v1` replay with it.
+    """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0

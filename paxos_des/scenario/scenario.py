@@ -67,6 +67,8 @@ _WRITTEN_IF_SET = (
     "bandwidth",
     "stall_max_us",
     "program_rules",
+    "power_loss_rules",
+    "crash_rules",
     "timed_out",
 )
 """Keys that earlier versions cannot read."""
@@ -134,8 +136,12 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     def __repr__(self) -> str:
         """Return code that makes this scenario, if possible from the preset of the same name."""
+        return self._code({})
+
+    def _code(self, stated: Mapping[str, object]) -> str:
+        """Return that code with some keys, even if they have their defaults."""
         name = f"Scenario.named({self.name!r})" if self.name in self.names() else ""
-        keys = ", ".join(f"{key}={value!r}" for key, value in self.changes.items())
+        keys = ", ".join(f"{key}={value!r}" for key, value in {**self.changes, **stated}.items())
         if not name:
             return f"Scenario({keys})"
         return f"{name}.replace({keys})" if keys else name
@@ -246,8 +252,6 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         for name in _WRITTEN_IF_SET:
             if name in fields and getattr(self, name) == fields[name].default:
                 keys.pop(name.removesuffix("_us"), None)
-        if self.definition.declared.has_programs:  # in a saved run, its absence means "v1"
-            keys["program_rules"] = self.program_rules
         if self._has_overlapping_regions:  # later rules win, and a table in JSON has no order
             keys["regions"] = list(map(list, self.regions))
         return keys

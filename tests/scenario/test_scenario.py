@@ -92,6 +92,8 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "default_seed",
         "stall_max_us",
         "program_rules",
+        "power_loss_rules",
+        "crash_rules",
         "timed_out",
         "failure_probability",
         "failed_at_us",

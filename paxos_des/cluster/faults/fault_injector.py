@@ -74,6 +74,8 @@ class FaultInjector:
     called when a fault has added a request.
     """
 
+    has_old_rules = False  # see the key `crash_rules`
+
     def __init__(
         self,
         roles: Topology,
@@ -346,7 +348,7 @@ class FaultInjector:
             del numbers[number]
             if not numbers:
                 del self._holds[hold]
-            elif kind == "crash":
+            elif kind == "crash" and not self.has_old_rules:
                 self._stop_waiting(place[0], number)
             if numbers or not self._was_failed.get(hold):
                 self._set(*hold)
@@ -380,7 +382,8 @@ class FaultInjector:
             waiting[number] = when
             self._waiting[name] = waiting
             machine.stable_storage.on_crash_at_write = partial(self._on_crash_at_write, name)
-            machine.stable_storage.restart = partial(self._end_brief_crash, name)
+            if not self.has_old_rules:
+                machine.stable_storage.restart = partial(self._end_brief_crash, name)
 
     def _waiting_at(self, name: NodeId) -> dict[int, When]:
         """Return the crashes of a node that wait for a write, by number. One crash serves all."""
@@ -394,6 +397,8 @@ class FaultInjector:
         for number in self._waiting.pop(name, ()):
             if effect := self.effects.by_number.get(number):
                 effect.has_changed = effect.has_crashed_at_write = True
+            if self.has_old_rules:
+                continue
             if numbers.get(number) is _BRIEF and len(numbers) > 1:
                 del numbers[number]  # nothing else would, and a script may begin thousands
             elif when == "after-send" and number in numbers:
@@ -459,7 +464,8 @@ class FaultInjector:
 
     def _restart_unless_held(self, machine: Machine, holds: dict[int, Any]) -> None:
         storage, amounts = machine.stable_storage, holds.values()
-        if not machine.is_up and all(one in (_BRIEF, "after-send") for one in amounts):
+        is_over = not machine.is_up and all(one in (_BRIEF, "after-send") for one in amounts)
+        if is_over and not self.has_old_rules:
             holds.update(dict.fromkeys(holds, _BRIEF))  # they have shared this crash
         if storage is not None and all(one is _BRIEF for one in amounts):
             storage.disk.clear_pending_faults()

@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 
+from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, NotSimulatedError, short_repr
 from paxos_des.scenario.faults import Fault
@@ -16,7 +17,6 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.script_rules import possible_takers
 from paxos_des.search.failures.failure import NO_ANSWER, Failure
 from paxos_des.search.failures.fairness import calm_scenario
-from paxos_des.search.failures.size_limits import fault_of
 
 SEEDS = 3
 """An answer has to come in one of so many runs."""

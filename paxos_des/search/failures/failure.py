@@ -20,7 +20,7 @@ import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import partial, reduce
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -30,11 +30,17 @@ from msgspec import Meta
 from paxos_des.checks.check import NoErrors, Violation, saved_violation
 from paxos_des.cluster.check_selection import current_checks, is_final_check, known_checks
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.corrected_rules import (
+    CORRECTIONS,
+    RunInput,
+    rules_of_file,
+    rules_to_save,
+)
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.narrator import Observe, Words, narrate
 from paxos_des.cluster.overrides import check_choice
-from paxos_des.cluster.run import Run, require_simulated, simulate
-from paxos_des.errors import FailureError, ScenarioError, short_repr
+from paxos_des.cluster.run import Run, better_fit, require_simulated, simulate
+from paxos_des.errors import FailureError, ScenarioError, raise_if_from_outside, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.protocols import protocol_named
@@ -211,9 +217,8 @@ class Failure:
         """The keys of the scenario that shrinking has changed, with their old and new values."""
         old, new = (self.original or self).scenario.to_dict(), self.scenario.to_dict()
         new = {key: one for key, one in self.scenario.to_full_dict().items() if key in old} | new
-        return {
-            key: (old.get(key), new.get(key)) for key in old | new if old.get(key) != new.get(key)
-        }
+        keys = (key for key in old | new if all(key != one.key for one in CORRECTIONS))
+        return {key: (old.get(key), new.get(key)) for key in keys if old.get(key) != new.get(key)}
 
     def timeline(self, path: str | Path) -> None:
         """Write a web page that explains the failure: see `Run.timeline`."""
@@ -252,10 +257,11 @@ class Failure:
         original = None if self.original is None else _packed(self.original)
         is_new = self.scenario.default_seed is not None
         is_new |= any(one.key.kind == "system" for one in self.schedule)
+        rules = rules_to_save(RunInput(self.scenario, self.schedule))
         document = {
             "format": FAILURE_FORMAT,
             "version": 3 if is_new else 1 if original is None else 2,
-            "scenario": self.scenario.to_dict(),
+            "scenario": self.scenario.to_dict() | rules,
             "protocol": self.scenario.protocol,
             "violation": {"check": self.check, "what": self.message, "at_us": self.time_us},
             "schedule": [
@@ -307,12 +313,16 @@ class Failure:
             hint = did_you_mean(violation.check[:100], known)
             unknown = f"unknown check {short_repr(violation.check)}{hint}"
             reject_file(f"{where}, violation", f"{unknown}; expected one of {', '.join(known)}")
+        schedule = _parse_schedule(found.schedule, scenario, f"{where}, schedule")
+        has_made_with = found.checksum is not None or MADE_WITH in found.found
+        scenarios = rules_of_file(RunInput(scenario, schedule), has_made_with=has_made_with)
+        scenario = _scenario_of_digest(scenarios, schedule, violation.check, found.digest)
         failure = cls(
             scenario=scenario,
             check=violation.check,
             message=violation.what,
             time_us=violation.at_us,
-            schedule=_parse_schedule(found.schedule, scenario, f"{where}, schedule"),
+            schedule=schedule,
             digest=found.digest,
             found=found.found,
             core=found.core,
@@ -432,6 +442,23 @@ def _unpacked(text: str | None, visible: Scenario, where: str) -> Failure | None
     except (zlib.error, ValueError, TypeError, KeyError, RecursionError):
         reject_file(where, "expected a compressed failure, got damaged text")
     return Failure.from_dict(document | {"original": None}, where)
+
+
+def _scenario_of_digest(
+    scenarios: list[Scenario], schedule: tuple[Choice, ...], check: str, digest: str
+) -> Scenario:
+    """Return the scenario whose rules give a digest or, if the code has changed, fit best."""
+    runs: list[Run] = []
+    for scenario in scenarios if scenarios[1:] else ():
+        try:
+            with quiet_nodes():
+                runs.append(replay(scenario, schedule, check))
+        except Exception as error:  # noqa: BLE001 - a replay reports it
+            raise_if_from_outside(error)
+            continue
+        if runs[-1].digest == digest:
+            return scenario
+    return reduce(better_fit, runs).scenario if runs else scenarios[0]
 
 
 def _numbered(override: Choice, number: int) -> Choice:

@@ -25,13 +25,13 @@ from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import deadline_checks, is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.faults.effects import Hold
+from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError
 from paxos_des.names import group_of, invariant_name
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
-from paxos_des.search.failures.size_limits import fault_of
 from paxos_des.sim.choices import Choice, SeededRandom
 from paxos_des.sim.events import (
     CONTINUES,

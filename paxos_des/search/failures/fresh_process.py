@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.cluster.overrides import read_schedule
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.scenario.own_protocol import folders_searched, search_in
@@ -54,7 +55,7 @@ class RunRequest(msgspec.Struct, frozen=True):
         return simulate(
             scenario,
             seed=self.seed,
-            schedule=self.schedule,
+            schedule=read_schedule(self.schedule),
             checks=self.checks,
             record="digest" if self.trace is None else "trace",
         )

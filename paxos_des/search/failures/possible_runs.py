@@ -13,13 +13,13 @@ from msgspec.structs import replace
 from paxos_des.cluster.cluster import Cluster, assumptions_of
 from paxos_des.cluster.faults.failed_nodes import FailedNodes
 from paxos_des.cluster.faults.nemesis import FaultBudget
+from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import NotSimulatedError
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure, allows_any_timing
-from paxos_des.search.failures.size_limits import fault_of
 from paxos_des.sim.choices import Choice, ChoiceSource, category_of
 from paxos_des.sim.delays import ALL, Delay, quantile_function
 from paxos_des.sim.events import CrashEvent, FailEvent, HealEvent, RestartEvent

@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 
 from paxos_des.errors import short_repr
-from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request
 from paxos_des.scenario.own_protocol import ONLY_GROUP, class_names, file_named, search_in
 from paxos_des.scenario.scenario import Scenario
@@ -19,12 +18,7 @@ def scenario_with_code(
 ) -> Scenario:
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
     admit_code(_checked_protocol(keys, where), where, folder, trust=trust)
-    scenario = Scenario.from_dict(keys, where=where)
-    if "program_rules" not in keys and scenario.definition.declared.has_programs:
-        scenario = scenario.replace(program_rules="v1")
-    if "default_random" in keys or all(map(is_of_package, scenario.definition.classes)):
-        return scenario  # the nodes of this package do not use `Node.random`
-    return scenario.replace(default_random="same")  # as it was before the key existed
+    return Scenario.from_dict(keys, where=where)
 
 
 def protocol_for(folder: Path, protocol: str) -> str:

@@ -9,10 +9,10 @@ from math import inf
 import msgspec
 
 from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run
 from paxos_des.search.failures.failure import Failure, is_same_bug
 from paxos_des.search.failures.possible_runs import is_possible
-from paxos_des.search.failures.size_limits import fault_of
 from paxos_des.sim.choices import Choice, Random, canonical_json
 
 Schedule = tuple[Choice, ...]

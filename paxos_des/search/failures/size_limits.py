@@ -4,8 +4,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import FailureError
-from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.support.files import reject_file
@@ -66,10 +66,3 @@ def check_lists(keys: Mapping[str, Any], where: str) -> None:
         if isinstance(value, list | dict) and len(value) > ITEMS_MAX:
             message = f"expected at most {ITEMS_MAX:,} items in a failure file, got {len(value):,}"
             reject_file(f"{where}, {key[:60]}", message)
-
-
-def fault_of(choice: Choice) -> Fault | None:
-    """Return the fault that an override injects; None if it injects none."""
-    if choice.key.kind not in ("nemesis", "fault") or not str(choice.answer).startswith("{"):
-        return None
-    return Fault.from_text(str(choice.answer), "schedule")

@@ -50,7 +50,7 @@ def token_of(failure: Failure, length_max: int | None = None) -> str | None:
 def _remove_new_defaults(keys: dict[str, object]) -> None:
     """Remove keys that the dictionary cannot shorten, if their absence means the same."""
     known, defaults = msgspec.msgpack.decode(_dictionary())[0], Scenario().to_dict()
-    for key in defaults.keys() - known.keys() - {"default_random"}:  # see `saved_scenario`
+    for key in defaults.keys() - known.keys() - {"default_random"}:  # see `corrected_rules`
         if key in keys and keys[key] == defaults[key]:
             del keys[key]
 

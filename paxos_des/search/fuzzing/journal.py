@@ -202,10 +202,10 @@ class Journal:
         if header.get("format") != self._header["format"]:
             message = "expected the first line of a journal"
             raise msgspec.ValidationError(message)
-        # A key that an older version did not have had its default value.
+        # A key that is left out has its default value.
         defaults = format_keys({name: field.default for name, field in self._fields.items()})
         for name in {**header, **self._header}:
-            written, wanted = header.get(name, defaults.get(name)), self._header.get(name)
+            written, wanted = (one.get(name, defaults.get(name)) for one in (header, self._header))
             if name in ("python", "code"):
                 self.has_other_code |= written != wanted or wanted is None
             elif written in {"version": (4, 5, 6, 7), "varied": (None,)}.get(name, ()):

@@ -1,0 +1,98 @@
+"""Rules of the simulation that a release has corrected. A saved run keeps the rules that made it.
+
+A scenario key selects each old rule. Failures, tokens, traces and printed examples state the keys
+that can change their run. So a file that lacks such a key is older than the correction.
+
+Some releases did not state a key yet. Then the run is tried with the rules of each release.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from paxos_des.cluster.overrides import fault_of
+from paxos_des.names import is_of_package
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.choices import Choice
+
+
+class RunInput(NamedTuple):
+    """What determines a run."""
+
+    scenario: Scenario
+    schedule: Sequence[Choice]
+    seed: int | None = None
+
+    def may_have(self, is_wanted: Callable[[Fault], bool]) -> bool:
+        """Return whether the run may have such a fault of a node with a disk."""
+        if self.seed is not None and self.scenario.nemesis is not None:
+            return self.scenario.has_disks
+        faults = (*self.scenario.faults, *filter(None, map(fault_of, self.schedule)))
+        return any(map(is_wanted, faults))
+
+
+class Correction(NamedTuple):
+    """A scenario key, its value for the old rule, and whether the rule can change a run."""
+
+    key: str
+    old: str
+    applies: Callable[[RunInput], bool]
+    is_always_saved: bool = True  # each release with the new rule writes the key into its files
+    is_tried: bool = True  # code that lacks the key is tried with the old rule
+
+
+def _has_own_nodes(run: RunInput) -> bool:
+    return not all(map(is_of_package, run.scenario.definition.classes))
+
+
+def _has_programs(run: RunInput) -> bool:
+    return run.scenario.definition.declared.has_programs
+
+
+def _may_lose_power(run: RunInput) -> bool:
+    return _has_programs(run) and run.may_have(lambda fault: fault.kind == "power-loss")
+
+
+def _may_crash_at_write(run: RunInput) -> bool:
+    return run.may_have(lambda fault: fault.when != "now")
+
+
+CORRECTIONS = (
+    # Correct nodes can fail if all of them draw the same numbers.
+    Correction("default_random", "same", _has_own_nodes, is_tried=False),
+    Correction("power_loss_rules", "v1", _may_lose_power, is_always_saved=False),
+    Correction("program_rules", "v1", _has_programs),
+    Correction("crash_rules", "v1", _may_crash_at_write, is_always_saved=False),
+)
+"""The oldest comes first."""
+
+
+def rules_to_save(run: RunInput, *, is_code: bool = False) -> dict[str, str]:
+    """Return the keys that a saved run has to state."""
+    needed = (one for one in CORRECTIONS if (one.is_tried or not is_code) and one.applies(run))
+    return {one.key: getattr(run.scenario, one.key) for one in needed}
+
+
+def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
+    """Return the scenario of a file with each set of rules that may have made it, the latest first.
+
+    A file that says what it was made with is later than all rules that were not always saved.
+    """
+    old = {one.key: one.old for one in _unstated(run) if one.is_always_saved}
+    scenario = run.scenario.replace(**old) if old else run.scenario
+    return [scenario, *(() if has_made_with else older_rules(run._replace(scenario=scenario)))]
+
+
+def older_rules(run: RunInput) -> Iterator[Scenario]:
+    """Yield the scenario with more and more old rules, for the keys that it does not state."""
+    scenario, unstated = run.scenario, _unstated(run)
+    for one in reversed(CORRECTIONS):
+        if one.key in scenario.given_keys and getattr(scenario, one.key) != one.old:
+            return  # who knew this correction knew the earlier ones
+        if one.is_tried and one in unstated:
+            yield (scenario := scenario.replace(**{one.key: one.old}))
+
+
+def _unstated(run: RunInput) -> list[Correction]:
+    given = run.scenario.given_keys
+    return [one for one in CORRECTIONS if one.key not in given and one.applies(run)]

@@ -1,0 +1,168 @@
+"""A saved run keeps the rules that made it, and a new run has the corrected ones."""
+
+import json
+from dataclasses import replace
+from typing import NamedTuple
+
+import pytest
+from shell import in_process
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.cluster.corrected_rules import CORRECTIONS
+from paxos_des.search import Failure, replay_failure, shrink
+from paxos_des.search.failures.tokens import failure_of, token_of
+
+
+class Written(NamedTuple):
+    pass
+
+
+class Steady(Node):
+    """Writes and sends at 1 ms and at 50 ms."""
+
+    def on_start(self):
+        self.set_timer("write", 0.001 if self.now == 0 else max(0.05 - self.now, 0.001))
+        self.learned(0, self.value())
+
+    def value(self):
+        return "same"
+
+    def on_timer(self, _):
+        self.storage["written"] = self.now
+        self.send(self.peers, Written())
+
+    def on_message(self, sender, message):
+        pass
+
+
+class ChangesLate(Steady):
+    def value(self):
+        return "same" if self.now < 0.05 else "other"
+
+
+class ChangesEarly(Steady):
+    def value(self):
+        return "same" if self.now == 0 else "other"
+
+
+NEW = Scenario(
+    protocol=ChangesLate, nodes=2, requests=0, fsync="1ms", horizon="200ms", stop_when="horizon",
+    faults=[
+        {"at": "0ms", "crash": "node-0", "when": "after-send", "duration": "100ms"},
+        {"at": "10ms", "crash": "node-0", "when": "before-durable", "duration": "5ms"},
+    ],
+)  # fmt: skip
+"""By the old rule, the second crash comes at 50 ms, long after its end."""
+OLD = NEW.replace(crash_rules="v1")
+
+
+def code(scenario, **more):
+    """Return the run of an example as a release prints it that does not state `crash_rules`."""
+    return simulate(scenario, schedule=[], checks=("agreement",), **more)
+
+
+def as_of_version_0_3(failure):
+    document = replace(failure, is_edited=None, found={"seed": 0}).to_dict()
+    del document["scenario"]["crash_rules"]
+    return document
+
+
+@pytest.fixture
+def old():
+    return Failure.of(OLD, (), "agreement")
+
+
+def test_new_runs_have_the_corrected_rule():
+    runs = simulate(NEW, seed=1), simulate(NEW, schedule=[]), code(NEW.replace(crash_rules="v2"))
+
+    assert [(run.verdict, run.scenario.crash_rules) for run in runs] == [("ok", "v2")] * 3
+    assert Failure.of(NEW, (), "agreement") is None
+
+
+def test_an_old_file_is_violated_shrunk_and_shared_until_its_bug_is_fixed(old):
+    document = as_of_version_0_3(old)
+    loaded = Failure.from_dict(document, "old")
+    small = shrink(loaded).failure
+    name = Scenario(protocol=Steady).protocol
+    document["protocol"] = document["scenario"]["protocol"] = name
+
+    assert loaded.replay().digest == failure_of(token_of(loaded, 10_000)).digest == old.digest
+    assert replay_failure(Failure.from_dict(small.to_dict(), "small")).verdict == "violated"
+    assert replay_failure(Failure.from_dict(document, "fixed")).verdict == "ok"
+
+
+def test_an_old_file_still_fails_if_its_digest_has_changed(old):
+    document = as_of_version_0_3(old) | {"digest": "0" * 64}
+
+    assert Failure.from_dict(document, "old").replay().verdict == "violated"
+
+
+def test_a_file_that_says_what_made_it_has_the_corrected_rule(old):
+    document = as_of_version_0_3(old) | {"found": old.found}
+
+    assert Failure.from_dict(document, "later").replay().verdict == "ok"
+
+
+def test_an_old_example_is_violated_until_its_bug_is_fixed(old):
+    fixed = code(NEW.replace(protocol=Steady))
+
+    assert (code(NEW).verdict, code(NEW).digest) == ("violated", old.digest)
+    assert (fixed.verdict, fixed.scenario.crash_rules) == ("ok", "v2")
+
+
+def test_an_example_that_fits_both_rules_has_the_corrected_one():
+    run = code(NEW.replace(protocol=ChangesEarly))
+
+    assert (run.verdict, run.scenario.crash_rules) == ("violated", "v2")
+
+
+@pytest.mark.parametrize("rules", ["v1", "v2"])
+def test_the_code_of_a_run_states_its_rules(rules):
+    scenario = OLD if rules == "v1" else NEW
+    run = simulate(scenario, schedule=(), checks=("agreement",))
+
+    again = eval(repr(run), {"Scenario": Scenario, "simulate": simulate})  # noqa: S307
+
+    assert (again.digest, again.scenario.crash_rules) == (run.digest, rules)
+
+
+def test_an_observer_sees_one_run():
+    calls = []
+
+    code(NEW, observe=lambda *_: calls.append("observe"))
+
+    assert calls == ["observe"]
+
+
+def test_an_old_trace_is_drawn(tmp_path):
+    path = tmp_path / "old.jsonl"
+    simulate(OLD, seed=1).trace.save(path)
+    first, _, entries = path.read_text(encoding="utf-8").partition("\n")
+    header = json.loads(first)
+    del header["scenario"]["crash_rules"], header["made_with"]
+    path.write_text(f"{json.dumps(header)}\n{entries}", encoding="utf-8")
+
+    status, _, told = in_process("show", str(path), "--trust", "--svg", str(tmp_path / "old.svg"))
+
+    assert status == 0, told
+
+
+def test_a_run_that_no_rule_can_change_states_none():
+    failure = Failure.of(Scenario(protocol=ChangesEarly, nodes=1, requests=0, faults=[
+        {"at": "1ms", "crash": "node-0", "duration": "1ms"},
+    ]), (), "agreement")  # fmt: skip
+
+    stated = {one.key for one in CORRECTIONS} & failure.to_dict()["scenario"].keys()
+    assert stated == {"default_random"}
+    assert "_rules=" not in repr(failure.replay())
+
+
+def test_what_show_says_of_an_old_file(old, tmp_path, monkeypatch, snapshot):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "old.json").write_text(json.dumps(as_of_version_0_3(old)), encoding="utf-8")
+
+    status, printed, _ = in_process("show", "old.json", "--trust")
+
+    assert status == 0
+    assert "crash_rules" in printed
+    assert printed == snapshot
