@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 from hypothesis import settings
+from sizes import sized
 
 from paxos_des.errors import SimulatorError
+from paxos_des.search.failures import verdict
 from paxos_des.testing.profiles import PROFILES
 
 # The same examples each time, and no deadline: a busy machine must not fail a test.
@@ -18,6 +20,19 @@ multiprocessing.set_start_method(os.environ.get("START_METHOD"), force=True)
 
 HERE = Path(__file__).parent
 FIRST = HERE / "search" / "failures" / "schedules"
+COLLECTED: list[pytest.Item] = []
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    COLLECTED.append(item)
+    if "snapshot" in getattr(item, "fixturenames", ()):
+        item.add_marker("snapshot")
+
+
+@pytest.fixture
+def collected():
+    """All tests that were collected, including those that this run does not select."""
+    return COLLECTED
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -25,6 +40,13 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     two workers that begin with them end at about the same time.
     """
     items.sort(key=lambda item: (FIRST not in item.path.parents, item.path.parent != HERE))
+
+
+@pytest.fixture
+def few_similar_runs(monkeypatch):
+    """At the size of CI, the replay of a fixed failure tries a tenth of its similar runs."""
+    events = verdict.SIMILAR_EVENTS // sized(ci=10, full=1)
+    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", events)
 
 
 @pytest.fixture(autouse=True)

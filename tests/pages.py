@@ -7,6 +7,9 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
+import pytest
+from excerpts import renewed
+
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 DOCS = {
@@ -17,11 +20,16 @@ _BLOCK = re.compile(r"(?ms)(?:\sas\s`(\w+\.\w+)`:\n\n)?^```(\w+)\n(.*?)^```$")
 
 
 class Done(NamedTuple):
-    """A command that was run, its exit code, and its output with single spaces."""
+    """A command that was run, its exit code, and what it printed."""
 
     command: str
     code: int
-    output: str
+    lines: str
+
+    @property
+    def output(self) -> str:
+        """What it printed, with single spaces."""
+        return " ".join(self.lines.split())
 
 
 def blocks(kind: str, text: str) -> list[str]:
@@ -67,7 +75,7 @@ def type_all(text: str, folder: Path) -> list[Done]:
     outputs, codes = ran.stdout.split("\0")[0::2], ran.stdout.split("\0")[1::2]
     assert len(codes) == len(typed), ran.stdout
     return [
-        Done(command, int(code), " ".join(output.split()))
+        Done(command, int(code), output)
         for command, code, output in zip(typed, codes, outputs, strict=False)
     ]
 
@@ -86,18 +94,32 @@ def run_python(snippet: str, folder: Path) -> str:
     return ran.stdout
 
 
-def assert_shown(excerpt: str, printed: str) -> None:
-    """The lines of an excerpt are in the output, in their order. `…` stands for any text."""
-    rest = " ".join(printed.split())
-    for part in filter(None, map(str.split, re.split("[\n…]", excerpt))):
-        _, found, rest = rest.partition(" ".join(part))
-        assert found, f"the page shows {' '.join(part)!r}, but the output is: {printed}"
+def with_outputs(page: str, kind: str, outputs: list[str]) -> str:
+    """Return a page in which each block of a kind is a true excerpt of the output for it."""
+    left = iter(outputs)
+
+    def renew(block: re.Match[str]) -> str:
+        printed = next(left)
+        excerpt = renewed(block[0], printed)
+        assert excerpt.strip(), f"nothing is left of\n{block[0]}in this output:\n{printed}"
+        return excerpt
+
+    return re.sub(rf"(?ms)(?<=^```{kind}\n).*?(?=^```$)", renew, page)
 
 
-def follow(page: str, folder: Path) -> None:
-    """Do what a page says, block by block. CONTRIBUTING.md says what each kind of block means."""
+def assert_current(path: Path, page: str, config: pytest.Config) -> None:
+    """A file has this text. With `--snapshot-update`, it gets it."""
+    if config.option.update_snapshots:
+        path.write_text(page, encoding="utf-8")
+    assert path.read_text(encoding="utf-8") == page, "run `make snapshots`"
+
+
+def follow(page: str, folder: Path) -> str:
+    """Do what a page says, block by block, and return it with today's outputs. CONTRIBUTING.md says
+    what each kind of block means.
+    """
     (folder / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=1\n")
-    files, printed = dict[str, str](), ""
+    files, printed, outputs = dict[str, str](), "", []
     for name, kind, text in _BLOCK.findall(page):
         if name:
             files[name] = text
@@ -110,8 +132,9 @@ def follow(page: str, folder: Path) -> None:
             printed = run_python(text, folder)
         elif kind == "console":
             done = type_all(f"```console\n{text}```", folder)
-            for command, code, output in done:
-                assert code == int(command.partition("# exits with")[2] or 0), (command, output)
-            printed = " ".join(one.output for one in done)
+            for one in done:
+                assert one.code == int(one.command.partition("# exits with")[2] or 0), one
+            printed = "".join(one.lines for one in done)
         elif kind == "text":
-            assert_shown(text, printed)
+            outputs.append(printed)
+    return with_outputs(page, "text", outputs)

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -11,8 +12,20 @@ from textwrap import indent
 from typing import NamedTuple
 
 import pytest
-from pages import DOCS, README, ROOT, blocks, commands, follow, run_python, type_all
+from pages import (
+    DOCS,
+    README,
+    ROOT,
+    assert_current,
+    blocks,
+    commands,
+    follow,
+    run_python,
+    type_all,
+    with_outputs,
+)
 from shell import in_process
+from sizes import sized
 
 from docs import reference
 from paxos_des import Node, Request, Scenario, simulate
@@ -53,7 +66,7 @@ def test_generated_pages_are_current(pages: str, tmp_path: Path) -> None:
 
     for name, content in json.loads(run_python(code, tmp_path)).items():
         saved = (ROOT / "docs" / name).read_text(encoding="utf-8")
-        assert saved == content, f"docs/{name} is out of date: run `make reference`"
+        assert saved == content, f"docs/{name} is out of date: run `make snapshots`"
 
 
 def test_the_python_reference_has_every_name_that_released_docs_import() -> None:
@@ -162,9 +175,10 @@ def test_all_keys_of_a_plan_are_explained() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.snapshot
 @pytest.mark.parametrize("name", WITH_EXAMPLES)
-def test_a_reader_who_follows_a_page_sees_what_it_shows(name: str, tmp_path: Path) -> None:
-    follow(DOCS[name], tmp_path)
+def test_a_reader_who_follows_a_page_sees_what_it_shows(name, tmp_path, pytestconfig):
+    assert_current(ROOT / "docs" / name, follow(DOCS[name], tmp_path), pytestconfig)
 
     named = re.findall(r"^(?:table|figure) +(\S+)$", DOCS[name], re.MULTILINE)
     assert all((tmp_path / file).is_file() for file in named)
@@ -176,22 +190,64 @@ def test_a_reader_who_follows_a_page_sees_what_it_shows(name: str, tmp_path: Pat
 )
 def test_a_page_that_is_wrong_is_noticed(command: str, shown: str, tmp_path: Path) -> None:
     page = "```console\n$ {}\n```\n\n```text\n{}\n```\n"
-    follow(page.format("echo a b c", "a … c"), tmp_path)
+    right, wrong = page.format("echo a b c", "a … c"), page.format(command, shown)
+    assert follow(right, tmp_path) == right
 
     with pytest.raises(AssertionError):
-        follow(page.format(command, shown), tmp_path)
+        assert follow(wrong, tmp_path) == wrong
 
 
+def _replay_after_changes(folder):
+    for name in ("raft", "raft-membership"):
+        shutil.copytree(ROOT / "experiments" / name, folder / "experiments" / name)
+    file = folder / "experiments/raft-membership/early-change.json"
+    failure = json.loads(file.read_bytes()) | {"digest": "0" * 64}
+    failure["found"]["made with"] = {"python": "CPython 3.11.2 on linux", "raft.py": "#0"}
+    file.write_text(json.dumps(failure), encoding="utf-8")
+    return f"replay {file}"
+
+
+def _fault_at_a_step(folder):
+    shutil.copytree(ROOT / "experiments/epaxos", folder / "experiments/epaxos")
+    return "show experiments/epaxos/one-ballot.json"
+
+
+def _library_with_a_gap(folder):
+    (folder / "server.py").write_text("import zmq\ndef serve():\n    zmq.Context().socket(4)\n")
+    (folder / "adapter.py").write_text(
+        "from paxos_des import Program\nclass Server(Program):\n    packages = ['server']\n"
+        "    def main(self):\n        import server\n        server.serve()\n"
+    )
+    return "fuzz --seeds 0:1 --protocol adapter.py:Server"
+
+
+@pytest.mark.slow
+@pytest.mark.snapshot
 @pytest.mark.parametrize(
-    "seeds", [pytest.param(1, marks=pytest.mark.slow), pytest.param(50, marks=pytest.mark.deep)]
+    ("name", "prepare"),
+    [
+        ("reference/failures.md", _replay_after_changes),
+        ("reference/fuzzing.md", _fault_at_a_step),
+        ("reference/libraries.md", _library_with_a_gap),
+    ],
 )
+def test_an_output_that_a_page_shows_without_its_command(name, prepare, tmp_path, pytestconfig):
+    _, done = type_all(f"```console\n$ paxos-des {prepare(tmp_path)}\n```\n", tmp_path)
+
+    page = with_outputs(DOCS[name], "txt", [done.lines])
+
+    assert_current(ROOT / "docs" / name, page, pytestconfig)
+
+
+@pytest.mark.slow
+@pytest.mark.deep
 def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
-    pytester: pytest.Pytester, seeds: int
+    pytester: pytest.Pytester,
 ) -> None:
     tests = "\n\n".join(blocks("python", DOCS["hypothesis.md"]))
     pytester.makepyfile(tests.replace("ignores-accepted-values", "multi-paxos"))
 
-    for seed in range(seeds):
+    for seed in range(sized(ci=1, full=50)):
         # The profile that Hypothesis selects in CI ignores the seed.
         options = ("--hypothesis-profile=default", f"--hypothesis-seed={seed}", "-W", "error")
         done = pytester.runpytest_subprocess(*options)

@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from pages import README, ROOT, blocks, type_all
+from pages import README, ROOT, assert_current, blocks, type_all, with_outputs
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
@@ -54,7 +54,8 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
 
 
 @pytest.mark.lengthy
-def test_its_commands_run_and_print_what_it_shows(tmp_path: Path) -> None:
+@pytest.mark.snapshot
+def test_its_commands_run_and_print_what_it_shows(tmp_path, pytestconfig):
     (tmp_path / "test_agreement.py").write_text(blocks("python", README)[0], encoding="utf-8")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
     for name in ("raft", "pysyncobj"):  # copied, as `replay` imports no code outside the project
@@ -64,5 +65,5 @@ def test_its_commands_run_and_print_what_it_shows(tmp_path: Path) -> None:
     printed = "\n".join(one.output for one in done)
 
     assert [one.code for one in done[1:]] == [1, 1, 1, 0, 0, 0, 1], printed
-    for line in "".join(blocks("text", README)).splitlines():
-        assert " ".join(line.split()) in printed
+    shown = [one.lines for one in done[1:] if not re.search(r"found/|raft\.py", one.command)]
+    assert_current(ROOT / "README.md", with_outputs(README, "text", shown), pytestconfig)

@@ -38,9 +38,9 @@ def test_the_missing_fsync_is_found_shown_and_mended(tmp_path):
 )
 def test_a_gap_makes_a_command_unknown(tmp_path, command):
     library = "import time; time.sleep(1)\n" + LIBRARY
-    [(_, code, output)] = typed(tmp_path, library, f"$ paxos-des {command} {OPTIONS}")
-    assert code == 3, output
-    assert "not simulated (tickets.py, line 1" in output
+    [done] = typed(tmp_path, library, f"$ paxos-des {command} {OPTIONS}")
+    assert done.code == 3, done
+    assert "not simulated (tickets.py, line 1" in done.output
 
 
 def test_hypothesis_draws_runs(tmp_path):
