@@ -5,26 +5,15 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, fields
 from functools import lru_cache, partial
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, get_args
-
-import msgspec
+from typing import TYPE_CHECKING, Any, get_args
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario import parse
 from paxos_des.scenario.parse import located, unparse_duration
+from paxos_des.scenario.sample_keys import SampleKeys
 from paxos_des.sim import delays
 from paxos_des.sim.delays import Constant, Delay, Empirical, Quantiles
-
-
-class _Samples(msgspec.Struct, forbid_unknown_fields=True):
-    """A file with measured times. For a link, those of `ping` are round trips by default."""
-
-    kind: Literal["samples"]
-    file: str
-    measured: Literal["one-way", "round-trip"] | None = None
-
 
 _KINDS: dict[str, Any] = {
     name: getattr(delays, name.capitalize())
@@ -46,8 +35,7 @@ def parse_delay(found: object, where: str, *, is_link: bool = True) -> Delay:
             # Few scenarios need its patterns, which take long to compile.
             from paxos_des.scenario.measured.sample_file import read_delay  # noqa: PLC0415
 
-            table: _Samples = parse.convert(found, _Samples, "")
-            return read_delay(Path(table.file), table.measured, is_link=is_link)
+            return read_delay(parse.convert(found, SampleKeys, ""), is_link=is_link)
     except ScenarioError as error:
         message = str(error).removeprefix("delay: ").removeprefix("delay, ")
         raise ScenarioError(located(where, message)) from None

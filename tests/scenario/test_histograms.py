@@ -1,5 +1,7 @@
 """Measured times that are not equally likely: histograms, percentiles and Prometheus."""
 
+import re
+
 import pytest
 
 from paxos_des.errors import ScenarioError
@@ -47,22 +49,37 @@ def at_shares(delay, *shares):
     "text",
     [
         "latency_us,count\n1000,90\n5000,6\n20000,4\n",
-        "Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n",
-        "ms\tn\n1\t90\n5\t6\n20\t4\n",
-        ",value,num_samples\n0,1,90\n1,5,6\n2,20,4\n",
-        "host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n",
         "delay,cumulative_count\n1,90\n5,96\n20,100\n",
         "delay,cumulative %\n1,90%\n5,96%\n20,100%\n",
         "delay,count,percent,cumulative\n1,90,90,90\n5,6,6,96\n20,4,4,100\n",
         "delay,percent\n1,90\n5,6\n20,4\n",
         "delay,unit,count\n1000,us,90\n5,ms,6\n0.02,s,4\n",
-        "time_us,syncs\n1000,90\n5000,6\n20000,4\n",
         "delay_s,count\n1e-03,90\n5e-03,6\n2e-02,4\n",
         "rtt,count\n2,90\n10,6\n40,4\n",
+        "Count;Time (s)\n4;0,02\n6;0,005\n0;0,002\n90;0,001\n",
     ],
 )
 def test_each_time_counts_as_often_as_its_row_says(read, text):
     assert read(text) == COUNTED
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Count;Time (s)\n4;0,02\n90;0,001\n0;0,002\n6;0,005\n",
+        "ms\tn\n1\t90\n5\t6\n20\t4\n",
+        ",value,num_samples\n0,1,90\n1,5,6\n2,20,4\n",
+        "host,delay,count\na,1,50\nb,1,40\na,5,6\nb,20,4\n",
+        "time_us,syncs\n1000,90\n5000,6\n20000,4\n",
+        "delay,freq\n5,6\n1,90\n20,4\n",
+        "delay,count\n20,4\n1,90\n5,6\n",
+    ],
+)
+def test_counts_with_another_heading_or_out_of_order_get_a_warning(read, text):
+    with pytest.warns(UserWarning, match="`weights`") as caught:
+        assert read(text) == COUNTED
+
+    assert len(caught) == 1
 
 
 @pytest.mark.parametrize(
@@ -114,6 +131,11 @@ def test_percentiles_without_their_ends_say_what_was_taken(read):
         HISTOGRAM.replace("{", '{path="/a,le=\\"1\\"} time=5ms",').replace('"} ', '",} '),
         HISTOGRAM.replace("0\n", "0 1700000000000\n").replace(" 1000", " 1e+03"),
         HISTOGRAM.replace(" 600", ' 600 # {trace="a"} 0.0007') + "open_files 12\n# EOF\n",
+        HISTOGRAM.replace("sync", "pingora_upstream_latency"),
+        HISTOGRAM.replace("{", '{"service.name"="a",').replace("t 1", 't{"service.name"="a"} 1'),
+        re.sub(r"(?m)^sync(\w+)(?:\{(.*)\})?", r'{"a.b\1",\2}', HISTOGRAM),
+        'delay,count\n"(-0.001, 1.0]",600\n"(1.0, 2.0]",300\n"(2.0, 4.0]",100\n',
+        ',count\n"(-inf, 1.0]",600\n"(1.0, 2.0]",300\n"(2.0, 4.0]",100\n',
         HISTOGRAM.replace("sync_seconds", "peer_round_trip_seconds").replace("0.008", "0.016")
         .replace("0.004", "0.008").replace("0.002", "0.004").replace("0.001", "0.002"),
     ],
@@ -126,6 +148,13 @@ def test_only_the_round_trips_of_a_link_are_halved(read):
     text = HISTOGRAM.replace("sync", "rtt")
 
     assert read(text, is_link=False) == read(text, measured="one-way") == BUCKETS
+
+
+def test_a_quoted_metric_is_checked_against_its_sum(read):
+    text = re.sub(r"(?m)^sync(\w+)(?:\{(.*)\})?", r'{"a.b\1",\2}', HISTOGRAM)
+
+    with pytest.raises(ScenarioError, match="narrower buckets"):
+        read(text.replace("1.1", "0.4"))
 
 
 def test_no_delay_lies_in_an_empty_bucket(read):
@@ -175,7 +204,7 @@ def test_a_first_bucket_that_is_rare_or_meant_to_be_wide_gets_no_warning(read, t
 
 @pytest.mark.parametrize("heading", ["time_total\n", ""])
 def test_times_that_may_be_seconds_get_a_warning(read, heading):
-    with pytest.warns(UserWarning, match="may be seconds.*'_s' or '_ms'"):
+    with pytest.warns(UserWarning, match="`unit`"):
         assert read(f"{heading}0.012\n0.014\n0.020\n") == Empirical((12, 14, 20))
 
 
@@ -197,16 +226,12 @@ def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("delay,count\n1,600\n2,900\n4,1000\n", "call it 'cumulative' if"),
-        ("count,delay\n1,4\n2,5\n3,6\n", "counts from row numbers"),
+        ("delay,count\n1,600\n2,900\n4,1000\n", "`weights`"),
         ("delay,cumulative\n1,600\n2,300\n", "never fall"),
-        ("delay,Anzahl\n1,90\n5,6\n20,4\n", "got 'Anzahl': call it 'count'"),
         ("size,count\n1,90\n5,6\n", "one column with times"),
-        ("delay,requests\n1,90\n5,6\n", "got 'requests'"),
-        ("seq,delay,count\n1,1,90\n2,5,6\n3,20,4\n", "in a histogram, the other columns"),
         ("delay,count\n#DIV/0!,90\n5,6\n", "line 2: expected a number"),
         ("delay,count\n1,\n5,\n", "line 2: expected a number"),
-        ("percentile,delay\n50,\n99,\n", "a column with times"),
+        ("percentile,delay\n50,\n99,\n", "`column`"),
         ("bucket_ms,count\n1,90\n5,6\n", "where in its bucket"),
         ("from,to,count\n1,3,90\n2,4,6\n", "buckets that do not overlap"),
         ("delay,count\n2-1,90\n3-4,6\n", "lower bound first"),
@@ -216,22 +241,20 @@ def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us
         ("from us,to us,count\n1,2,90\n2,3,6\n", "one unit for both bounds"),
         ("from,to,percentile\n1,2,50\n2,3,99\n", "only bounds and counts"),
         ("le,count\n0.001,90\n0.002,96\n", "bounds with a unit"),
-        ("le_ms,count\n1,90\n2,96\n+Inf,100\n", "line 4: expected no times above"),
+        ("le_ms,count\n1,90\n2,96\n+Inf,100\n", "line 4: expected a finite time"),
         ("delay,count\n1,90\n5,\n", "line 3: expected a number"),
-        ("delay,count\n1,90\n5,6\n,96\n", "line 4: expected a time beside"),
+        ("delay,count\n1,90\n5,6\n,96\n", "line 4: expected a finite time"),
         ("delay;count\n1;1.200\n5;6\n", "without a mark between thousands"),
         ("delay,count\n1,0\n5,0\n", "a count above 0"),
-        ("delay,count,weight\n1,9,2\n5,1,7\n", "one column that says how likely"),
-        ("delay,percent\n1,60\n5,20\n", "add up to 1 or 100"),
-        ("1000,990\n50000,6\n100000,4\n", "may be two columns"),
-        ("delay count\n100 990\n200 500\n", "commas between the columns"),
+        ("delay,count,weight\n1,9,2\n5,1,7\n", "`weights`"),
+        ("upper_ms,percent\n1,60\n5,20\n", "add up to 1 or 100"),
         ("<=1ms,990\n<=2ms,10\n", "or a table with the header"),
         ("p50=1ms\np99=20ms\n", "or a table with the header"),
         ("timeout=500ms\nseq,delay\n1,2.5\n2,3.5\n", "line 3: expected a reply of ping"),
         ("percentile,delay\n90,2\n99,20\n", "with the 50th"),
         ("percentile,delay\n50,2\n99,1\n", "times that never fall"),
         ("percentile,delay\n50,1\n50,2\n99,3\n", "one time for each percentile"),
-        ("seq,delay\n1,2\n2,3\nAverage,2.5\n", "only percentiles, or only single times"),
+        ("seq,delay\n1,2\n2,3\nAverage,2.5\n", "line 4: .*'Average'"),
         ("p50,p99\n1,20\n2,30\n", "one row below percentiles"),
         ("fsync_ns\n40\n120\n9000\n", "mostly round to 0"),
         ("percentile,fsync_ns\n50,120\n99,9000\n", "mostly round to 0"),
@@ -258,7 +281,7 @@ def test_times_whose_meaning_is_not_certain_are_refused(read, text, says):
     "text",
     [
         "count,delay\n1,3\n2,1\n3,2\n",
-        "n,delay\n1,1\n2,2\n3,3\n",
+        "n,delay\n1,1\n2,3\n3,2\n",
         "delay,count\n1,7\n2,7\n3,7\n",
         "timestamp,ttl,delay,threads\n1700000001,56,1,4\n1700000004,57,2,4\n1700000005,56,3,4\n",
         "node,delay\np1,1\np2,2\np3,3\n",
@@ -274,12 +297,21 @@ def test_rows_of_single_times_are_equally_likely(read, text):
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("delay,load\n3,0.5\n1,0.7\n2,0.1\n", "ignored the column 'load'"),
-        ("timestamp,delay,count\n10,3,8\n20,1,9\n30,2,7\n", "ignored the column 'count'"),
+        ("delay,load\n3,0.5\n1,0.7\n2,0.1\n", "'load'.*`weights`"),
+        ("timestamp,delay,count\n10,3,8\n20,1,9\n30,2,7\n", "'count'.*`weights`"),
+        ("n,delay\n1,1\n2,2\n3,3\n", "'n'.*`weights`"),
+        ("count,delay\n1,1\n2,2\n3,3\n", "'count'.*`weights`"),
+        ("delay,Anzahl\n1,90\n2,6\n3,4\n", "'Anzahl'.*`weights`"),
+        ("delay,requests\n1,90\n2,6\n3,4\n", "'requests'.*`weights`"),
+        ("delay_ms,size\n1,90\n2,6\n3,4\n", "'size'.*`weights`"),
+        ("seq,delay,count\n1,1,90\n2,2,6\n3,3,4\n", "'count'.*`weights`"),
+        ("delay,percent\n1,60\n2,20\n3,5\n", "'percent'.*`weights`"),
+        (",delay\n0.5,1\n0.9,2\n0.99,3\n", "column 1.*`weights`"),
+        ("delay_ms,size\n<1,3\n<2,1\n<3,2\n", "'delay_ms'.*`column`"),
         ("seq,delay\n1,1\n2,2\n3;9\n4,3\n", "ignored line 4"),
         ("1\n#VALUE!\n2\n3\n", "ignored line 2"),
         ("time=2 ms\ntime=4 ms\n12.5\ntime=6 ms\n", "ignored line 3"),
-        ("01,0\n02,0\n03,0\n", "commas as decimal marks"),
+        ("01,0\n02,0\n03,0\n", "`column` or `weights`"),
     ],
 )
 def test_a_column_or_a_line_that_is_ignored_gets_a_warning(read, text, says):

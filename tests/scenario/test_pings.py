@@ -131,3 +131,39 @@ def test_a_comment_that_contradicts_the_reading_gets_a_warning(comment, tmp_path
 
 def test_the_list_of_fping_may_have_times_without_decimals(tmp_path):
     assert of_file(tmp_path, "a : 1.20 104\na : - 1.40\n") == Empirical((600, 700, 52_000))
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("below", ["TS: \t53012345 absolute\n\t2\n\t0\n\t1\n", "RR: \ta\n\tb\n"])
+def test_the_lines_below_a_reply_are_no_times(below, tmp_path):
+    text = LINUX.replace(" ms\n", f" ms\n{below}")
+
+    assert of_file(tmp_path, text) == of_file(tmp_path, LINUX)
+
+
+@pytest.mark.parametrize(
+    ("reply", "hosts"),
+    [
+        ("64 bytes from {}: icmp_seq=1 ttl=56 time=4 ms", ["192.0.2.7", "192.0.2.8"]),
+        ("64 bytes from {}: icmp_seq=1 ttl=56 time=4 ms", ["oslo", "rome"]),
+        ("64 bytes from a ({}): icmp_seq=1 ttl=56 time=4 ms", ["2001:db8::7", "2001:db8::8"]),
+        ("Antwort von {}: Bytes=32 Zeit=4ms TTL=57", ["192.0.2.7", "192.0.2.8"]),
+    ],
+)
+def test_the_replies_of_two_hosts_are_refused(reply, hosts, tmp_path):
+    first, second = map(reply.format, hosts)
+
+    assert of_file(tmp_path, f"10:00:01 {first}\n10:00:02 {first}") == Empirical((2_000, 2_000))
+    with pytest.raises(ScenarioError, match=f"one host.*{hosts[0]}.*{hosts[1]}"):
+        of_file(tmp_path, f"{first}\n{second}")
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("heading", ["ping", "Pings", "pingtime", "pingms", "PingWert", "my_ping"])
+def test_a_heading_with_ping_says_round_trips(heading, tmp_path):
+    assert of_file(tmp_path, f"{heading}\n4\n") == Empirical((2_000,))
+
+
+def test_a_heading_that_only_starts_like_ping_does_not(tmp_path):
+    with pytest.warns(UserWarning, match="`measured`"):
+        assert of_file(tmp_path, "pingora_ms\n4\n") == Empirical((4_000,))

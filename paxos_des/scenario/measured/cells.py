@@ -41,10 +41,15 @@ _UNIT_IN_HEADING = re.compile(
 _TIME_HEADINGS = (
     "avg|average|mean", "median|p50", "rtt|round.?trip|latency|delay", r"ping|ms\b", "sync|duration"
 )  # fmt: skip
+_ROUND_TRIP = re.compile(  # `pingtime` is one, but `pingora` and `pingdom` are products
+    r"(?<![a-z])(rtt|round.?trip|ping(?=time|zeit|rtt|lat|del|dur|dauer|res|test|val|avg"
+    rf"|(ed|er|ing|{_UNIT})?(?![a-z])))"
+)
 _OTHER_QUANTITY = re.compile(
     r"(?<![a-z])(km|miles|distance|loss|bandwidth|count|[kmg](bps|bit))(?![a-z])"
 )
 _OTHER_UNIT = re.compile(r"(?:[(\[_]|\bin )(minutes|hours|days|ticks|cycles|picoseconds)[)\]]?$")
+_RENAME = "call it 'rtt' or 'delay', or remove the others"
 _COMMENT = re.compile(r"^[ \t]*#+[ \t]*(.*)", re.MULTILINE)
 _JSON = re.compile(r'\s*(\{\s*["}]|\[\s*[\[{"\]])')
 _SPACE = re.compile(r"\s*")
@@ -139,10 +144,10 @@ def mentions_one_way(heading: str) -> bool:
 
 
 def says_round_trip(heading: str) -> bool:
-    return bool(re.search("(?<![a-z])(rtt|round.?trip|ping)", fold_name(heading)))
+    return bool(_ROUND_TRIP.search(fold_name(re.sub("(?<=ing)(?=[A-Z])", " ", heading))))
 
 
-def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:
+def time_column(header: TableRow, columns: Sequence[int], where: str, advice: str = _RENAME) -> int:
     """Return which of several columns with numbers has the times."""
     likely = [at for at in columns if not _OTHER_QUANTITY.search(fold_name(header.at(at)))]
     patterns = _TIME_HEADINGS if len(likely) < len(columns) else ("", *_TIME_HEADINGS)
@@ -151,8 +156,9 @@ def time_column(header: TableRow, columns: Sequence[int], where: str) -> int:
         if len(found) == 1:
             require_known_unit(header.at(found[0]), in_line(where, header.line))
             return found[0]
-    allowed = "one column with times: call it 'rtt' or 'delay', or remove the others"
-    return parse.reject(in_line(where, header.line), header.cells, allowed)
+    return parse.reject(
+        in_line(where, header.line), header.cells, f"one column with times: {advice}"
+    )
 
 
 def time_cells(header: TableRow, body: Sequence[TableRow], column: int) -> list[str]:
@@ -197,7 +203,7 @@ class TimeFormat:
         self._unit_us = UNITS_US.get(self._unit, UNITS_US["ms"])
 
     def warn_of_remarks(
-        self, remarks: Iterable[str], where: str, *, is_round_trip: bool | None
+        self, remarks: Iterable[str], where: str, advice: str, *, is_round_trip: bool | None
     ) -> None:
         """Warn if a comment or a footnote contradicts how the times are read. `is_round_trip` is
         None if they are not those of a link.
@@ -209,7 +215,7 @@ class TimeFormat:
             if has_other_unit or (kind and says_other(remark)):
                 warn_about_input(
                     f"{where}: took the times {kind}in {self._unit}, and ignored the remark "
-                    f"{short_repr(remark)}; if it applies, make it the first line, without '#'"
+                    f"{short_repr(remark)}; if it applies, {advice}"
                 )
                 return
 

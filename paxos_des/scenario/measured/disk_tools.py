@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import UNITS_US, is_json, json_values, require_measured
-from paxos_des.scenario.measured.distributions import require_median, time_text
+from paxos_des.scenario.measured.distributions import delay_of_percentiles, time_text
 from paxos_des.sim.delays import SAMPLES_MAX, Quantiles, median_us
 from paxos_des.support.text import numbered_lines, warn_about_input
 
@@ -149,11 +149,10 @@ def fio_quantiles(text: str, where: str) -> Quantiles | None:
     low_us, high_us = job.times_us["0"], job.times_us["100"]
     # A percentile is the middle of a bucket, so it can lie outside of the measured times.
     points = {
-        float(Fraction(percent) / 100): round(min(max(time_us, low_us), high_us))
+        Fraction(percent) / 100: Fraction(round(min(max(time_us, low_us), high_us)))
         for percent, time_us in job.times_us.items()
     }
-    require_median(list(points), where)
-    delay = Quantiles(tuple(sorted(points.items())))
+    delay = delay_of_percentiles([(time_us, share) for share, time_us in points.items()], where)
     _require_waiting_syncs(job, delay, where)
     return delay
 

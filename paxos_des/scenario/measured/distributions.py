@@ -15,6 +15,12 @@ Counted = Sequence[tuple[Fraction, Fraction | int]]
 """Times in microseconds, each with a count or a share."""
 
 
+def require_few_samples(count: int, where: str) -> None:
+    if count > SAMPLES_MAX:
+        message = f"{where}: expected up to {SAMPLES_MAX:,} samples, got more: take a part of them"
+        raise ScenarioError(message)
+
+
 def delay_of_counts(times: Counted, where: str) -> Empirical | Quantiles:
     """Return the delay that is each of the times, in proportion to its count."""
     total = sum(count for _, count in times)
@@ -86,7 +92,10 @@ def delay_of_percentiles(times: Counted, where: str) -> Quantiles:
     """Return the delay that is linear between percentiles, whose shares are from 0 to 1."""
     points = sorted({(float(share), time_us) for time_us, share in times})
     shares = [share for share, _ in points]
-    require_median(shares, where)
+    has_middle = any(abs(share - 1 / 2) <= 1 / 4 for share in shares)
+    if not has_middle or shares[0] > 1 / 2 or not 9 / 10 <= shares[-1] <= 1:
+        allowed = "percentiles up to 100, with the 50th and one from the 90th on: measure these too"
+        parse.reject(where, ", ".join(f"{100 * share:g}" for share in shares), allowed)
     for (share, time_us), (next_share, next_us) in pairwise(points):
         if share == next_share or time_us > next_us:
             got = (
@@ -108,14 +117,6 @@ def delay_of_percentiles(times: Counted, where: str) -> Quantiles:
             f"{100 * shares[0]:g} to {100 * shares[-1]:g}"
         )
     return delay
-
-
-def require_median(shares: Sequence[float], where: str) -> None:
-    """Refuse percentiles that leave the typical time or the whole tail open."""
-    has_middle = any(abs(share - 1 / 2) <= 1 / 4 for share in shares)
-    if not has_middle or min(shares) > 1 / 2 or not 9 / 10 <= max(shares) <= 1:
-        allowed = "percentiles up to 100, with the 50th and one from the 90th on: measure these too"
-        parse.reject(where, ", ".join(f"{100 * share:g}" for share in sorted(shares)), allowed)
 
 
 def time_text(time_us: Fraction | float) -> str:

@@ -72,7 +72,8 @@ def read_round_trips(
                 conflicts.setdefault(way, mismatch(place, allowed, short_repr(cell)))
     first_line = cells[0][0] if cells else 0
     notes = (row for row in rows if row.line > first_line and not any(row.cells[1:]))
-    form.warn_of_remarks([*comments_in(text), *_texts(notes)], where, is_round_trip=factor == 1)
+    remarks, advice = [*comments_in(text), *_texts(notes)], "make it the first line, without '#'"
+    form.warn_of_remarks(remarks, where, advice, is_round_trip=factor == 1)
     if factor != 1:
         warn_about_input(f"{where}: took the times as one-way delays, as its heading says")
     elif mentions_one_way(" ".join(headings)):

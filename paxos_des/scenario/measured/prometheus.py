@@ -15,14 +15,16 @@ from paxos_des.scenario.measured.distributions import (
     delay_of_percentiles,
     time_text,
 )
+from paxos_des.scenario.sample_keys import SampleKeys
 from paxos_des.sim.delays import Quantiles
 from paxos_des.support.text import numbered_lines
 
 _LINES_MAX = 100_000
-_MARK = re.compile(r'[{,]\s*+(?:le|quantile)\s*+=\s*+"')
-_LABEL = re.compile(r'(\w++)\s*+=\s*+"((?:[^"\\]|\\.)*+)"')
-_LINE = re.compile(
-    rf"\s*+(?P<name>[a-zA-Z_:][\w:.]*+)\s*+(?P<labels>\{{(?:\s*+{_LABEL.pattern}\s*+,?)*+\s*+\}})?"
+_MARK = re.compile(r'[{,]\s*+"?(?:le|quantile)"?\s*+=\s*+"')
+_LABEL = re.compile(r'(\w++|"[^"]*+")\s*+=\s*+"((?:[^"\\]|\\.)*+)"')
+_LINE = re.compile(  # since Prometheus 3, a name can be in quotes, and before the labels
+    r'\s*+(?:(?P<name>[a-zA-Z_:][\w:.]*+)\s*+\{?|\{\s*+"(?P<quoted>[^"]++)"\s*+,?)'
+    rf"(?P<labels>(?:\s*+{_LABEL.pattern}\s*+,?)*+\s*+\}})?"
     r"\s*+(?P<value>\S++)(?:\s++-?[0-9][0-9.e+]*+)?\s*+(?:#.*)?"  # a timestamp and an exemplar
 )
 _NUMBER = re.compile(r"\+?(?:[0-9]{1,30}\.?[0-9]{0,30}|\.[0-9]{1,30})(?:[eE][+-]?[0-9]{1,2})?")
@@ -35,9 +37,7 @@ class _Line(NamedTuple):
     value: str
 
 
-def prometheus_delay(
-    text: str, where: str, *, is_round_trip: bool | None, is_link: bool
-) -> Quantiles | None:
+def prometheus_delay(text: str, keys: SampleKeys, where: str, *, is_link: bool) -> Quantiles | None:
     """Return the delay of the one histogram or summary; None if the text has another format."""
     if '"' not in text or not _MARK.search(text):
         return None
@@ -48,12 +48,11 @@ def prometheus_delay(
         allowed = "one histogram or summary with one set of labels: pick its lines with grep"
         parse.reject(where, listed, allowed)
     (((name, _), lines),) = found.items()
-    units = [word for word in re.split("[_:.]", name.lower()) if word in UNITS_US]
-    if not units:
-        parse.reject(where, name, "a metric of times: add the unit to its name, such as _seconds")
-    if is_round_trip is None:
-        is_round_trip = is_link and says_round_trip(name)
-    unit_us = Fraction(UNITS_US[units[-1]], 2 if is_round_trip else 1)
+    units = [word for word in re.split(r"[\W_]", name.lower()) if word in UNITS_US]
+    if not units and not keys.unit:
+        parse.reject(where, name, "a metric of times: add the unit to its name, or set `unit`")
+    ways = 2 if keys.are_round_trips(by_default=is_link and says_round_trip(name)) else 1
+    unit_us = Fraction(UNITS_US[keys.unit or units[-1]], ways)
     if any(line.part == "le" for line in lines):
         return _of_histogram(lines, unit_us, where)
     times = [
@@ -75,12 +74,13 @@ def _series(text: str, where: str) -> dict[tuple[str, str], list[_Line]]:
         if found is None or not re.fullmatch(r"[-+0-9.e]+|[-+]?inf|nan", found["value"].lower()):
             allowed = 'a line of Prometheus, such as sync_seconds_bucket{le="0.002"} 900'
             parse.reject(place, line.strip(), allowed)
-        labels = dict(_LABEL.findall(found["labels"] or ""))
-        name, _, part = found["name"].rpartition("_")
+        labels = {key.strip('"'): value for key, value in _LABEL.findall(found["labels"] or "")}
+        metric = found["name"] or found["quoted"]
+        name, _, part = metric.rpartition("_")
         if "le" in labels:
-            name, part = found["name"].removesuffix("_bucket"), "le"
+            name, part = metric.removesuffix("_bucket"), "le"
         elif "quantile" in labels:
-            name, part = found["name"], "quantile"
+            name, part = metric, "quantile"
         elif part == "bucket":
             parse.reject(place, line.strip(), "a bucket with the label le")
         elif part not in ("sum", "count"):

@@ -6,24 +6,19 @@ from collections.abc import Iterator
 from fractions import Fraction
 from itertools import islice
 from pathlib import Path
-from typing import Literal
 
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.scenario import parse
 from paxos_des.scenario.measured.cells import UNITS_US, require_measured
 from paxos_des.scenario.measured.disk_tools import disk_times, fio_quantiles
-from paxos_des.scenario.measured.distributions import delay_of_counts
+from paxos_des.scenario.measured.distributions import delay_of_counts, require_few_samples
 from paxos_des.scenario.measured.prometheus import prometheus_delay
-from paxos_des.scenario.measured.sample_table import (
-    SAMPLES_ALLOWED,
-    require_few_samples,
-    table_delay,
-)
+from paxos_des.scenario.measured.sample_delay import table_delay
+from paxos_des.scenario.measured.sample_table import SAMPLES_ALLOWED, read_table
+from paxos_des.scenario.sample_keys import Measured, SampleKeys
 from paxos_des.sim.delays import SAMPLES_MAX, Empirical, Quantiles
 from paxos_des.support.files import short_path
 from paxos_des.support.text import DATA_BYTES_MAX, decode_text, numbered_lines, warn_about_input
-
-Measured = Literal["one-way", "round-trip"]
 
 _MILLISECONDS = [
     decode_text(word.encode(code_page), "", ScenarioError, any_code_page=True)
@@ -42,6 +37,12 @@ _PING = re.compile(
 """A reply has one such time, whatever the word before it is. The summary of Windows has three.
 Byte 255 is the no-break space of its consoles."""
 _REPLY = re.compile(r"\btime[=<]|\bttl=\d+\s+\S+=", re.IGNORECASE)
+_SURE_REPLY = re.compile(r"(?i)(?:\bttl|\bhlim|seq)=\d")
+_SENDER = re.compile(
+    r"(?i).*(?<![\w.:])(?P<address>(?:\d{1,3}\.){3}\d{1,3}|[\da-f:]{0,39}::[\da-f:]*|(?:[\da-f]{1,4}:){7}\w+)"
+    r"|.*\bfrom (?P<name>\S+)"
+)
+"""The last address before the time, or else a name."""
 _SUMMARY = re.compile(r"[^\d=]*+(?<=\s)=\s")
 """A summary that was wrapped: `Average = 5ms`."""
 _REPEATED = re.compile(r"\bDUP\b|[!\uff01]\s?[)\uff09]", re.IGNORECASE)
@@ -56,6 +57,8 @@ _BUCKET_OR_STATISTIC = re.compile(
     r'(?:^|[,;|\t"])\s*+[<>]|(?:\b(?:p[\d.]{1,9}|le|min|max|avg|mean|median)|\dth|%)\s*+[=<]',
     re.IGNORECASE,
 )
+"""`<=2ms,900` and `p99=20ms` only look like replies."""
+_NO_REPLY = "single times, or a table with the header 'le_ms,count' or 'percentile,delay_ms'"
 _ROW = re.compile(r'(?:^|[,;|\t])[ "]*+\d{1,9}(?:\.\d++)?[ "]*+(?:[mun]?s)?\s*+$')
 """A line of a list or a table, which `ping` does not print."""
 
@@ -65,32 +68,35 @@ _Times = list[tuple[Fraction, int]]
 
 def read_samples(path: Path, measured: Measured | None) -> tuple[int, ...]:
     """Return the one-way times of a file, in microseconds."""
-    delay = read_delay(path, measured, is_link=True)
+    delay = read_delay(SampleKeys("samples", str(path), measured), is_link=True)
     if isinstance(delay, Quantiles):
         raise ScenarioError(mismatch(f"file {short_path(path)}", "single times", "quantiles"))
     return delay.delays_us
 
 
-def read_delay(path: Path, measured: Measured | None, *, is_link: bool) -> Empirical | Quantiles:
-    """Return the delay that a file describes. Unless `measured` says so, only the times of a link
-    can be round trips.
-    """
+def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
+    """Return the delay of a file. By default, only the times of a link can be round trips."""
+    if keys.unit and keys.unit not in UNITS_US:
+        parse.reject("unit", keys.unit, "one of ns, us, ms, s")
+    path = Path(keys.file)
     where = f"file {short_path(path)}"
     text = parse.read_text(path, where, DATA_BYTES_MAX, any_code_page=True)
-    is_round_trip = measured == "round-trip" if measured else None
-    if quantiles := fio_quantiles(text, where):
-        if is_round_trip:
-            parse.reject("measured", measured, "'one-way' for a report of fio")
+    if quantiles := prometheus_delay(text, keys, where, is_link=is_link):
+        keys.refuse(where, "the text of Prometheus", "column", "weights")
         return quantiles
-    if quantiles := prometheus_delay(text, where, is_round_trip=is_round_trip, is_link=is_link):
+    if quantiles := fio_quantiles(text, where):
+        keys.refuse(where, "a report of fio", "column", "unit", "weights")
+        if keys.measured == "round-trip":
+            parse.reject("measured", keys.measured, "'one-way' for a report of fio")
         return quantiles
     of_disk = disk_times(text, path.name, where)
-    times = of_disk or _of_fping(text, where) or _of_ping(text, where)
+    may_be_ping = not keys.column or _SURE_REPLY.search(text)
+    times = of_disk or _of_fping(text, where) or (may_be_ping and _of_ping(text, where))
     if not times:
-        return table_delay(text, where, is_round_trip=is_round_trip, is_link=is_link)
-    if is_round_trip or (is_round_trip is None and is_link and not of_disk):
-        times = [(time_us / 2, count) for time_us, count in times]
-    return delay_of_counts(times, where)
+        return table_delay(read_table(text, keys, where), text, is_link=is_link)
+    keys.refuse(where, "the output of a tool", "column", "unit", "weights")
+    ways = 2 if keys.are_round_trips(by_default=is_link and not of_disk) else 1
+    return delay_of_counts([(time_us / ways, count) for time_us, count in times], where)
 
 
 def _of_ping(text: str, where: str) -> _Times:
@@ -114,62 +120,54 @@ def _of_ping(text: str, where: str) -> _Times:
 
 def _replies(text: str, where: str) -> Iterator[tuple[str, str, str]]:
     """Yield the sign, the number and the unit of each reply that is not a duplicate."""
-    replies, rows, first_row = 0, 0, (0, "")
+    replies, rows, heads, is_sure = 0, [], set(), _SURE_REPLY.search(text)
     for number, line in numbered_lines(text):
         found = _PING.findall(line)
         if len(found) == 1:
             is_marked = "!" in line or "\uff01" in line
             if not (is_marked and _REPEATED.search(line)) and not _SUMMARY.match(line):
-                if "time=" not in line and "TTL=" not in line:
-                    _require_single_time(line, f"{where}, line {number}")
+                if "time=" not in line and "TTL=" not in line and _BUCKET_OR_STATISTIC.search(line):
+                    parse.reject(f"{where}, line {number}", line.strip(), _NO_REPLY)
                 replies += 1
+                heads.add(line.partition("=")[0][:200])
                 yield found[0]
         elif _REPLY.search(line):
             parse.reject(f"{where}, line {number}", line.strip(), SAMPLES_ALLOWED)
-        elif _ROW.search(line):
-            rows, first_row = rows + 1, first_row if rows else (number, line.strip())
-    if 0 < replies < rows:
-        allowed = "a reply of ping: if this is a table, put '#' before lines such as 'limit=5ms'"
-        parse.reject(f"{where}, line {first_row[0]}", first_row[1], allowed)
+        elif _ROW.search(line) and not (is_sure and line[0].isspace()):  # as below `ping -T`
+            rows.append((number, line.strip()))
+    senders = list(filter(None, map(_SENDER.match, heads)))
+    for part in ("address", "name"):
+        _require_one_host({one[part].rstrip(":,") for one in senders if one[part]}, where)
+    if 0 < replies < len(rows) and not is_sure:
+        allowed = "a reply of ping: if this is a table, name its `column`"
+        parse.reject(f"{where}, line {rows[0][0]}", rows[0][1], allowed)
     if replies and rows:
         warn_about_input(
-            f"{where}: took the replies of ping, and ignored line {first_row[0]}, which has "
-            f"other numbers (lines like it: {rows:,})"
+            f"{where}: took the replies of ping, and ignored line {rows[0][0]}, which has "
+            f"other numbers (lines like it: {len(rows):,}); for a table, name its `column`"
         )
 
 
-def _require_single_time(line: str, where: str) -> None:
-    """Refuse `<=2ms,900` and `p99=20ms`, which look like replies."""
-    if _BUCKET_OR_STATISTIC.search(line):
-        allowed = "single times, or a table with the header 'le_ms,count' or 'percentile,delay_ms'"
-        parse.reject(where, line.strip(), allowed)
+def _require_one_host(hosts: set[str], where: str) -> None:
+    if len(hosts) > 1:
+        parse.reject(where, sorted(hosts), "the times of one host: save a file for each link")
 
 
 def _of_fping(text: str, where: str) -> _Times:
     """Return the times of the replies or, if there are none, those that `fping -q -C` lists."""
     if " : " not in text and " is alive " not in text:
         return []
-    found = _fping_replies(text, where)
-    listed = (
-        (line[1], time[0])
-        for line in _FPING_SUMMARY.finditer(text)
-        for time in re.finditer(_NUMBER, line[2])
-    )
-    replies = Counter(islice(found, SAMPLES_MAX + 1)) or Counter(islice(listed, SAMPLES_MAX + 1))
-    require_few_samples(replies.total(), where)
-    hosts = sorted({host for host, _ in replies})
-    if len(hosts) > 1:
-        parse.reject(where, hosts, "the times of one host: save a file for each link")
-    return [(_time_us(number, "ms", where), count) for (_, number), count in replies.items()]
-
-
-def _fping_replies(text: str, where: str) -> Iterator[tuple[str, str]]:
-    """Yield the host and the time of each reply that is not a duplicate."""
+    replies: Counter[tuple[str, ...]] = Counter()
     for number, line in numbered_lines(text):
-        if reply := _FPING.search(line):
-            yield reply[1], reply[2]
+        if reply := _FPING.search(line):  # a duplicate has another form
+            replies[reply.groups()] += 1
         elif "% loss)" in line and " ms (" in line:
             parse.reject(f"{where}, line {number}", line.strip(), SAMPLES_ALLOWED)
+    for host, listed in () if replies else _FPING_SUMMARY.findall(text):
+        replies.update((host, time[0]) for time in re.finditer(_NUMBER, listed))
+    require_few_samples(replies.total(), where)
+    _require_one_host({host for host, _ in replies}, where)
+    return [(_time_us(number, "ms", where), count) for (_, number), count in replies.items()]
 
 
 def _time_us(number: str, unit: str, where: str) -> Fraction:

@@ -1,0 +1,152 @@
+"""The keys `column`, `unit` and `weights` of a file with measured times."""
+
+import pytest
+from shell import in_process
+
+from paxos_des import Scenario
+from paxos_des.errors import ScenarioError
+from paxos_des.sim.delays import Empirical, Quantiles
+
+pytestmark = pytest.mark.filterwarnings("error::paxos_des.support.text.InputWarning")
+
+COUNTED = Empirical((1_000, 1_000, 1_000, 5_000))
+SINGLE = Empirical((1_000, 5_000))
+PERCENTILES = Quantiles(((0, 1_000), (0.5, 2_000), (1, 5_000)))
+BUCKETS = Quantiles(((0, 0), (0.25, 1_000), (1, 2_000)))
+PING = "64 bytes from 192.0.2.7: icmp_seq=1 ttl=56 time=12.3 ms\n"
+PROMETHEUS = 'wait_bucket{le="2"} 9\nwait_bucket{le="+Inf"} 9\n'
+FIO = """a: (groupid=0, jobs=1)
+sync (usec): min=2, max=9, avg=3
+sync percentiles (usec):
+ | 50.00th=[ 3]
+"""
+LOAD_TEST = """response-time,Response-delay,status-code,offset
+0.001,0.0003,200,0.1
+0.005,0.0002,500,0.2
+0.001,0.0003,200,0.3
+0.001,0.0002,200,0.4
+"""
+TABLE = "a,b,c\n0.001,7,3\n0.005,9,1\n"
+KEYS = {"column": "a", "unit": "s", "weights": "c"}
+
+
+@pytest.fixture
+def samples(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    def write(text, **keys):
+        (tmp_path / "times.csv").write_text(text, encoding="utf-8")
+        return {"kind": "samples", "file": "times.csv", **keys}
+
+    return write
+
+
+@pytest.mark.parametrize(
+    ("text", "keys", "delay"),
+    [
+        ("sent,Wait\n0.5,1\n0.2,5\n0.7,\n", {"column": "WAIT", "weights": "none"}, SINGLE),
+        ("rtt,own\n8.5,1\n9.5,5\n", {"column": "own"}, SINGLE),
+        ("rtt,\n8.5,1\n9.5,5\n", {"column": 2}, SINGLE),
+        ("2,1\n7,1\n9,5\n", {"column": "2", "weights": "None"}, Empirical((1_000, 1_000, 5_000))),
+        ("1,1\n2,5\n", {"column": 2}, SINGLE),
+        ("1 3\n5 1\n", {"column": 1, "weights": 2}, COUNTED),
+        ("1,3\n5,1\n", {"weights": 2}, COUNTED),
+        ("delay,0\n1,3\n5,1\n", {"column": "delay", "weights": 2}, COUNTED),
+        ("Delay, ms\n1,0\n5,0\n", {"column": "delay, ms"}, SINGLE),
+        ("timeout=500ms\nseq,delay\n1,1\n2,5\n", {"column": "delay"}, SINGLE),
+        ("min,p50,p99\n0.5,1,9\n0.6,5,9\n", {"column": "p50", "weights": "none"}, SINGLE),
+        ("bucket,count\n1,3\n5,1\n", {"column": "bucket"}, COUNTED),
+        (LOAD_TEST, {"column": "response-time", "unit": "s"}, COUNTED),
+        ("0.001\n0.005\n", {"unit": "s"}, SINGLE),
+        ("# in ms\ndelay_ms\n1000\n5000\n", {"unit": "\u00b5s"}, SINGLE),
+        ("time (ticks)\n0.001\n0.005\n", {"unit": "Seconds"}, SINGLE),
+        ("0.01\n", {"unit": "ms"}, Empirical((10,))),
+        ("1 ms\n5\n", {"unit": "ms"}, SINGLE),
+        (PROMETHEUS, {"unit": "ms"}, Quantiles(((0, 0), (1, 2_000)))),
+        ("delay,count\n1,3\n5,1\n", {"weights": "none"}, SINGLE),
+        ("1,0\n5,0\n", {"weights": "none"}, SINGLE),
+        ("delay,size\n5,1\n1,3\n", {"weights": "Size"}, COUNTED),
+        ("seq,delay,n\n1,1,3\n2,5,1\n", {"weights": "n"}, COUNTED),
+        ("delay,count\n1,1\n5,2\n", {"weights": "count"}, Empirical((1_000, 5_000, 5_000))),
+        ("delay,count\n1,3\n5,4\n", {"weights": "cumulative count"}, COUNTED),
+        ("delay,cumulative count\n1,3\n5,4\n", {"weights": "cumulative count"}, COUNTED),
+        ("delay,cum\n1,3\n5,1\n", {"weights": "frequency cum"}, COUNTED),
+        ("le_ms,n\n1,1\n2,3\n", {"weights": "frequency n"}, BUCKETS),
+        ("level,delay\n0,1\n50,2\n100,5\n", {"weights": "percentile level"}, PERCENTILES),
+        ("0;1\n0,5;2\n1;5\n", {"column": 2, "weights": "percentile 1"}, PERCENTILES),
+    ],
+)  # fmt: skip
+def test_what_is_given_is_not_guessed_and_gets_no_warning(samples, text, keys, delay):
+    assert Scenario(delay=samples(text, **keys)).delay == delay
+
+
+@pytest.mark.parametrize(
+    ("text", "keys", "says"),
+    [
+        ("delay,size\n1,3\n5,1\n", {"column": "delay"}, "'size'.*`weights`"),
+        ("rtt_avg,rtt\n2,3\n10,1\n", {"weights": "none"}, "'rtt'.*`column`"),
+        ("1,0\n5,0\n", {"column": 1}, "`weights`"),
+    ],
+)
+def test_what_is_not_given_still_gets_its_warning(samples, text, keys, says):
+    with pytest.warns(UserWarning, match=says):
+        assert Scenario(delay=samples(text, **keys)).delay == SINGLE
+
+
+@pytest.mark.parametrize(
+    ("text", "keys", "says"),
+    [
+        (TABLE, {"column": "x"}, "column: .*'a', 'b', 'c'"),
+        (TABLE, {"column": 4}, "column: .*1 to 3"),
+        (TABLE, {"column": "a", "weights": "cumulative x"}, "weights: .*'a', 'b', 'c'"),
+        (TABLE, {"column": "a", "weights": 1}, "weights: "),
+        ("a,A\n1,2\n", {"column": "a"}, "column: .*1 to 2"),
+        ("delay\n1\n", {"column": "rtt"}, "column: .*'delay'"),
+        ("delay\n1\n", {"weights": "delay"}, "weights: "),
+        ("1 ms\n", {"unit": "s"}, "line 1: .*`unit`"),
+        ("delay,unit\n1,ms\n", {"unit": "s"}, "line 2: .*`unit`"),
+        *((TABLE, {"column": one}, "column: ") for one in (0, True, 1.0, "", ["a"])),
+        *((TABLE, {"unit": one}, "unit: .*ns, us, ms, s") for one in ("h", "", 3)),
+        *((text, {key: 1}, f"`{key}`") for text in (PING, FIO) for key in ("column", "weights")),
+        *((text, {"unit": "s"}, "`unit`") for text in (PING, FIO, "fsync(3) = 0 <0.0002>\n")),
+        (PROMETHEUS, {"unit": "s", "column": 2}, "`column`"),
+    ],
+)  # fmt: skip
+def test_a_key_that_cannot_apply_is_refused(samples, text, keys, says):
+    with pytest.raises(ScenarioError, match=says):
+        Scenario(delay=samples(text, **keys))
+
+
+def test_each_key_that_takes_a_delay_takes_them(samples):
+    file = samples(TABLE, **KEYS)
+    scenario = Scenario(
+        links=[{"from": "*", "to": "*", "delay": file}],
+        fsync=file,
+        receive_cost=file,
+        send_cost={"leader-*": file},
+        random_failures=[{"node": "leader-0", "time_to_failure": file, "time_to_repair": file}],
+    )
+    delays = {scenario.links[0].delay, scenario.fsync, scenario.receive_cost}
+    delays |= {scenario.send_cost.rules[0][1], scenario.random_failures[0].time_to_repair}
+
+    assert delays == {COUNTED}
+
+
+def test_a_scenario_file_and_the_command_line_take_them(samples, tmp_path):
+    samples(TABLE)
+    table = (
+        'delay = { kind = "samples", file = "times.csv", column = 1, unit = "s", weights = "c" }'
+    )
+    (tmp_path / "whole.toml").write_text(table, encoding="utf-8")
+    (tmp_path / "empty.toml").touch()
+    settings = ["kind=samples", "file=times.csv", "column=1", "unit=s", "weights=c"]
+
+    def run(*arguments):
+        code, said, complaint = in_process("run", *arguments, "--set", "requests=3")
+        return code, [line for line in said.splitlines() if "latency" in line], complaint
+
+    expected = run("empty.toml", "--set", "delay=samples 1ms*3 5ms")
+
+    assert expected[1]
+    assert run("whole.toml") == run("empty.toml", "--set", table.replace(" ", "")) == expected
+    assert run("empty.toml", *(f"--set=delay.{one}" for one in settings)) == expected
