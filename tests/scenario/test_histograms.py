@@ -56,6 +56,10 @@ def at_shares(delay, *shares):
         "delay,unit,count\n1000,us,90\n5,ms,6\n0.02,s,4\n",
         "delay_s,count\n1e-03,90\n5e-03,6\n2e-02,4\n",
         "rtt,count\n2,90\n10,6\n40,4\n",
+        "Disk times\nRun 3\nMeasured in Oslo\ndelay,count\n1,90\n5,6\n20,4\n",
+        "Latency,\nms,%\n1,90\n5,6\n20,4\n",
+        "delay,count\nus,\n1000,90\n5000,6\n20000,4\n",
+        "Measured in Oslo\ncount;rtt\n-;[ms]\n90;2\n6;10\n4;40\n",
         "Count;Time (s)\n4;0,02\n6;0,005\n0;0,002\n90;0,001\n",
     ],
 )
@@ -232,6 +236,7 @@ def test_times_with_a_unit_or_of_a_usual_size_get_no_warning(read, text, time_us
         ("delay,count\n#DIV/0!,90\n5,6\n", "line 2: expected a number"),
         ("delay,count\n1,\n5,\n", "line 2: expected a number"),
         ("percentile,delay\n50,\n99,\n", "`column`"),
+        ("percentile\n50\n99\n", "`column`"),
         ("bucket_ms,count\n1,90\n5,6\n", "where in its bucket"),
         ("from,to,count\n1,3,90\n2,4,6\n", "buckets that do not overlap"),
         ("delay,count\n2-1,90\n3-4,6\n", "lower bound first"),

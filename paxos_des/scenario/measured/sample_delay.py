@@ -98,9 +98,10 @@ def _time_columns(table: SampleTable) -> list[SampleColumn]:
             if is_all and low.is_bound_below(high):  # unlike the nodes in `from,to,delay,count`
                 return [low, high]
         found = timed or found
-    if named or not columns[1:]:
-        return [one for one in columns if one.at in named] or columns
-    best = columns[cells.time_column(header, [one.at for one in found], where, _NAME_IT)]
+    if named:
+        return [one for one in columns if one.at in named]
+    candidates = [one.at for one in found]
+    best = columns[cells.time_column(header, candidates, where, _NAME_IT) if columns[1:] else 0]
     is_part = best.words == "response delay" and "response time" in (one.words for one in found)
     if is_part or best.kind in ("percentile", "cumulative"):
         table.reject(header, header.cells, f"one column with times: {_NAME_IT}")

@@ -57,7 +57,8 @@ def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
     (*titles, (line, heading)), body = cells[:start] or [(0, "")], cells[start:]
     is_named = isinstance(keys.column, str) and fold_name(keys.column) == fold_name(heading)
     above = [(at, cell) for at, cell in cells[:start] if re.match(r"\W*\d", cell)]
-    are_rows = any(re.search(r"[,;|\t]| \d", cell) for _, cell in above) or (start and not body)
+    are_rows = any(re.search(r"[,;|\t]| \d", cell) for _, cell in above) or (start > 0 and not body)
+    are_rows |= any(any(map(kind_of, cell.split(","))) for _, cell in cells[:start] if "," in cell)
     if are_rows or (body and not is_named and _has_columns(heading, lines[-len(body) :], keys)):
         return _of_rows(lines, keys, where)
     gaps = ((at, cell) for at, cell in body if not cell[-1].isdigit() and is_gap(cell))
@@ -74,7 +75,7 @@ def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
 def _has_columns(heading: str, body: _Lines, keys: SampleKeys) -> bool:
     """Whether `7,12` and `7 120` are two numbers, because the header or the keys say so."""
     if "," in heading or (keys.need_columns() and not heading):
-        return keys.need_columns() or "," in body[-1][1] or any(map(kind_of, heading.split(",")))
+        return keys.need_columns() or "," in body[-1][1]
     is_known = re.search(r"(?i)\t|seq", heading) or any(map(kind_of, heading.split()))
     are_pairs = all(re.match(r'[\s"]*[\d.,]+[\s"]+\d', line) for _, line in body)
     are_times = (is_time(line.strip('"; ')) for _, line in body)
@@ -109,8 +110,12 @@ def _of_rows(lines: _Lines, keys: SampleKeys, where: str) -> SampleTable:
         if any(row.cells[len(header.cells) :]):
             allowed = f"a row of {len(header.cells)} cells, as the header has"
             parse.reject(f"{where}, line {row.line}", row.cells, allowed)
-    titles = [" ".join(row.cells) for row in rows[:start][:-1]]
-    return SampleTable(titles, header, body, keys, where)
+    above, units = rows[:start][:-1], [fold_name(cell).strip("()[]#%-") for cell in header.cells]
+    is_header = above and len(above[-1].cells) == len(units) and all(above[-1].cells[1:])
+    if is_header and {*units} <= {"", *UNITS_US}:
+        names = zip(above.pop().cells, units, strict=True)  # the header has a row of units below it
+        header.cells[:] = (f"{name} ({unit})" if unit in UNITS_US else name for name, unit in names)
+    return SampleTable([" ".join(row.cells) for row in above], header, body, keys, where)
 
 
 def _split_at_spaces(lines: _Lines, keys: SampleKeys, where: str) -> list[TableRow]:
@@ -140,6 +145,6 @@ def _split_at_spaces(lines: _Lines, keys: SampleKeys, where: str) -> list[TableR
             return rows
         misfit = max(misfit, at)
     number, line = lines[misfit]
-    if misfit > top + 1 and not _SEPARATOR.search(line):
+    if misfit > top + 1 and not any(_SEPARATOR.search(one) for _, one in lines[misfit:]):
         parse.reject(f"{where}, line {number}", line.strip(), "a cell for each heading")
     return []
