@@ -10,6 +10,7 @@ from fixes import Bug, assert_needs_its_bug, find
 from hypothesis import given, settings
 from hypothesis.stateful import run_state_machine_as_test
 from shell import ROOT, assert_refuses, in_process
+from sizes import sized
 
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.errors import ScenarioError
@@ -528,21 +529,21 @@ def preset(name, kind):
     return Scenario.named(name).replace(protocol=kind, liveness_deadline="5s")
 
 
-@pytest.mark.parametrize(
-    "seeds", [pytest.param(10, marks=pytest.mark.slow), pytest.param(500, marks=pytest.mark.deep)]
-)
+@pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.parametrize("name", ["own", "lasting"])
 @pytest.mark.parametrize("kind", [Gossip, Register, Counter])
-def test_correct_protocols_converge(kind, name, seeds):
+def test_correct_protocols_converge(kind, name):
+    seeds = sized(ci=10, full=500)
     done = (simulate(preset(name, kind), seed=seed, record="nothing") for seed in range(seeds))
 
     assert {(run.verdict, run.verdicts["converged"]) for run in done} == {("ok", "ok")}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "kind", [Ring, BUGS[0], *(pytest.param(one, marks=pytest.mark.deep) for one in BUGS[1:])]
-)
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.parametrize("kind", [Ring, *BUGS])
 def test_a_bug_shrinks_to_a_small_failure_that_passes_after_the_fix(kind):
     failure = find(Bug(preset("lasting" if kind is Ring else "own", kind), kind.__base__))
 

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 from pages import DOCS, blocks, changed
 from shell import assert_refuses, in_process
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.checks.history_reader import read_history
@@ -105,12 +106,12 @@ def event_text(form, one, kind, time):
     }[form]
 
 
-@pytest.mark.parametrize("seeds", [40, pytest.param(300, marks=pytest.mark.slow)])
+@pytest.mark.deep
 @pytest.mark.parametrize("workload", WORKLOADS)
 @pytest.mark.lengthy
-def test_a_history_in_each_format_gets_the_verdict_of_brute_force(workload, seeds, tmp_path):
+def test_a_history_in_each_format_gets_the_verdict_of_brute_force(workload, tmp_path):
     verdicts = set()
-    for seed in range(seeds):
+    for seed in range(sized(ci=40, full=300)):
         chance = random.Random(seed)  # noqa: S311 - histories, no secrets
         first = WORKLOADS[workload][-1][seed % 2]
         operations = random_operations(chance, workload, first)

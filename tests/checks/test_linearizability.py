@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 from checks.histories import MODELS, Machine, busy_history, is_linearizable, random_history
+from sizes import sized
 
 from paxos_des.checks.linearizability.checker import Linearizability, check_linearizability
 from paxos_des.checks.linearizability.models import Model
@@ -123,17 +124,10 @@ def assert_is_counterexample(
         assert is_linearizable(with_only(found - {place}), model), (seed, place)
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(300), pytest.param(range(300, 900), marks=pytest.mark.slow)]
-)
 @pytest.mark.lengthy
-def test_search_counterexamples_and_witness_agree_with_brute_force(seeds: range) -> None:
-    assert_agrees_with_brute_force(seeds)
-
-
 @pytest.mark.deep
-def test_they_agree_with_brute_force_on_100_000_histories() -> None:
-    assert_agrees_with_brute_force(range(900, 100_900))
+def test_search_counterexamples_and_witness_agree_with_brute_force() -> None:
+    assert_agrees_with_brute_force(range(sized(ci=900, full=100_900)))
 
 
 def with_timeouts(history: list[ClientOperation], chance: random.Random) -> list[ClientOperation]:
@@ -149,11 +143,10 @@ def with_timeouts(history: list[ClientOperation], chance: random.Random) -> list
     return found
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(300), pytest.param(range(300, 20_000), marks=pytest.mark.deep)]
-)
 @pytest.mark.lengthy
-def test_they_agree_with_brute_force_if_operations_end_at_their_timeout(seeds: range) -> None:
+@pytest.mark.deep
+def test_they_agree_with_brute_force_if_operations_end_at_their_timeout() -> None:
+    seeds = range(sized(ci=300, full=20_000))
     decisive = 0
     for seed in seeds:
         chance = random.Random(seed)  # noqa: S311 - histories, no secrets

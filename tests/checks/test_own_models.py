@@ -404,6 +404,8 @@ OWN = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("retries", ["on", "off"])
 def test_a_duplicate_id_is_found_shrunk_explained_and_fixed(retries):
     right = OWN.replace(protocol=Tickets, client_retries=retries)

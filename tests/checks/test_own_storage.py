@@ -3,6 +3,7 @@
 from dataclasses import make_dataclass
 
 import pytest
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.cli.files import suite_without_code
@@ -207,10 +208,11 @@ def test_a_correct_acceptor_passes_and_its_recovery_is_not_checked(kind, tmp_pat
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.parametrize("preset", ["small-log", "crashes", "everything"])
 @pytest.mark.parametrize("kind", [*LAYOUTS, Counts, KeepsLog])
 def test_a_correct_role_passes_with_faults(kind, preset, tmp_path):
-    for seed in range(3):
+    for seed in sized(ci=[2], full=range(3)):
         run = simulate(Scenario.named(preset).replace(protocol=kind), seed=seed)
         assert not run.violations, seed
     assert_trace_agrees(run, tmp_path)

@@ -21,6 +21,7 @@ from shell import (
     in_process,
     mutations,
 )
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.run import Run
@@ -292,15 +293,15 @@ def paths(found: Any) -> Iterator[tuple[str | int, ...]]:  # noqa: ANN401 - any 
 
 
 @pytest.mark.lengthy
-@pytest.mark.parametrize("every", [101, pytest.param(1, marks=pytest.mark.deep)])
+@pytest.mark.deep
 def test_an_entry_with_any_field_damaged_is_judged_or_refused(
-    run: Run, saved_with_faults: bytes, tmp_path: Path, every: int
+    run: Run, saved_with_faults: bytes, tmp_path: Path
 ) -> None:
     """Alone and twice: some checks look only at the second of a kind."""
     file = tmp_path / "damaged.jsonl"
     head = saved_with_faults[: saved_with_faults.index(b"\n") + 1]
     found = (bad for entry in of_each_kind(run) for bad in damaged(entry))
-    for bad in islice(found, 0, None, every):
+    for bad in islice(found, 0, None, sized(ci=101, full=1)):
         line = json.dumps(bad).encode() + b"\n"
         file.write_bytes(head + line + line)
         try:

@@ -4,6 +4,7 @@ them.
 
 import pytest
 from schedulers import InOrderScheduler, RandomScheduler, Step, StepsScheduler
+from sizes import sized
 
 from paxos_des.cluster.run import simulate
 from paxos_des.cluster.scheduled_run import ScheduledRun, run_scheduled, schedulable, steps_of
@@ -53,11 +54,12 @@ def test_the_timed_network_replays_scheduled_runs() -> None:
             )
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 def test_the_timed_network_replays_scheduled_runs_of_every_scenario() -> None:
     for name in Scenario.names():
         scenario = Scenario.named(name)
-        for seed in range(30 if scenario.reads == "log" else 0):
+        for seed in range(sized(ci=7, full=30) if scenario.reads == "log" else 0):
             run = run_scheduled(
                 scenario, RandomScheduler(seed), steps_max=50 * (seed % 7 + 1), seed=seed
             )

@@ -8,6 +8,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 from scipy.stats import t
+from sizes import sized
 from theory.independent import sweep_independently
 
 from experiments.quorums import answered, quorum_up
@@ -104,9 +105,11 @@ def test_each_latency_in_regions_is_the_order_statistic_of_the_acceptors_that_ar
         assert latencies_of(run) == set(expected)
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 def test_availability_at_random_is_that_of_the_markov_chain_jointly_at_30_points() -> None:
-    plan = read_plan(FOLDER / "at-random.toml") | {"replications": 40}
+    replications, wrong_ms = sized(ci=(4, (600, 1_500)), full=(40, (900, 1_100)))
+    plan = read_plan(FOLDER / "at-random.toml") | {"replications": replications}
     table = sweep_independently(plan, first_seed=1_000)
 
     assert table.groupby(["acceptors", "mean_time_up_ms"]).ngroups == 30
@@ -115,5 +118,5 @@ def test_availability_at_random_is_that_of_the_markov_chain_jointly_at_30_points
         ("availability", partial(answered, sent_at=SENT_AT_MS)),
     ):
         assert misses(table, column, partial(theory, mean_down=1_000)) <= MISSES_MAX
-        for other in (900, 1_100):
+        for other in wrong_ms:
             assert misses(table, column, partial(theory, mean_down=other)) > 2 * MISSES_MAX

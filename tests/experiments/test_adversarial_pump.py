@@ -39,7 +39,7 @@ def test_delays_have_the_mean_that_the_plan_names() -> None:
         assert mean_us == pytest.approx(mean_ms * 1_000, rel=0.001), point.cells
 
 
-@pytest.mark.deep
+@pytest.mark.slow
 def test_the_adversarial_pump_has_the_mean_that_the_plan_names() -> None:
     for delivery, mean_ms, point in points():
         if delivery == "adversarial":

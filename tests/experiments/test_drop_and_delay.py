@@ -5,6 +5,7 @@ from math import sqrt
 import numpy as np
 import pandas as pd
 import pytest
+from sizes import sized
 from theory.moments import mean_and_variance
 
 from experiments.leaders import messages_per_command
@@ -86,13 +87,14 @@ def test_common_random_numbers_make_differences_precise(table: pd.DataFrame) -> 
             assert ratio(runs, column, 0.04, 0.05, by="drop") < RATIO_MAX, (delay, column)
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 def test_common_random_numbers_help_less_in_long_runs() -> None:
     """Each additional loss changes the random numbers that follow on its link."""
     scenario = PLAN["scenario"].replace(delay="exponential 5ms")
     vary: dict[str, list[float]] = {"requests": [14, 420], "drop": [0.06, 0.075]}
 
-    table = sweep(vary, scenario, replications=100)
+    table = sweep(vary, scenario, replications=sized(ci=25, full=100))
 
     table["messages"] /= table["chosen"]
     short, long = (

@@ -13,6 +13,7 @@ import pandas as pd
 import pytest
 from scipy.integrate import quad
 from scipy.stats import binom, chi2
+from sizes import sized
 from theory.moments import Moments, moments, one_alone, sum_of_two
 
 from experiments.quorums import answered
@@ -74,7 +75,7 @@ WRONG: list[Theory] = [
 
 def longer(n: int, k: int) -> Moments:
     mean, variance = expected(n, k)
-    return Moments(1.01 * mean, variance)
+    return Moments(sized(ci=1.05, full=1.01) * mean, variance)
 
 
 @pytest.mark.lengthy
@@ -89,16 +90,18 @@ def test_phase_2_takes_the_kth_fastest_of_n_round_trips() -> None:
         assert chi_square(times, other) > 10 * bound
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 def test_phase_2_takes_the_kth_fastest_of_n_jointly_at_all_24_pairs() -> None:
-    """The same with 10,000 slots for each pair, which is enough to see a difference of 1 %."""
-    times = phase_2_times(PAIRS, replications=40, requests=250)
+    """The same with 500 or 10,000 slots for each pair, which show a difference of 5 % or 1 %."""
+    replications = sized(ci=2, full=40)
+    times = phase_2_times(PAIRS, replications=replications, requests=250)
     bound = chi2.ppf(0.999, len(PAIRS))
     print(f"chi-square {chi_square(times, expected):.1f}, 99.9 % below {bound:.1f}")  # noqa: T201
 
     assert chi_square(times, expected) < bound
     for other in WRONG:
-        assert chi_square(times, other) > 100 * bound
+        assert chi_square(times, other) > 2.5 * replications * bound
     assert chi_square(times, longer) > bound
 
 
@@ -136,6 +139,7 @@ def latency_after_a_crash(k: int, failed: int) -> float:
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 def test_a_new_leader_needs_the_time_of_its_phase_1_quorum() -> None:
     scenario = read_plan(FOLDER / "phase-2.toml")["scenario"].replace(
         leaders=2, initial_primaries=["leader-0"], first_contact="leader-0", heartbeats="on",
@@ -143,7 +147,7 @@ def test_a_new_leader_needs_the_time_of_its_phase_1_quorum() -> None:
         request_timeout="20ms", arrivals="open", interarrival_min="200ms",
         interarrival_max="200ms", max_in_flight="all", requests=10, horizon="9s",
     )  # fmt: skip
-    deviations = []
+    deviations, count = [], sized(ci=20, full=60)
     for k, failed in product(SIZES, range(5)):
         if ACCEPTORS - failed < max(k, ACCEPTORS - k + 1):
             continue
@@ -151,10 +155,10 @@ def test_a_new_leader_needs_the_time_of_its_phase_1_quorum() -> None:
         faults.append({"at": "1990ms", "crash": "primary"})
         changed = scenario.replace(faults=faults, **QUORUMS[k])
         seed = 100 * (10 * k + failed)
-        runs = sweep({}, changed, replications=60, seed=seed, warm_up="1990ms", deadline="8s")
+        runs = sweep({}, changed, replications=count, seed=seed, warm_up="1990ms", deadline="8s")
         found = np.concatenate(list(runs["latency_us"])) / DELAY_US
-        assert len(found) == 60
-        error = found.std(ddof=1) / sqrt(60)
+        assert len(found) == count
+        error = found.std(ddof=1) / sqrt(count)
         deviations.append((found.mean() - latency_after_a_crash(k, failed)) / error)
 
     assert len(deviations) == 16

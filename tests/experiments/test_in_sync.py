@@ -1,6 +1,7 @@
 """Each bug of the in-sync replicas is real, and needs only what can happen in the preset `own`."""
 
 import pytest
+from sizes import sized
 
 from experiments.time_to_failure.run import BUGS, IN_SYNC, scenario_of
 from paxos_des import Scenario, simulate
@@ -78,9 +79,7 @@ def test_a_script_shows_the_bug_and_the_correct_broker_passes_it(bug):
     assert len(correct.stats.reply_us) == sum("request" in fault for fault in faults)
 
 
-@pytest.mark.parametrize(
-    "schedules",
-    [pytest.param(8, marks=pytest.mark.lengthy), pytest.param(5000, marks=pytest.mark.deep)],
-)
-def test_the_correct_broker_passes_a_search(schedules):
-    assert fuzz(CORRECT, range(schedules)).verdict == "ok"
+@pytest.mark.lengthy
+@pytest.mark.deep
+def test_the_correct_broker_passes_a_search():
+    assert fuzz(CORRECT, range(sized(ci=8, full=5000))).verdict == "ok"

@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 from pages import ROOT, type_all
+from sizes import sized
 
 from experiments.time_to_failure.run import PAPERS, scenario_of
 from paxos_des import Scenario, simulate
@@ -35,15 +36,13 @@ def test_a_saved_failure_is_the_run_of_its_page_and_passes_with_the_fix(name, fi
     assert with_fix.verdict == "ok"
 
 
-@pytest.mark.parametrize(
-    "schedules",
-    [pytest.param(6, marks=pytest.mark.lengthy), pytest.param(5000, marks=pytest.mark.deep)],
-)
+@pytest.mark.lengthy
+@pytest.mark.deep
 @pytest.mark.parametrize("bug", PAPERS)
-def test_the_correct_protocol_passes_the_search_for_its_bug(bug, schedules):
+def test_the_correct_protocol_passes_the_search_for_its_bug(bug):
     correct = scenario_of("papers", bug).replace(**FIXES[bug])
 
-    assert fuzz(correct, range(schedules)).verdict == "ok"
+    assert fuzz(correct, range(sized(ci=6, full=5000))).verdict == "ok"
 
 
 @pytest.mark.lengthy

@@ -1,7 +1,10 @@
 """Raft is correct under faults, and each of the five mistakes is found and shrunk."""
 
+import shutil
+
 import pytest
-from pages import ROOT
+from pages import ROOT, type_all
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.search.fuzzing.fuzz import fuzz
@@ -59,6 +62,18 @@ def test_a_mistake_is_found_and_shrunk(protocol: str, check: str, seed: int) -> 
 
     assert [bug.failure.check for bug in report.bugs] == [check]
     assert len(report.bugs[0].failure.schedule) <= OVERRIDES_MAX
+
+
+@pytest.mark.slow
+@pytest.mark.deep
+def test_the_commands_of_its_page_pass_raft_and_find_the_mistakes(tmp_path):
+    shutil.copytree(FOLDER, tmp_path / "experiments" / "raft")
+    page = (FOLDER / "README.md").read_text(encoding="utf-8").replace("```text\n$", "```console\n$")
+
+    _, *done = type_all(page.replace("0:200\n", sized(ci="0:20\n", full="0:200\n")), tmp_path)
+
+    assert [one.code for one in done] == [0, 0, 1, 0, 0, 1, 0], done
+    assert all("election-safety" in one.output for one in done if one.code)
 
 
 def test_a_deposed_leader_says_that_it_knows_no_leader() -> None:

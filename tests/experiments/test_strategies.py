@@ -112,7 +112,7 @@ def test_the_benchmark_resumes_with_what_is_missing(
     assert names == ["results.md", "searches.csv"]
 
 
-@pytest.mark.deep
+@pytest.mark.slow
 def test_a_schedule_is_replaced_only_by_a_smaller_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -56,7 +56,7 @@ def test_a_free_lock_of_multiprocessing_and_an_unused_context_of_tls_work(host):
     assert host(f"with multiprocessing.Lock(): return bool({CONTEXT})") == [True]
 
 
-@pytest.mark.lengthy
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("package", "call", "what"),
     [
@@ -69,7 +69,7 @@ def test_a_free_lock_of_multiprocessing_and_an_unused_context_of_tls_work(host):
     ],
 )
 def test_a_package_with_compiled_sockets_can_be_imported_but_not_used(host, package, call, what):
-    pytest.importorskip(package, reason="it is not a dependency")
+    import_module(package)
     with refused(what):
         host(f"{package}.{call}", imports=package)
 

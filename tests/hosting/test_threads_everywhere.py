@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis.stateful import run_state_machine_as_test
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.report.failure_text import failure_page
@@ -139,6 +140,7 @@ def test_a_sweep_on_the_threads_of_a_dask_worker_gives_the_same_table():
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")  # nodes work alone
 def test_hypothesis_finds_a_race_and_passes_the_careful_library():
     def check(strategy, examples):
@@ -146,8 +148,8 @@ def test_hypothesis_finds_a_race_and_passes_the_careful_library():
 
     with pytest.raises(SafetyViolation, match="agreement"):
         check(desk(), 200)
-    check(desk(careful=1), 100)
-    check(scenarios(protocol=f"{ADAPTER}:Swaps", params={"careful": 1}), 20)
+    check(desk(careful=1), sized(ci=30, full=100))
+    check(scenarios(protocol=f"{ADAPTER}:Swaps", params={"careful": 1}), sized(ci=5, full=20))
 
 
 @pytest.mark.slow

@@ -4,6 +4,7 @@ from collections import Counter
 from typing import Any
 
 import pytest
+from sizes import sized
 
 from experiments.seeds.run import Outcome, outcome_of, outcomes_of
 from paxos_des import Scenario, simulate
@@ -47,14 +48,17 @@ def test_on_lossy_links_and_under_faults_all_values_are_chosen() -> None:
         assert run.stats.messages["Nack"] > 0, seed
 
 
+@pytest.mark.slow
 @pytest.mark.deep
-def test_of_two_thousand_seeds_all_choose_all_values() -> None:
-    assert {outcome[:2] for outcome in outcomes_of(DUEL, 2_000)} == {("ok", 1)}
-    assert outcomes_of(ADVERSARIAL, 2_000) == {
-        Outcome("ok", 200, 200, is_done=True, is_same=True): 2_000
+def test_with_many_seeds_all_choose_all_values() -> None:
+    seeds = sized(ci=20, full=2_000)
+
+    assert {outcome[:2] for outcome in outcomes_of(DUEL, seeds)} == {("ok", 1)}
+    assert outcomes_of(ADVERSARIAL, seeds) == {
+        Outcome("ok", 200, 200, is_done=True, is_same=True): seeds
     }
-    lossy = Counter(outcome[:4] for outcome in outcomes_of(ON_LOSSY_LINKS, 2_000).elements())
-    assert lossy == {("ok", 60, 60, True): 2_000}
+    lossy = Counter(outcome[:4] for outcome in outcomes_of(ON_LOSSY_LINKS, seeds).elements())
+    assert lossy == {("ok", 60, 60, True): seeds}
 
 
 def test_the_demonstration_chooses_a_thousand_values_with_nineteen_messages_each() -> None:

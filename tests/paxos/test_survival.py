@@ -6,6 +6,7 @@ from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 
 import pytest
+from sizes import sized
 
 from experiments.faults.run import Outcome, outcome_of
 from paxos_des import Scenario, simulate
@@ -55,12 +56,13 @@ def test_a_scenario_with_faults_is_survived(name: str) -> None:
         assert {outcome.is_bounded for outcome in outcomes} == {True, False}
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 @pytest.mark.parametrize("name", SHIPPED)
-def test_a_scenario_with_faults_is_survived_with_a_thousand_seeds(name: str) -> None:
-    scenario = Scenario.named(name)
+def test_a_scenario_with_faults_is_survived_and_has_each_of_its_faults(name: str) -> None:
+    scenario, seeds = Scenario.named(name), range(sized(ci=20, full=1_000))
     with ProcessPoolExecutor(2) as pool:
-        outcomes = list(pool.map(partial(outcome_of, scenario), range(1_000), chunksize=25))
+        outcomes = list(pool.map(partial(outcome_of, scenario), seeds, chunksize=5))
 
     happened = assert_kept(name, outcomes)
 

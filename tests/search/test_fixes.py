@@ -6,6 +6,7 @@ import pytest
 import stalls
 from fixes import MISTAKES, STALLS, assert_needs_its_bug, find, fixed, mistake, mutant, stall
 from hypothesis import given, settings
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.paxos.mutants import MUTANTS
@@ -35,24 +36,30 @@ def test_a_stored_failure_passes_with_its_twin(name):
     assert_needs_its_bug(Failure.load(saved_schedule(name)), mutant(name).twin)
 
 
-@pytest.mark.parametrize("name", marked(MUTANTS, ("float-majority",), pytest.mark.deep))
 @pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.parametrize("name", marked(MUTANTS, ("float-majority",), pytest.mark.slow))
 def test_a_mutant_is_found_and_passes_after_its_fix(name):
     bug = mutant(name)
 
     assert_needs_its_bug(find(bug), bug.twin)
 
 
-@pytest.mark.parametrize("name", marked(MISTAKES, ("FastRegister",), pytest.mark.deep))
 @pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.parametrize("name", marked(MISTAKES, ("FastRegister",), pytest.mark.slow))
 def test_a_mistake_is_found_and_passes_after_its_fix(name):
     bug = mistake(name)
 
     assert_needs_its_bug(find(bug), bug.twin)
 
 
+@pytest.mark.slow
 @pytest.mark.deep
-@pytest.mark.parametrize("first_seed", [0, 1_000_000, 2_000_000])
+@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.parametrize("first_seed", sized(ci=[0], full=[0, 1_000_000, 2_000_000]))
 @pytest.mark.parametrize("kind", STALLS)
 def test_a_stall_is_found_and_passes_after_its_fix(kind, first_seed):
     bug = stall(kind)

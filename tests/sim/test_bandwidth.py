@@ -208,6 +208,8 @@ BUGS = [
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("bug", BUGS, ids=["overtaken", "restarted", "elections"])
 def test_fuzz_finds_a_bug_that_needs_the_bandwidth(bug, tmp_path):
     find(bug, seeds=20).save(tmp_path / "failure.json")

@@ -5,6 +5,7 @@ from collections import Counter
 from typing import NamedTuple
 
 import pytest
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.scheduled_run import schedulable
@@ -115,18 +116,19 @@ def test_a_crash_loses_only_what_the_node_would_have_to_resend():
     assert received(crash, schedule=losing(1)) == [(15, 0), (36, "reset")]
 
 
-@pytest.mark.parametrize("seeds", [4, pytest.param(1000, marks=pytest.mark.deep)])
-def test_a_protocol_that_relies_on_order_needs_ordered_links(seeds):
+@pytest.mark.lengthy
+@pytest.mark.deep
+def test_a_protocol_that_relies_on_order_needs_ordered_links():
     ordered = stormy(Counting, ["partition"])
     assert simulate(ordered.replace(transport="datagram"), seed=0).verdict == "violated"
-    for seed in range(seeds):
+    for seed in range(sized(ci=4, full=1000)):
         assert [number for _, number in received(ordered, seed=seed)] == list(range(30))
 
 
 @pytest.mark.lengthy
-@pytest.mark.parametrize("seeds", [4, pytest.param(300, marks=pytest.mark.deep)])
+@pytest.mark.deep
 @pytest.mark.parametrize("cost", ["0us", "exponential 500us"])
-def test_no_fault_leaves_a_gap_without_a_reset_and_runs_replay(seeds, cost):
+def test_no_fault_leaves_a_gap_without_a_reset_and_runs_replay(cost):
     kinds = [
         "crash",
         "wipe",
@@ -140,7 +142,7 @@ def test_no_fault_leaves_a_gap_without_a_reset_and_runs_replay(seeds, cost):
         "bandwidth",
     ]
     storm = stormy(Reconnecting, kinds, fsync="uniform 0ms 4ms", receive_cost=cost, send_cost=cost)
-    for seed in range(seeds):
+    for seed in range(sized(ci=4, full=300)):
         run = simulate(storm, seed=seed)
         assert not run.violations, seed
         assert simulate(storm, schedule=run.schedule).digest == run.digest

@@ -8,6 +8,7 @@ import pandas as pd
 import pytest
 from numpy.random import Generator, default_rng
 from scipy.stats import norm
+from sizes import sized
 
 from paxos_des.errors import InputError
 from paxos_des.sweep import sweep
@@ -59,20 +60,15 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize(
-    ("sweeps", "low", "high"),
-    [(100, 0.89, 1), pytest.param(1_000, 0.93, 0.97, marks=pytest.mark.deep)],
-)
+@pytest.mark.deep
 @pytest.mark.parametrize(("draw", "statistic", "truth"), CASES)
 @pytest.mark.lengthy
 def test_an_interval_contains_the_truth_95_times_in_100(
     draw: Callable[[Generator, int], list[object]],
     statistic: str,
     truth: float,
-    sweeps: int,
-    low: float,
-    high: float,
 ) -> None:
+    sweeps, low, high = sized(ci=(100, 0.89, 1), full=(1_000, 0.93, 0.97))
     random = default_rng(20_261_223)
     numbers = np.repeat(range(sweeps), RUNS)
     table = pd.DataFrame({"sweep": numbers, "value": draw(random, len(numbers))})

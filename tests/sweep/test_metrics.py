@@ -5,6 +5,7 @@ from statistics import mean
 from typing import Any
 
 import pytest
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
@@ -257,10 +258,11 @@ def test_measuring_does_not_change_a_run() -> None:
     assert run.digest == simulate(scenario, seed=5).digest
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 def test_every_mutant_can_be_measured() -> None:
     for mutant in MUTANTS.values():
-        for seed in range(5):
+        for seed in range(sized(ci=1, full=5)):
             meters: list[Meter] = []
             observe = lambda cluster, _: meters.append(Meter(cluster, Window(0, 1)))  # noqa: B023, E731
             run = simulate(mutant.scenario, seed=seed, observe=observe)

@@ -7,6 +7,7 @@ import pytest
 from drawn_scenarios import scenarios
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
+from sizes import sized
 
 from experiments.primary_backup import Register
 from paxos_des import Node, Scenario, simulate
@@ -121,13 +122,13 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
         assert (sum(row[part] for part in PARTS) == row["latency_us"]).all()
 
 
-@pytest.mark.parametrize("examples", [25, pytest.param(300, marks=pytest.mark.slow)])
+@pytest.mark.deep
 @pytest.mark.parametrize("strategy", [scenarios, loaded], ids=["any", "loaded"])
 @pytest.mark.lengthy
-def test_a_row_agrees_with_the_trace(strategy, examples):
+def test_a_row_agrees_with_the_trace(strategy):
     percents = st.sampled_from([0, 1, 10, 30])
     seeded = settings(
-        max_examples=examples, derandomize=True, database=None, deadline=None,
+        max_examples=sized(ci=25, full=300), derandomize=True, database=None, deadline=None,
         suppress_health_check=list(HealthCheck),
     )  # fmt: skip
     seeded(given(strategy(), st.integers(0, 999), percents, percents)(compare_with_trace))()

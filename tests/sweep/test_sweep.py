@@ -11,6 +11,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 from pandas.testing import assert_frame_equal
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
@@ -84,17 +85,11 @@ def test_finished_points_are_not_run_again(tmp_path: Path, monkeypatch: pytest.M
     assert len(seeds) == 20
 
 
-@pytest.mark.parametrize(
-    ("points", "replications", "kills"),
-    [
-        pytest.param(8, 50, 3, marks=pytest.mark.slow),
-        pytest.param(100, 100, 10, marks=pytest.mark.deep),
-    ],
-)
-def test_a_killed_sweep_continues_with_the_same_rows(
-    tmp_path: Path, points: int, replications: int, kills: int
-) -> None:
+@pytest.mark.slow
+@pytest.mark.deep
+def test_a_killed_sweep_continues_with_the_same_rows(tmp_path: Path) -> None:
     """Kill it several times, a little later each time."""
+    points, replications, kills = sized(ci=(8, 50, 3), full=(100, 100, 10))
     drops = [place / 100 for place in range(points)]
     whole = sweep({"drop": drops}, SMALL, replications=replications)
     command = [sys.executable, "-c", SCRIPT, str(tmp_path / "out"), str(points), str(replications)]

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 from hypothesis import Phase, find, given, seed, settings
 from hypothesis import strategies as st
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
@@ -178,11 +179,11 @@ def test_a_drawn_scenario_is_repeated_by_its_code():
         assert eval(repr(one), {"Scenario": Scenario}) == one  # noqa: S307 - our own code
 
 
-def is_found(protocol, check=assert_safe, number=0, **fixed):
+def is_found(protocol, check=assert_safe, number=0, examples_max=100, **fixed):
     found = []
 
     @seed(number)
-    @settings(GENERATE, max_examples=100)
+    @settings(GENERATE, max_examples=examples_max)
     @given(runs(scenarios(protocol=protocol, **fixed)))
     def is_safe(run):
         try:
@@ -220,34 +221,45 @@ def test_a_bug_of_a_lease_is_found(number):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 def test_a_correct_lease_survives_takeovers():
     drawn = examples(scenarios(protocol=WithSameLease), 20)
 
     assert {one.reads for one in drawn} == {"lease"}
-    assert not is_found(WithSameLease)
+    assert not is_found(WithSameLease, examples_max=sized(ci=25, full=100))
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 @pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning")
 @pytest.mark.parametrize("protocol", ["multi-paxos", RAFT], ids=["paxos", "raft"])
 def test_a_correct_protocol_is_safe(protocol):
-    settings(GENERATE, max_examples=5_000)(given(runs(scenarios(protocol=protocol)))(assert_safe))()
+    how = settings(GENERATE, max_examples=sized(ci=20, full=5_000))
+    how(given(runs(scenarios(protocol=protocol)))(assert_safe))()
 
 
+COMMON = ["ignores-accepted-values", "ignores-reported-votes"]
+"""The mutants that CI tries. None of them may be missed."""
+
+
+@pytest.mark.slow
 @pytest.mark.deep
 def test_most_mutants_are_found():
     """With `-s`, print those that 100 examples miss."""
-    missed = [name for name in MUTANTS if not is_found(name, number=1)]
-    print(f"{len(missed)} of {len(MUTANTS)} are missed:", *missed)  # noqa: T201 - see above
+    names = sized(ci=COMMON, full=MUTANTS)
+    missed = [name for name in names if not is_found(name, number=1)]
+    print(f"{len(missed)} of {len(names)} are missed:", *missed)  # noqa: T201 - see above
 
-    assert len(missed) <= len(MUTANTS) // 6
+    assert len(missed) <= len(names) // 6
 
 
+@pytest.mark.slow
 @pytest.mark.deep
-@pytest.mark.parametrize("number", [1, 2, 3])
+@pytest.mark.parametrize("number", sized(ci=[1], full=[1, 2, 3]))
 def test_the_readme_finds_most_mutants_of_agreement(number):
     """With `-s`, print those that 100 examples miss."""
     names = [name for name, one in MUTANTS.items() if one.check == "agreement"]
+    names = sized(ci=COMMON, full=names)
     missed = [
         name
         for name in names

@@ -8,6 +8,7 @@ from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
 from hypothesis.database import InMemoryExampleDatabase
 from hypothesis.strategies import SearchStrategy, integers
+from sizes import sized
 
 from paxos_des import Run, Scenario, simulate
 from paxos_des.errors import InputError
@@ -244,20 +245,25 @@ def failure_of(
     return found.value
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 def test_test_runs_find_mutants_as_often_as_random_seeds() -> None:
     """With `-s`, print in how many of 20 test runs of 100 examples each mutant is found."""
+    names, count = sized(
+        ci=(["accept-below-promise"], 5), full=(MUTANTS.keys() - NEED_MORE_SEEDS, 20)
+    )
     found = {}
-    for name in MUTANTS.keys() - NEED_MORE_SEEDS:
+    for name in names:
         scenario = MUTANTS[name].scenario
         seeds = integers().map(partial(run_of_seed, scenario))
-        found[name] = [sum(finds(strategy, one) for one in range(20))
+        found[name] = [sum(finds(strategy, one) for one in range(count))
                        for strategy in (runs(scenario), seeds)]  # fmt: skip
         print(name, *found[name])  # noqa: T201 - see above
 
     assert sum(ours for ours, _ in found.values()) >= 0.99 * sum(
         other for _, other in found.values()
     )
+    assert any(other for _, other in found.values())
     assert all(2 * ours >= other for ours, other in found.values())
 
 

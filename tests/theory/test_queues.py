@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import ScenarioError
@@ -56,12 +57,10 @@ def test_a_crash_loses_the_queue_and_frees_the_processor():
     assert row.utilisation == 0.33
 
 
+@pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.parametrize(
-    ("load", "requests"),
-    [
-        pytest.param(0.5, 30_000, marks=pytest.mark.slow),
-        pytest.param(0.8, 250_000, marks=pytest.mark.deep),
-    ],
+    ("load", "requests"), sized(ci=[(0.5, 30_000)], full=[(0.5, 30_000), (0.8, 250_000)])
 )
 def test_one_server_with_poisson_arrivals_is_an_m_d_1_queue(load, requests):
     row = measure(server(arrivals="poisson", arrival_rate=1000 * load, requests=requests))

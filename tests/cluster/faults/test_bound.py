@@ -4,6 +4,7 @@ import json
 from typing import NamedTuple
 
 import pytest
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.sim.choices import Choice, ChoiceKey
@@ -63,14 +64,14 @@ def most_down(run):
 
 
 @pytest.mark.lengthy
-@pytest.mark.parametrize("seeds", [range(5), pytest.param(range(5, 200), marks=pytest.mark.slow)])
+@pytest.mark.deep
 @pytest.mark.parametrize(
     ("protocol", "nodes", "kinds"),
     [(Leaderless, 3, KINDS), (Rotating, 3, ["crash"]), (Rotating, 5, KINDS)],
 )
-def test_at_most_a_minority_is_down_and_the_schedule_replays(protocol, nodes, kinds, seeds):
+def test_at_most_a_minority_is_down_and_the_schedule_replays(protocol, nodes, kinds):
     scenario, seen = scenario_of(protocol, nodes, kinds), set()
-    for seed in seeds:
+    for seed in range(sized(ci=15, full=200)):
         run = simulate(scenario, seed=seed, record="trace")
         seen.add(most_down(run))
 

@@ -7,6 +7,7 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.sim.describe import format_duration
@@ -95,7 +96,10 @@ def random_faults(dice, among):
     ]
 
 
-SEEDS = [range(30), pytest.param(range(30, 1100), marks=pytest.mark.slow)]
+SEEDS = [
+    range(30),
+    pytest.param(range(30, sized(ci=100, full=1100)), marks=(pytest.mark.slow, pytest.mark.deep)),
+]
 
 
 @pytest.mark.parametrize("seeds", SEEDS)

@@ -6,6 +6,7 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
+from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.faults.fault_injector import injection
@@ -98,12 +99,10 @@ def random_keys(seed):
     return keys
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(60), pytest.param(range(60, 1500), marks=pytest.mark.slow)]
-)
 @pytest.mark.lengthy
-def test_all_works_after_any_faults_that_end(seeds):
-    for seed in seeds:
+@pytest.mark.deep
+def test_all_works_after_any_faults_that_end():
+    for seed in range(sized(ci=100, full=1500)):
         assert_all_works(seed, **random_keys(seed))
 
 

@@ -12,6 +12,7 @@ import pytest
 from fixes import Bug, assert_needs_its_bug, find
 from hypothesis import given, settings
 from shell import assert_refuses, in_process
+from sizes import sized
 
 from experiments.raft.raft import Raft
 from paxos_des import Node, Request, Scenario, simulate
@@ -327,6 +328,8 @@ def test_wrong_values_are_refused(says, setting):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize(("bug", "faults"), [(WaitsForAll, 1), (OneBackup, 1), (NotReallyAlone, 2)])
 def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(bug, faults):
     failure = find(Bug(LASTING.replace(protocol=bug), bug.__base__), seeds=50)
@@ -345,9 +348,11 @@ def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.parametrize("protocol", ["multi-paxos", Raft, Copies, Alone])
 def test_correct_protocols_make_progress(protocol):
-    report = fuzz(LASTING.replace(protocol=protocol), range(60), strategy="random-delays")
+    seeds = range(sized(ci=20, full=60))
+    report = fuzz(LASTING.replace(protocol=protocol), seeds, strategy="random-delays")
 
     assert (report.violated, report.unknown) == (0, 0)
     assert [one.partition(":")[0] for one in report.not_tried] == ["long faults"]

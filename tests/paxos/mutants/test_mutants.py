@@ -8,6 +8,7 @@ import msgspec
 import pytest
 from failures import removable
 from shell import in_process
+from sizes import sized
 
 from experiments.strategies.schedules import KNOWN_MINIMUM, LARGER_CORES
 from paxos_des import Scenario, simulate
@@ -133,15 +134,10 @@ def test_in_other_scenarios_a_mutant_runs_or_is_refused() -> None:
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 def test_the_correct_protocol_passes_with_other_seeds() -> None:
     for scenario in scenarios():
-        assert_passes(scenario, 3)
-
-
-@pytest.mark.deep
-def test_the_correct_protocol_passes_a_thousand_seeds() -> None:
-    for scenario in scenarios():
-        assert_passes(scenario, 1_000)
+        assert_passes(scenario, sized(ci=3, full=1_000))
 
 
 def test_each_check_sees_a_bug_that_no_other_check_sees(failures: dict[str, Failure]) -> None:
@@ -190,7 +186,7 @@ def test_no_part_of_a_schedule_can_be_removed(failures: dict[str, Failure]) -> N
     assert [name for name, failure in failures.items() if removable(failure)] == []
 
 
-@pytest.mark.deep
+@pytest.mark.slow
 def test_one_of_the_stated_seeds_fails() -> None:
     bounds = {name: bound for bound, names in FAILS_WITHIN_SEEDS.items() for name in names}
     for name, mutant in MUTANTS.items():

@@ -1,6 +1,7 @@
 """The 2009 program fails in the same ways as the original, because of its bugs."""
 
 import pytest
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
@@ -68,12 +69,13 @@ def test_without_its_bugs_it_passes_in_the_scenarios_of_its_mutants() -> None:
             assert any(run.stats.chosen for run in runs), mutant.name
 
 
+@pytest.mark.slow
 @pytest.mark.deep
-def test_without_its_bugs_it_passes_thousands_of_rough_duels() -> None:
+def test_without_its_bugs_it_passes_rough_duels() -> None:
     with registered(with_bugs()) as correct:
         scenario = Scenario.named("duel").replace(**LOSSY_DUEL, protocol=correct.name)
 
-        for seed in range(5_000):
+        for seed in range(sized(ci=200, full=5_000)):
             assert not simulate(scenario, seed=seed, record="nothing").violations, seed
 
 

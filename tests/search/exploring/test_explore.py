@@ -12,6 +12,7 @@ from typing import NamedTuple
 import pytest
 from pages import blocks, changed
 from shell import ROOT, assert_refuses, in_process
+from sizes import sized
 
 from paxos_des import Node, Program, Scenario
 from paxos_des.cluster.scheduled_run import run_scheduled
@@ -316,15 +317,16 @@ class AnyMessage:
         return (action, self.random.choice(places)) if places else None
 
 
-@pytest.mark.parametrize("runs", [100, pytest.param(10_000, marks=slow)])
-def test_the_outcome_of_each_random_run_is_among_those_of_the_search(runs):
+@pytest.mark.lengthy
+@pytest.mark.deep
+def test_the_outcome_of_each_random_run_is_among_those_of_the_search():
     found, learned, met = explore(SMALL.replace(max_slots=2)), [], set()
 
     def observe(cluster):
         learned.clear()
         cluster.trace.observe(LearnEvent, learned.append)
 
-    for seed in range(runs):
+    for seed in range(sized(ci=500, full=10_000)):
         run_scheduled(found.scope.scenario, AnyMessage(seed), seed=found.scope.seed, extend=observe)
         met.add(frozenset((one.node, one.slot, one.value) for one in learned))
 

@@ -107,6 +107,8 @@ def replay_after(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch):
     monkeypatch.setattr("paxos_des.cli.shrink.SEARCH_EVENTS", 1_000)
     replay = replay_after("Store", STALE_READS, *QUIET, "--set", "requests=9")

@@ -11,11 +11,13 @@ import pytest
 from failures import DUEL, duel_failure, supposed_failures, violated_by
 from search.failures.hostile import fuzzed
 from shell import assert_refuses, in_process
+from sizes import sized
 
 import paxos_des.search.failures
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.errors import FailureError, InputError
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.verdict import SIMILAR_EVENTS
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice, ChoiceKey
 from paxos_des.support.files import BYTES_MAX
@@ -320,31 +322,21 @@ def assert_bears(file: Path, content: bytes, number: int) -> int:
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 def test_fuzzed_files_are_refused_or_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(paxos_des.search.failures.size_limits, "ENTRIES_MAX", 5_000)
-    monkeypatch.setattr("paxos_des.search.failures.verdict.SIMILAR_EVENTS", 1_000)
+    files, entries, events = sized(ci=(70, 5_000, 1_000), full=(10_000, 20_000, SIMILAR_EVENTS))
+    monkeypatch.setattr(paxos_des.search.failures.size_limits, "ENTRIES_MAX", entries)
+    monkeypatch.setattr("paxos_des.search.failures.verdict.SIMILAR_EVENTS", events)
     contents = bases()
 
     codes = {
         assert_bears(tmp_path / "it.json", fuzzed(contents[number % len(contents)], number), number)
-        for number in range(70)
+        for number in range(files)
     }
 
     assert codes >= {0, 2}
-
-
-@pytest.mark.deep
-def test_ten_thousand_fuzzed_files_are_refused_or_replayed(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(paxos_des.search.failures.size_limits, "ENTRIES_MAX", 20_000)
-    contents = bases()
-
-    for number in range(10_000):
-        content = fuzzed(contents[number % len(contents)], number)
-        assert_bears(tmp_path / "it.json", content, number)
 
 
 class Strict(Node):

@@ -154,7 +154,7 @@ def test_the_schedule_is_saved_with_a_failure_as_a_strategy_may_learn(
     assert learner.tried == list(range(20))  # no seed was run again to get its schedule
 
 
-@pytest.mark.deep
+@pytest.mark.slow
 def test_two_processes_report_the_same_as_one() -> None:
     one, two = (
         fuzz(BROKEN, range(500), strategy="random-delays", checks=CHECKS, jobs=jobs, max_failures=1)

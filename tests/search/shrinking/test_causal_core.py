@@ -8,6 +8,7 @@ from itertools import count, islice
 from pathlib import Path
 
 import pytest
+from sizes import sized
 
 from paxos_des.cluster.run import simulate
 from paxos_des.cluster.scheduled_run import schedulable
@@ -209,12 +210,14 @@ def test_a_script_skips_events_that_cannot_happen() -> None:
     assert script.next_event([EnabledEvent(1, "timer", "a", "", None, -1)] * 0, frozenset()) is None
 
 
+@pytest.mark.slow
 @pytest.mark.deep
-def test_nearly_all_of_200_failing_seeds_have_the_smallest_core() -> None:
+def test_nearly_all_failing_seeds_have_the_smallest_core() -> None:
+    seeds = sized(ci=20, full=200)
     for check, size in SIZES.items():
-        sizes = [len(causal_core(failure)) for failure in failures(check, 200)]
+        sizes = [len(causal_core(failure)) for failure in failures(check, seeds)]
 
-        assert sizes.count(size) >= 190, check
+        assert sizes.count(size) >= seeds * 19 // 20, check
 
 
 def test_an_fsync_that_a_crash_interrupted_may_have_written_its_data() -> None:

@@ -112,7 +112,7 @@ def crash(at, duration="5ms"):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("transport", ["datagram", pytest.param("ordered", marks=pytest.mark.deep)])
+@pytest.mark.parametrize("transport", ["datagram", "ordered"])
 def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(transport):
     scenario = COUNTING.replace(transport=transport, faults=[crash("1s"), crash("7s")])
     shrunk = shrink(failure_of(scenario), events_max=150_000)

@@ -6,6 +6,7 @@ from garbage import only_new_garbage
 from hypothesis import Phase, given, seed, settings
 from search.fuzzing.strategies import long_timeouts
 from shell import ROOT
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.checks.suite import CHECKS
@@ -141,12 +142,15 @@ def test_bugs_behind_long_timeouts_are_found_and_their_twins_pass(bug, twin, nod
     assert simulate(fixed, schedule=found.schedule()).verdict == "ok"
 
 
+@pytest.mark.slow
 @pytest.mark.deep
 @pytest.mark.parametrize(
     ("protocol", "nodes"), [(long_timeouts.Leased, 3), (long_timeouts.Removing, 5)]
 )
-def test_correct_protocols_with_long_timeouts_pass_5000_schedules(protocol, nodes):
-    assert not fuzz(OWN.replace(protocol=protocol, nodes=nodes), range(5_000)).bugs
+def test_correct_protocols_with_long_timeouts_pass_a_search(protocol, nodes):
+    seeds = range(sized(ci=30, full=5_000))
+
+    assert not fuzz(OWN.replace(protocol=protocol, nodes=nodes), seeds).bugs
 
 
 @pytest.mark.lengthy
