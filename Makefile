@@ -19,7 +19,10 @@ PYTHONS := 3.11 3.12 3.13 3.14 3.15
 OLDEST := .cache/python-$(firstword $(PYTHONS))/bin/python
 NEWEST := .cache/python-$(lastword $(PYTHONS))/bin/python
 PYTEST := -m pytest -q -n 2 --dist worksteal
-QUICK_AND_LENGTHY := -m 'not slow and not deep and not browser and not compare'
+QUICK_AND_LENGTHY := -m 'not slow and not browser and not compare'
+FIXES := tests/search/test_fixes.py
+WITH_WORKERS := tests/workers tests/cli/test_fuzz.py tests/cli/test_sweep.py tests/sweep/test_sweep.py \
+  tests/search/fuzzing/test_fuzz.py tests/search/fuzzing/test_journal.py
 
 # A .venv of another Python is made anew, if PYTHON is given.
 ifneq ($(origin PYTHON),file)
@@ -27,7 +30,7 @@ OTHER_PYTHON := $(shell [ "$$($(PYTHON) -V 2>&1)" = "$$($(BIN)/python -V 2>&1)" 
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: other-python snapshots lengthy newest pythons windows
+.PHONY: other-python snapshots spawn lengthy newest pythons windows
 .PHONY: help demo test suite lint slow platforms deep fixes browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
@@ -61,15 +64,19 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 
 lengthy: .venv/dev.stamp  ## run the tests that take a second or more, and the commands of the README
 	@echo "lengthy: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m 'lengthy and not slow and not deep' --durations 10
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m 'lengthy and not slow' --ignore $(FIXES) --durations 10
 
 slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
 	@echo "slow: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m 'slow and not deep' --durations 10
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m slow --ignore $(FIXES) --durations 10
 
 platforms: .cache/lowest/made.stamp  ## run the quick tests on the oldest Python, with the lowest versions
 	@echo "platforms: pytest, on the oldest Python with the lowest versions"
 	@env -u PYTHONDONTWRITEBYTECODE .cache/lowest/bin/python $(PYTEST)
+
+spawn: .cache/lowest/made.stamp  ## run the tests of worker processes with the start method of macOS and Windows
+	@echo "spawn: pytest, on the oldest Python with the lowest versions"
+	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY) $(WITH_WORKERS)
 
 newest: $(NEWEST)  ## install the newest Python in .cache, and make .venv with it
 	@$(MAKE) --no-print-directory .venv/made.stamp PYTHON=$(NEWEST)
@@ -86,13 +93,13 @@ pythons: .cache/lowest/made.stamp $(BETWEEN:%=.cache/venv-%/made.stamp)  ## test
 windows: .venv/dev.stamp  ## test with Python for Windows, under Wine, which has to be installed
 	@bash tests/windows/wine.sh
 
-deep: .venv/slow.stamp  ## run the tests that take minutes each
-	@echo "deep: pytest -m deep, on two cores"
-	@$(BIN)/python -m pytest -q -m deep -n 2
+deep: .venv/slow.stamp  ## run the tests that have two sizes at their full size, for hours
+	@echo "deep: pytest -m deep at full size, on two cores"
+	@env -u PYTHONDONTWRITEBYTECODE FULL_SIZE=1 $(BIN)/python $(PYTEST) -m deep --durations 10
 
 fixes: .venv/dev.stamp  ## find each known bug, shrink it, and replay it with the bug fixed
 	@echo "fixes: pytest, on two cores"
-	@$(BIN)/python -m pytest -q -m '' -n 2 tests/search/test_fixes.py
+	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m '' $(FIXES) --durations 5
 
 browser: .venv/browser.stamp $(AXE)  ## test the run pages in Chromium, which has to be installed
 	@echo "browser: pytest -m browser, on two cores"
@@ -128,9 +135,10 @@ notebook: .venv/notebooks.stamp  ## run all notebooks and save them as HTML
 	  --output-dir .cache/notebooks notebooks/*.ipynb
 	@echo "notebook: open .cache/notebooks/a-first-tour.html"
 
-nightly: .venv/core.stamp  ## try millions of schedules, for hours; continues where it was stopped
+nightly: .venv/core.stamp  ## try millions of schedules, which continues where it was stopped; then fuzz-parsers and deep
 	@$(BIN)/paxos-des fuzz duel --seeds 0:2000000 --jobs 2 --out .cache/nightly/duel
 	@$(BIN)/paxos-des fuzz lossy --seeds 0:200000 --strategy random-delays --jobs 2 --out .cache/nightly/lossy
+	@$(MAKE) --no-print-directory fuzz-parsers deep
 
 bench: .venv/bench.stamp  ## measure what users wait for, beside plain SimPy and musil
 	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m experiments.bench.run
@@ -169,6 +177,8 @@ clean:  ## remove .venv and all caches
 .venv/slow.stamp: .venv/dev.stamp
 	@echo "setup: installing the packages for slow tests"
 	@$(PIP) -e '.[dev,slow]'
+	@# These have compiled sockets, which a `Program` must refuse.
+	@$(PIP) gevent grpcio uvloop
 	@# raftos pins a cryptography that no longer builds, and runs without it.
 	@$(PIP) --no-deps raftos
 	@# From version 24.1 on, pip refuses the metadata of pyraftlog.
