@@ -37,6 +37,7 @@ class Correction(NamedTuple):
     key: str
     old: str
     applies: Callable[[RunInput], bool]
+    is_sound: bool = True  # correct code passes with the old rule, too
     is_always_saved: bool = True  # each release with the new rule writes the key into its files
     is_tried: bool = True  # code that lacks the key is tried with the old rule
 
@@ -58,10 +59,9 @@ def _may_crash_at_write(run: RunInput) -> bool:
 
 
 CORRECTIONS = (
-    # Correct nodes can fail if all of them draw the same numbers.
-    Correction("default_random", "same", _has_own_nodes, is_tried=False),
+    Correction("default_random", "same", _has_own_nodes, is_sound=False, is_tried=False),
     Correction("power_loss_rules", "v1", _may_lose_power, is_always_saved=False),
-    Correction("program_rules", "v1", _has_programs),
+    Correction("program_rules", "v1", _has_programs, is_sound=False),
     Correction("crash_rules", "v1", _may_crash_at_write, is_always_saved=False),
 )
 """The oldest comes first."""
@@ -91,6 +91,12 @@ def older_rules(run: RunInput) -> Iterator[Scenario]:
             return  # who knew this correction knew the earlier ones
         if one.is_tried and one in unstated:
             yield (scenario := scenario.replace(**{one.key: one.old}))
+
+
+def unsound_rules(scenario: Scenario) -> dict[str, str]:
+    """Return the keys for whose old rules correct code may fail, each with its value for today."""
+    old = (one for one in CORRECTIONS if not one.is_sound and getattr(scenario, one.key) == one.old)
+    return {one.key: getattr(Scenario, one.key) for one in old}
 
 
 def _unstated(run: RunInput) -> list[Correction]:

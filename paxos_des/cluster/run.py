@@ -13,7 +13,7 @@ from paxos_des.checks.chosen import ChosenValues
 from paxos_des.checks.suite import CHECKS, Suite, worst
 from paxos_des.cluster.check_selection import current_checks, names_of_checks
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.corrected_rules import RunInput, older_rules, rules_to_save
+from paxos_des.cluster.corrected_rules import RunInput, older_rules, rules_to_save, unsound_rules
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import WATCH, IdleSettings, SettingsWatch
 from paxos_des.cluster.narrator import Words, narrate
@@ -58,6 +58,7 @@ from paxos_des.sim.trace import VERSION_WITH_LOGS, Recording, Trace
 from paxos_des.support.files import write_text
 from paxos_des.support.first_release import old_attributes
 from paxos_des.support.own_errors import own_error
+from paxos_des.support.text import warn_about_input
 
 if TYPE_CHECKING:
     from paxos_des.report.picture import Picture
@@ -145,15 +146,27 @@ def _is_code(schedule: object) -> bool:
 
 
 def _with_fitting_rules(run: "Run", record: Recording) -> "Run":
-    """Return the run of code that any release may have printed, by the rules that it fits best."""
-    is_of_failure = run.checks != CHECKS or run.stop_at is not None
-    for scenario in older_rules(RunInput(run.scenario, run.overrides)):
-        if run.unused_overrides or (is_of_failure and run.verdict != "violated"):
-            with quiet_nodes():
-                old = Run(
-                    scenario, None, run.overrides, record, run.checks, None, None, run.stop_at
-                )
+    """Return the run of code that any release may have printed, by the rules that it fits best.
+
+    Correct code may fail by an unsound rule. So that counts only if it alone uses all overrides.
+    """
+    is_of_failure, stated = run.checks != CHECKS or run.stop_at is not None, run.scenario
+    for scenario in older_rules(RunInput(stated, run.overrides)):
+        if not run.unused_overrides and (run.verdict == "violated" or not is_of_failure):
+            break
+        with quiet_nodes():
+            old = Run(scenario, None, run.overrides, record, run.checks, None, None, run.stop_at)
+        unsound = unsound_rules(scenario).keys() - unsound_rules(run.scenario).keys()
+        if not unsound or (run.unused_overrides and not old.unused_overrides):
             run = better_fit(run, old)
+        elif better_fit(run, old) is old and old.verdict != run.verdict != "violated":
+            key, *_ = unsound
+            warn_about_input(
+                f"took today's rules, but with {key}={getattr(scenario, key)!r} this run is "
+                f"{old.verdict}; add that to its scenario if an older release has printed it, or "
+                f"else {key}={getattr(stated, key)!r}"
+            )
+            break
     return run
 
 

@@ -1,13 +1,14 @@
 """A saved run keeps the rules that made it, and a new run has the corrected ones."""
 
 import json
+import time
 from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
 from shell import in_process
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.search import Failure, replay_failure, shrink
 from paxos_des.search.failures.tokens import failure_of, token_of
@@ -166,3 +167,32 @@ def test_what_show_says_of_an_old_file(old, tmp_path, monkeypatch, snapshot):
     assert status == 0
     assert "crash_rules" in printed
     assert printed == snapshot
+
+
+class Stamps(Program):
+    """Correct, unless its clock stands still, as with `program_rules = "v1"`."""
+
+    packages = ()
+
+    def main(self):
+        assert time.monotonic_ns() < time.monotonic_ns()
+
+
+STAMPS = Scenario(protocol=Stamps, nodes=1, requests=0, horizon="10ms")
+
+
+def test_an_example_does_not_fail_by_a_rule_that_correct_code_fails_by(snapshot):
+    with pytest.warns(UserWarning, match="program_rules='v1'") as warned:
+        run = simulate(STAMPS, schedule=[], checks=("no-exceptions",))
+
+    assert (run.first_violation, run.scenario.program_rules) == (None, "v2")
+    assert [str(one.message) for one in warned] == snapshot
+
+
+def test_a_failure_that_needs_such_a_rule_says_how_to_judge_by_the_new_one():
+    old = Failure.of(STAMPS.replace(program_rules="v1"), (), "no-exceptions")
+    real = Failure.of(NEW.replace(protocol=ChangesEarly, default_random="same"), (), "agreement")
+
+    assert [replay_failure(one).verdict for one in (old, real)] == ["violated"] * 2
+    assert "--set program_rules=v2" in replay_failure(old).reason
+    assert "--set" not in replay_failure(real).reason

@@ -1,6 +1,7 @@
 """Makes and repeats saved runs, in any release: see `checkouts.call_in`."""
 
 import io
+import warnings
 from contextlib import redirect_stdout
 
 from paxos_des import Scenario, simulate
@@ -48,7 +49,13 @@ def save_failures(cases):
 
 
 def repeat_all(saved, other_rules):
-    return [repeat(one["form"], one["text"], other_rules) for one in saved]
+    repeated = []
+    for one in saved:
+        with warnings.catch_warnings(record=True, action="always") as warned:
+            found = repeat(one["form"], one["text"], other_rules)
+        asks = any("took today's rules" in str(warning.message) for warning in warned)
+        repeated.append(found | {"asks_for_rules": asks})
+    return repeated
 
 
 def repeat(form, text, other_rules):
@@ -68,5 +75,5 @@ def repeat(form, text, other_rules):
     other = simulate(run.scenario.replace(**other_rules), schedule=run.overrides, checks=run.checks)
     return outcome(run) | {
         "differs_with_other": other.digest != run.digest,
-        "fits_other": other.verdict == "violated" and not other.unused_overrides,
+        "fits_other": not other.unused_overrides and other.verdict,
     }

@@ -103,10 +103,10 @@ def test_each_form_of_a_failure_repeats_its_violation_and_digest(project, releas
 
     for old, new in zip(saved, repeated, strict=True):
         where = f"{old['form']} {old['text'][:200]}"
-        assert new["check"] == old["check"], where
         # Code has no digest. If it fits today's rules, too, a later release may have printed it.
-        if not (old["form"] == "example" and release in RULES and new["fits_other"]):
-            assert new["digest"] == old["digest"], where
+        fit = old["form"] == "example" and release in RULES and new["fits_other"]
+        assert new["check"] == old["check"] or (fit and new["asks_for_rules"]), where
+        assert new["digest"] == old["digest"] or fit == "violated" or new["asks_for_rules"], where
     assert any(one.get("differs_with_other") for one in repeated), "no draw tells the rules apart"
 
 

@@ -8,6 +8,8 @@ from itertools import chain, islice
 from paxos_des.checks.check import NoErrors, Verdict, Violation
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import checks_of, deadline_checks, is_final_check
+from paxos_des.cluster.corrected_rules import unsound_rules
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outside, short_repr
 from paxos_des.scenario.parse import unparse_duration
@@ -90,8 +92,10 @@ def replay_failure(failure: Failure, *, keeps_horizon: bool = False) -> Replayed
     """
     try:
         if failure.is_edited:
-            return _replay_exactly(failure, keeps_horizon=keeps_horizon)
-        return _replay_old_stall(failure) or _replay(failure, keeps_horizon=keeps_horizon)
+            replayed = _replay_exactly(failure, keeps_horizon=keeps_horizon)
+        else:
+            replayed = _replay_old_stall(failure) or _replay(failure, keeps_horizon=keeps_horizon)
+        return replace(replayed, reason=replayed.reason + _by_new_rules(replayed))
     except NotSimulatedError as error:
         return Replayed(failure, "unknown", str(error), None)
     except InputError:
@@ -100,6 +104,19 @@ def replay_failure(failure: Failure, *, keeps_horizon: bool = False) -> Replayed
         raise_if_from_outside(error)
         reason = f"the run raised {type(error).__name__}: {short_repr(str(error))}"
         return Replayed(failure, "unknown", reason, None)
+
+
+def _by_new_rules(replayed: Replayed) -> str:
+    """Say if a run fails only by an old rule that correct code may fail by."""
+    failure = replayed.similar or replayed.failure
+    if replayed.verdict != "violated" or not (keys := unsound_rules(failure.scenario)):
+        return ""
+    with quiet_nodes(), suppress(NotSimulatedError):
+        run = failure.simulate(failure.scenario.replace(**keys), failure.schedule, record="nothing")
+        if run.verdict != "violated":
+            options = " ".join(f"--set {key}={value}" for key, value in keys.items())
+            return f". This schedule does not fail by today's rules: for those, add {options}"
+    return ""
 
 
 def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
