@@ -216,10 +216,16 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             start = cls.named(name)
             if start.nemesis is not None and isinstance(table := keys.get("nemesis"), Mapping):
                 keys["nemesis"] = start.nemesis.to_dict() | dict(table)
+        changes = dict(map(parse_setting, settings))
+        for key in list(changes):  # a delay does not keep its table, so change that first
+            name, _, inner = key.partition(".")
+            is_file = isinstance(table := keys.get(name), Mapping) and "file" in table
+            if is_file and inner in ("column", "unit", "weights", "measured"):
+                keys[name] = with_inner_key(table, inner, changes.pop(key), name)
         return start.with_users_keys(
             (f"{where}: ", {"name": path.stem, **keys}),
             ("", {} if protocol is None else {"protocol": protocol}),
-            ("--set ", dict(map(parse_setting, settings))),
+            ("--set ", changes),
         )
 
     @classmethod

@@ -150,3 +150,20 @@ def test_a_scenario_file_and_the_command_line_take_them(samples, tmp_path):
     assert expected[1]
     assert run("whole.toml") == run("empty.toml", "--set", table.replace(" ", "")) == expected
     assert run("empty.toml", *(f"--set=delay.{one}" for one in settings)) == expected
+
+
+def test_a_setting_changes_one_key_of_the_table_in_a_scenario_file(samples, tmp_path):
+    samples(TABLE)
+    (tmp_path / "s.toml").write_text('delay = { kind = "samples", file = "times.csv", unit = "s" }')
+
+    scenario = Scenario.load("s.toml", settings=["delay.column=a", "delay.weights=c"])
+
+    assert scenario.delay == COUNTED
+
+
+@pytest.mark.parametrize("starts", [(1, 2), (1_700_000_009, 1_700_000_002)])
+def test_the_start_of_a_request_is_no_second_column_of_times(samples, starts):
+    text = "request_time,request_latency\n{},1\n{},5\n".format(*starts)
+
+    with pytest.warns(UserWarning, match="`column`"):
+        assert Scenario(delay=samples(text)).delay == SINGLE

@@ -124,6 +124,7 @@ def test_a_single_row_that_may_be_a_summary_gets_a_warning(read):
         ("host,rtt\na,12.5\nb,13\nAverage,12.75\n", "line 4: .*'Average'"),
         ("n,rtt\n1,2\n2,4\n3,6\nmin,2\nmax,6\n", "line 5: .*'min'"),
         ("response-time,DNS,Response-delay\n0.9,0.2,0.3\n0.8,0.1,0.3\n", "`column`.*`unit`"),
+        ("read duration,read latency\n9,3\n8,3\n", "`column`.*`unit`"),
         ("host,p50,p99\na,1,2\nb,1,3\n", "`column`"),
         ("1,12\n2,15\n3,11\n", "`column` or `weights`"),
         ("seq rtt ttl\n1 12 56\n2 13 56\n3 56\n", "line 4: "),

@@ -70,6 +70,16 @@ class SampleColumn:
         is_first = _FIRST_OF_PAIR.search(self.words) or self.cells[1:] == upper.cells[:-1] != []
         return bool(is_first and _SECOND_OF_PAIR.search(upper.words))
 
+    def has_rival(self, other: "SampleColumn") -> bool:
+        """Whether two headings name a time of the same thing, as `read delay` and `read time` do.
+        Numbers that are huge or never fall say when that began.
+        """
+        (*subject, _), (*same, last) = (one.words.split() or [""] for one in (self, other))
+        is_rival = subject == same != [] and last in ("time", "duration") and other is not self
+        cells = other.cells if is_rival and not unit_in(self.heading) else []
+        numbers = [float(cell) for cell in cells if re.fullmatch(r"\d{1,6}(\.\d+)?", cell)]
+        return numbers != sorted(numbers)
+
     def has_shares(self) -> bool:
         last = self.words.rpartition(" ")[2]
         return kind_of(last) == "share" or last.endswith("cdf") or "%" in "".join(self.cells)

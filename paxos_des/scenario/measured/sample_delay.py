@@ -102,8 +102,7 @@ def _time_columns(table: SampleTable) -> list[SampleColumn]:
         return [one for one in columns if one.at in named]
     candidates = [one.at for one in found]
     best = columns[cells.time_column(header, candidates, where, _NAME_IT) if columns[1:] else 0]
-    is_part = best.words == "response delay" and "response time" in (one.words for one in found)
-    if is_part or best.kind in ("percentile", "cumulative"):
+    if any(map(best.has_rival, found)) or best.kind in ("percentile", "cumulative"):
         table.reject(header, header.cells, f"one column with times: {_NAME_IT}")
     return [best]
 

@@ -58,7 +58,8 @@ def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
     is_named = isinstance(keys.column, str) and fold_name(keys.column) == fold_name(heading)
     above = [(at, cell) for at, cell in cells[:start] if re.match(r"\W*\d", cell)]
     are_rows = any(re.search(r"[,;|\t]| \d", cell) for _, cell in above) or (start > 0 and not body)
-    are_rows |= any(any(map(kind_of, cell.split(","))) for _, cell in cells[:start] if "," in cell)
+    names = (name for _, cell in cells[:start] if "," in cell for name in cell.split(","))
+    are_rows = are_rows or any(map(kind_of, names))
     if are_rows or (body and not is_named and _has_columns(heading, lines[-len(body) :], keys)):
         return _of_rows(lines, keys, where)
     gaps = ((at, cell) for at, cell in body if not cell[-1].isdigit() and is_gap(cell))
