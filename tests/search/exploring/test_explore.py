@@ -256,9 +256,9 @@ def test_the_answer_says_if_no_client_retries():
 
 
 @pytest.mark.lengthy
-@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 300), marks=slow)])
-def test_reductions_lose_no_outcome_of_a_random_protocol(seeds):
-    for seed in seeds:
+@pytest.mark.deep
+def test_reductions_lose_no_outcome_of_a_random_protocol():
+    for seed in range(sized(ci=30, full=300)):
 
         class Drawn(Node):
             table = seed

@@ -122,6 +122,8 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
     crashes = ("--set", "nodes=1", "--set", "requests=30", "--set", "nemesis.kinds=['crash']")
     replay = replay_after("Store", {}, *crashes, *PATIENT)

@@ -119,6 +119,8 @@ QUICK = "a renamed field"
     ids=lambda case: f"{case[0]}, {case[1]}, {case[2]}",
 )
 @pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_each_change_gets_the_right_answer(
     case: tuple[str, bool, str, int, str],
     failure: str,
