@@ -9,7 +9,7 @@ from paxos_des.names import did_you_mean, fold_name
 from paxos_des.scenario import parse
 
 Measured = Literal["one-way", "round-trip"]
-_KINDS = ("frequency", "cumulative", "percentile")
+_KINDS = ("count", "frequency", "share", "cumulative", "percentile")
 _HEADINGS_SHOWN = 30
 
 
@@ -56,7 +56,7 @@ class SampleKeys(msgspec.Struct, forbid_unknown_fields=True, frozen=True):
         at = _index(header, name if has_kind else self.weights, f"{where}, weights")
         if at == self.column_in(header, where) or not header[1:]:
             parse.reject(f"{where}, weights", self.weights, "another column than that of the times")
-        return at, kind if has_kind else None
+        return at, kind.replace("count", "frequency") if has_kind else None
 
     def need_columns(self) -> bool:
         """Whether they name a column that a list without a heading lacks."""

@@ -167,3 +167,40 @@ def test_the_start_of_a_request_is_no_second_column_of_times(samples, starts):
 
     with pytest.warns(UserWarning, match="`column`"):
         assert Scenario(delay=samples(text)).delay == SINGLE
+
+
+@pytest.mark.parametrize(
+    ("text", "keys", "delay"),
+    [
+        ("0\n1.0\n5.0\n", {"column": "0"}, SINGLE),
+        (",0\n0,1.0\n1,5.0\n", {"column": 2}, SINGLE),
+        ("   latency_us\n0        1000\n1        5000\n", {}, SINGLE),
+        ("latency\n-------\n1\n5\n", {"column": "latency"}, SINGLE),
+        ("latency_microsec\n1000\n5000\n", {}, SINGLE),
+        ("a,b\n1,3\n5,1\n", {"column": "a", "weights": "count b"}, COUNTED),
+        ("name,delay\nlatency_min,1\nlatency_p50,2\nlatency_max,5\n", {}, PERCENTILES),
+        (
+            "delay,count\n1,200\n2,100\n3,100\n4,100\n5,100\n",
+            {},
+            Empirical(
+                tuple(us for us in (1_000, 1_000, 2_000, 3_000, 4_000, 5_000) for _ in range(100))
+            ),
+        ),
+    ],
+)
+def test_files_of_pandas_and_of_people(samples, text, keys, delay):
+    assert Scenario(delay=samples(text, **keys)).delay == delay
+
+
+@pytest.mark.parametrize(
+    ("text", "key"),
+    [
+        ("0\n1.0\n5.0\n", "`column`"),
+        ("ping,time\n1,7.95\n2,9.07\n3,8.5\n", "`column`"),
+        ("delay_ms,time\n50,7.95\n50,9.07\n", "`column`"),
+        ("op=put latency=7.95ms\nop=put latency=8ms\n", "`measured`"),
+    ],
+)
+def test_a_doubtful_reading_names_its_key(samples, text, key):
+    with pytest.warns(UserWarning, match=key):
+        Scenario(delay=samples(text))

@@ -15,9 +15,11 @@ from paxos_des.support.files import without_repeated_keys
 from paxos_des.support.text import TOO_DEEP, warn_about_input
 
 UNITS_US: dict[str, Fraction | int] = {
-    **dict.fromkeys(("ns", "nsec", "nsecs", "nanos", "nanoseconds"), Fraction(1, 1_000)),
-    **dict.fromkeys(("us", "\u00b5s", "\u03bcs", "usec", "usecs", "micros", "microseconds"), 1),
-    **dict.fromkeys(("ms", "msec", "msecs", "millis", "milliseconds"), 1_000),
+    **dict.fromkeys(("ns", "nsec", "nsecs", "nanos", "nanosec", "nanoseconds"), Fraction(1, 1_000)),
+    **dict.fromkeys(
+        ("us", "\u00b5s", "\u03bcs", "usec", "usecs", "micros", "microsec", "microseconds"), 1
+    ),
+    **dict.fromkeys(("ms", "msec", "msecs", "millis", "millisec", "milliseconds"), 1_000),
     **dict.fromkeys(("s", "sec", "secs", "seconds"), 1_000_000),
 }
 _UNIT = "|".join(UNITS_US)

@@ -115,14 +115,15 @@ class SampleColumn:
         is_mixed = len(times) >= _NOT_BY_CHANCE and not (_is_sorted(times) or _is_sorted(numbers))
         if is_mixed and (has_repeats or (is_odd and self.kind == "other count")):
             return False
-        return not (is_odd and 2 * len({*numbers}) < len(numbers))  # the channels of a radio
+        is_plain = self.words == "count" and is_in_order(times)
+        return is_plain or not (is_odd and 2 * len({*numbers}) < len(numbers))  # as radio channels
 
 
 def _names_percentiles(cells: list[str]) -> bool:
     """Whether most rows are statistics. In a log, operations such as `max` and `sum` repeat."""
     distinct = {*cells}
     is_summary = len(distinct) == len(cells) and any(map(STATISTIC.fullmatch, cells))
-    if not is_summary and not (len(distinct) > 1 and any(map(_TYPICAL.fullmatch, distinct))):
+    if not is_summary and not (len(distinct) > 1 and any(map(_TYPICAL.search, distinct))):
         return False
     return 2 * sum(bool(STATISTIC.fullmatch(one) or named_share(one)) for one in cells) > len(cells)
 

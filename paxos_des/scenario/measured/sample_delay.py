@@ -200,12 +200,14 @@ class _Times:
     def _may_matter(self, column: SampleColumn) -> bool:
         """Whether a column may have the times or their weights, where the keys leave that open."""
         has_numbers = any(is_time(cell.rstrip("% ")) for cell in column.cells)
+        rows = list(map(str, range(len(column.cells) + 1)))
         if rule.OF_LOG.search(column.words) or rule.UNRELATED.search(column.words):
-            return False
+            is_dull = not self.column.varies or self.column.cells in (rows[:-1], rows[1:])
+            may_be_times = says_time(column.heading) and has_numbers and column.varies
+            return is_dull and may_be_times and not self.keys.column
         if not has_numbers or (says_time(column.heading) and not column.kind):
             is_better = says_time(column.heading) and not says_time(self.column.heading)
             return (has_numbers or is_better) and not self.keys.column
-        rows = list(map(str, range(len(column.cells) + 1)))
         is_index = not column.heading and {*column.cells} == {*rows[:-1]}  # of pandas, in any order
         if self.keys.weights or not column.varies or is_index:
             return False

@@ -38,6 +38,7 @@ _PING = re.compile(
 Byte 255 is the no-break space of its consoles."""
 _REPLY = re.compile(r"\btime[=<]|\bttl=\d+\s+\S+=", re.IGNORECASE)
 _SURE_REPLY = re.compile(r"(?i)(?:\bttl|\bhlim|seq)=\d")
+_OF_PING = re.compile(r"(?i)ping|icmp|ttl|hlim|bytes|rtt|round.?trip| is alive | : |::|\btime[=<]")
 _SENDER = re.compile(
     r"(?i).*(?<![\w.:])(?P<address>(?:\d{1,3}\.){3}\d{1,3}|[\da-f:]{0,39}::[\da-f:]*|(?:[\da-f]{1,4}:){7}\w+)"
     r"|.*\bfrom (?P<name>\S+)"
@@ -96,6 +97,8 @@ def read_delay(keys: SampleKeys, *, is_link: bool) -> Empirical | Quantiles:
         return table_delay(read_table(text, keys, where), text, is_link=is_link)
     keys.refuse(where, "the output of a tool", "column", "unit", "weights")
     ways = 2 if keys.are_round_trips(by_default=is_link and not of_disk) else 1
+    if ways > 1 and not keys.measured and not _OF_PING.search(text):
+        warn_about_input(f"{where}: took the times as round trips; to be sure, set `measured`")
     return delay_of_counts([(time_us / ways, count) for time_us, count in times], where)
 
 

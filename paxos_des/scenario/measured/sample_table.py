@@ -52,11 +52,19 @@ class SampleTable(NamedTuple):
 def read_table(text: str, keys: SampleKeys, where: str) -> SampleTable:
     lines = list(islice(numbered_lines(text), SAMPLES_MAX + 2))
     require_few_samples(len(lines) - 1, where)
+    lines[1:2] = [one for one in lines[1:2] if not re.fullmatch("-{3,}", one[1].strip())]
     cells = [(at, cell) for at, line in lines if (cell := line.strip(' \t\xa0;"').rstrip('",'))]
     start = next((at for at, (_, cell) in enumerate(cells) if is_time(cell)), len(cells))
+    if cells[1:] and cells[0][1] == "0":  # pandas calls a column without a name so
+        start += keys.column == "0"
+        if not (keys.column or keys.weights) and "." in cells[1][1]:
+            advice = 'set `column` to "0" if it is a heading, or else to 1'
+            warn_about_input(f"{where}: took line {cells[0][0]} as a time; {advice}")
     (*titles, (line, heading)), body = cells[:start] or [(0, "")], cells[start:]
     is_named = isinstance(keys.column, str) and fold_name(keys.column) == fold_name(heading)
-    above = [(at, cell) for at, cell in cells[:start] if re.match(r"\W*\d", cell)]
+    above = [
+        (at, cell) for at, cell in cells[:start] if re.match(r"\W*\d", cell) and cell != keys.column
+    ]
     are_rows = any(re.search(r"[,;|\t]| \d", cell) for _, cell in above) or (start > 0 and not body)
     names = (name for _, cell in cells[:start] if "," in cell for name in cell.split(","))
     are_rows = are_rows or any(map(kind_of, names))
@@ -99,7 +107,8 @@ def _of_rows(lines: _Lines, keys: SampleKeys, where: str) -> SampleTable:
     spaced = _split_at_spaces(lines, keys, where)
     rows = spaced or split_rows(lines, where)
     start = next((at for at, row in enumerate(rows) if any(map(is_time, row.cells))), 0)
-    if rows and not start and keys.column in rows[0].cells and not is_time(str(keys.column)):
+    is_named = rows and keys.column in rows[0].cells and not re.match("[1-9]", str(keys.column))
+    if rows and not start and (is_named or rows[0].cells == ["", "0"]):
         start = 1  # a header with a number, as pandas' `delay,0`
     is_split = spaced or (rows and re.search("[,;\t|]", dict(lines)[rows[max(start - 1, 0)].line]))
     if not is_split or not (start or keys.column or keys.need_columns()):
@@ -140,7 +149,8 @@ def _split_at_spaces(lines: _Lines, keys: SampleKeys, where: str) -> list[TableR
                 rows[top].cells.insert(0, "")  # pandas prints no heading above its index
             # A row that ends early must end at a column: else any of its cells may be missing.
             is_cut = at > top + 1 and lines[at - 1][1][len(line) :].startswith("  ")
-            if len(cells) != max(len(rows[top].cells), 2) and not is_cut:
+            least = 1 if at == top and line.startswith(" ") else 2
+            if len(cells) != max(len(rows[top].cells), least) and not is_cut:
                 break
         else:
             return rows
