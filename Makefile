@@ -177,8 +177,6 @@ clean:  ## remove .venv and all caches
 .venv/slow.stamp: .venv/dev.stamp
 	@echo "setup: installing the packages for slow tests"
 	@$(PIP) -e '.[dev,slow]'
-	@# These have compiled sockets, which a `Program` must refuse.
-	@$(PIP) gevent grpcio uvloop
 	@# raftos pins a cryptography that no longer builds, and runs without it.
 	@$(PIP) --no-deps raftos
 	@# From version 24.1 on, pip refuses the metadata of pyraftlog.
