@@ -159,12 +159,14 @@ def _with_fitting_rules(run: "Run", record: Recording) -> "Run":
         unsound = unsound_rules(scenario).keys() - unsound_rules(run.scenario).keys()
         if not unsound or (run.unused_overrides and not old.unused_overrides):
             run = better_fit(run, old)
-        elif better_fit(run, old) is old and old.verdict != run.verdict != "violated":
-            key, *_ = unsound
+        elif better_fit(run, old) is old and old.verdict == "violated" != run.verdict:
+            older, today = (
+                ", ".join(f"{key}={getattr(one, key)!r}" for key in sorted(unsound))
+                for one in (scenario, stated)
+            )
             warn_about_input(
-                f"took today's rules, but with {key}={getattr(scenario, key)!r} this run is "
-                f"{old.verdict}; add that to its scenario if an older release has printed it, or "
-                f"else {key}={getattr(stated, key)!r}"
+                f"took today's rules, but with {older} this run is violated; add that to its "
+                f"scenario if a release with these rules has printed it, or else {today}"
             )
             break
     return run

@@ -3,6 +3,7 @@
 import json
 import time
 from dataclasses import replace
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
@@ -196,3 +197,33 @@ def test_a_failure_that_needs_such_a_rule_says_how_to_judge_by_the_new_one():
     assert [replay_failure(one).verdict for one in (old, real)] == ["violated"] * 2
     assert "--set program_rules=v2" in replay_failure(old).reason
     assert "--set" not in replay_failure(real).reason
+
+
+class Counts(Program):
+    """Correct, unless a plain crash loses what it has written, as with `power_loss_rules`."""
+
+    packages = ()
+
+    def main(self):
+        assert self.now < 0.1 or Path("started").read_bytes()
+        Path("started").write_bytes(b"yes" if self.now else b"")
+
+
+def test_only_its_digest_gives_a_file_a_rule_that_correct_code_fails_by():
+    scenario = STAMPS.replace(protocol=Counts, horizon="1s", faults=[
+        {"at": "1ms", "power-loss": "node-0", "duration": "1ms"},
+        {"at": "200ms", "crash": "node-0", "duration": "1ms"},
+    ])  # fmt: skip
+    old = Failure.of(scenario.replace(power_loss_rules="v1"), (), "no-exceptions")
+    document = replace(old, is_edited=None, found={}).to_dict()
+    del document["scenario"]["power_loss_rules"], document["scenario"]["program_rules"]
+    document["digest"] = Failure.of(
+        old.scenario.replace(program_rules="v1"), (), "no-exceptions"
+    ).digest
+
+    same, other = (
+        Failure.from_dict(one, "old") for one in (document, document | {"digest": "0" * 64})
+    )
+
+    assert (same.scenario.power_loss_rules, same.replay().verdict) == ("v1", "violated")
+    assert (other.scenario.power_loss_rules, other.replay().first_violation) == ("v2", None)

@@ -198,6 +198,8 @@ def test_files_of_pandas_and_of_people(samples, text, keys, delay):
         ("0\n1.0\n5.0\n", "`column`"),
         ("ping,time\n1,7.95\n2,9.07\n3,8.5\n", "`column`"),
         ("delay_ms,time\n50,7.95\n50,9.07\n", "`column`"),
+        ("delay_ms\n1       120\n2       135\n", "`column`"),
+        ("Latenz (Mikrosekunden)\n12000\n", "`unit`"),
         ("op=put latency=7.95ms\nop=put latency=8ms\n", "`measured`"),
     ],
 )

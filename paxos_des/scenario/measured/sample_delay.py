@@ -55,7 +55,9 @@ def table_delay(table: SampleTable, text: str, *, is_link: bool) -> Empirical | 
     delay = times.weighted(weights) if weights else times.each_once()
     times.warn_of_guesses(weights)
     has_unit = times.has_unit or any(map(unit_in, remarks))
-    if not has_unit and 0 < ways * median_us(delay) < _SMALL_US:
+    if not has_unit and re.search("(?i)se[ckg][uo]nd", times.column.heading):  # another language
+        warn_about_input(f"{where}: took the times in {times.column.name} in ms; set `unit`")
+    elif not has_unit and 0 < ways * median_us(delay) < _SMALL_US:
         advice = 'most are below 0.1 and may be seconds; set `unit` to "s" or "ms"'
         warn_about_input(f"{where}: took the times in ms, but {advice}")
     return delay

@@ -93,7 +93,7 @@ def _has_columns(heading: str, body: _Lines, keys: SampleKeys) -> bool:
 
 def _check_one_column(heading: str, lines: _Lines, keys: SampleKeys, where: str) -> None:
     """Report numbers such as `7,12` whose left parts may be row numbers or a histogram's times."""
-    lefts = [int(one[1]) for _, line in lines if (one := re.match(r"\s*(\d{1,15})[, ]\d", line))]
+    lefts = [int(one[1]) for _, line in lines if (one := re.match(r"\s*(\d{1,15})(,| +)\d", line))]
     if not 1 < len(lefts) == len(lines):
         return
     steps = {following - left for left, following in pairwise(lefts)}

@@ -35,6 +35,7 @@ from paxos_des.cluster.corrected_rules import (
     RunInput,
     rules_of_file,
     rules_to_save,
+    unsound_rules,
 )
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.narrator import Observe, Words, narrate
@@ -458,6 +459,8 @@ def _scenario_of_digest(
             continue
         if runs[-1].digest == digest:
             return scenario
+    # Correct code may fail by an unsound rule, so only the digest can select one.
+    runs = [one for one in runs if unsound_rules(one.scenario) == unsound_rules(scenarios[0])]
     return reduce(better_fit, runs).scenario if runs else scenarios[0]
 
 

@@ -109,7 +109,8 @@ def replay_failure(failure: Failure, *, keeps_horizon: bool = False) -> Replayed
 def _by_new_rules(replayed: Replayed) -> str:
     """Say if a run fails only by an old rule that correct code may fail by."""
     failure = replayed.similar or replayed.failure
-    if replayed.verdict != "violated" or not (keys := unsound_rules(failure.scenario)):
+    has_failed = replayed.similar or (replayed.run and replayed.run.first_violation)
+    if not has_failed or not (keys := unsound_rules(failure.scenario)):
         return ""
     with quiet_nodes(), suppress(NotSimulatedError):
         run = failure.simulate(failure.scenario.replace(**keys), failure.schedule, record="nothing")
