@@ -88,7 +88,7 @@ def older_rules(run: RunInput) -> Iterator[Scenario]:
     scenario, unstated = run.scenario, _unstated(run)
     for one in reversed(CORRECTIONS):
         if one.key in scenario.given_keys and getattr(scenario, one.key) != one.old:
-            return  # who knew this correction knew the earlier ones
+            return  # a release with this correction also has the earlier ones
         if one.is_tried and one in unstated:
             yield (scenario := scenario.replace(**{one.key: one.old}))
 
