@@ -54,6 +54,7 @@ def is_command(path: Path, name: str) -> bool:
     return folder_of(path) == "cli" and name == path.stem
 
 
+@pytest.mark.lengthy
 def test_a_public_class_or_function_name_stands_for_one_thing() -> None:
     places = defaultdict(list)
     for path in MODULES:
@@ -78,6 +79,7 @@ def test_a_module_name_stands_for_one_subject() -> None:
     assert {name for name, found in places.items() if len(found) > 1} <= set(SAME_SUBJECT)
 
 
+@pytest.mark.lengthy
 def test_the_framework_reads_no_setting_of_paxos() -> None:
     settings = {name for name in dir(PaxosSettings) if name not in dir(paxos_des.Scenario)}
     found = [

@@ -63,6 +63,7 @@ def test_it_prints_one_json_document(tmp_path: Path) -> None:
     assert Path(document["table"]).is_file()
 
 
+@pytest.mark.lengthy
 def test_a_violated_check_leaves_a_failure_that_can_be_replayed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

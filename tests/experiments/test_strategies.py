@@ -94,6 +94,7 @@ def test_a_name_that_looks_like_a_formula_is_saved_as_text(tmp_path):
     assert [one.mutant for one in run.read(tmp_path / "searches.csv")] == ["=1+1"]
 
 
+@pytest.mark.lengthy
 def test_the_benchmark_resumes_with_what_is_missing(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -116,6 +116,7 @@ def generated_test(folder):
 
 
 @pytest.mark.parametrize(("release", "folder"), FAILURES)
+@pytest.mark.lengthy
 def test_a_generated_test_fails_while_the_bug_is_there(project, folder):
     with pytest.raises(AssertionError, match="is again violated"):
         generated_test(project / folder)()
@@ -154,6 +155,7 @@ def test_a_generated_test_passes_after_the_fix(project, folder, file, fix):
         ("66b47dc7", "counter.jsonl"),
     ],
 )
+@pytest.mark.lengthy
 def test_a_trace_is_checked_and_shown(project, trace):
     needs_model = trace == "register.jsonl"  # `check` imports it only if told
     assert in_process("check", str(project / trace))[0] == (3 if needs_model else 0)

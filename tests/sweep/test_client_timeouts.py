@@ -206,6 +206,7 @@ OPEN = {"arrivals": "open", "max_in_flight": "all", "think_min": "0us", "think_m
         (RECOVERY, {"faults": [], "delay": "700ms"}, False),  # the network is slow
     ],
 )
+@pytest.mark.lengthy
 def test_a_sweep_warns_if_the_timeout_hides_when_the_cluster_works_again(vary, keys, is_hidden):
     with warnings.catch_warnings(record=True, action="always") as caught:
         sweep(vary, CLOSED.replace(**keys), replications=1, deadline="100ms")

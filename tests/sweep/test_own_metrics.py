@@ -33,6 +33,7 @@ def answers(factor=1, time_us=550_000, **more):
     return sweep({"acceptors": [1, 3]}, SHORT, **arguments)
 
 
+@pytest.mark.lengthy
 def test_metrics_measure_the_extended_run():
     table = answers()
 

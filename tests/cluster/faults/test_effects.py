@@ -103,6 +103,7 @@ SEEDS = [
 
 
 @pytest.mark.parametrize("seeds", SEEDS)
+@pytest.mark.lengthy
 def test_nodes_do_the_same_without_a_fault_that_is_said_to_have_no_effect(seeds):
     removed = 0
     for seed in seeds:

@@ -63,6 +63,7 @@ def test_the_trace_has_only_lines_of_the_protocol(function, exception):
     assert all(call.startswith(HERE) for call in violation.entries[0]["traceback"])
 
 
+@pytest.mark.lengthy
 def test_an_installed_package_is_the_protocol_if_it_is_hosted_or_defines_the_node(installed):
     def read(_):
         import a_library  # noqa: PLC0415 - each node has its copy

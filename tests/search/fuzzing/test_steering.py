@@ -135,6 +135,7 @@ def test_a_required_mark_that_is_never_reached_is_unknown_unless_there_is_a_bug(
     assert (found["verdict"], found["never_reached"]) == ("violated", ["flushed severall"])
 
 
+@pytest.mark.lengthy
 def test_hypothesis_warns_of_a_required_mark_that_no_run_reached():
     def try_runs(kind):
         settings(max_examples=10, database=None, derandomize=True)(

@@ -161,6 +161,7 @@ def test_a_bug_that_depends_on_hundreds_of_events_gets_no_core():
 
 
 @pytest.mark.parametrize(("untold_s", "limits"), [(0, {"events_max": 10**6}), (1e9, {})])
+@pytest.mark.lengthy
 def test_a_smaller_scenario_is_told_before_the_end(monkeypatch, untold_s, limits):
     monkeypatch.setattr("paxos_des.search.shrinking.shrink.UNTOLD_S", untold_s)
     monkeypatch.setattr("paxos_des.search.shrinking.shrink.process_time", lambda: 0)
