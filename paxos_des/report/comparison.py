@@ -1,19 +1,21 @@
 """Compares a failing run with the nearest passing one: shows where they part."""
 
+import sys
 from collections.abc import Iterator
 
-from paxos_des.cluster.run import simulate
+from paxos_des.cluster.run import Run, simulate
 from paxos_des.report.ascii_diagram import draw
-from paxos_des.report.timeline import TimelineEvent, first_difference, timeline
+from paxos_des.report.telling import tell, without_each_override
+from paxos_des.report.timeline import first_difference, timeline
 from paxos_des.report.view import view_of
 from paxos_des.search.failures import Failure, limit_trace
-from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import format_duration
 
 SEEDS = 50
 """Random runs that are tried if the check is violated without any override."""
 BEFORE, AFTER = 2, 12
 """Events that are shown before and from the first difference."""
+_NO_STATES = sys.maxsize
 
 
 def comparison(failure: Failure) -> str:
@@ -23,11 +25,12 @@ def comparison(failure: Failure) -> str:
     If the schedule has none, it is a run with random choices.
     """
     wording = view_of(failure.scenario).wording
-    failing = list(timeline(failure.replay("trace").trace, wording))
-    others = [
-        (first_difference(failing, one) % (len(failing) + 1), name, one)
-        for name, one in _passing(failure)
-    ]
+    run = failure.replay()
+    failing, others = list(timeline(tell(run, from_us=_NO_STATES).entries, wording)), []
+    for name, other in _similar(run):
+        if other.first_violation is None and other.gap is None:
+            events = list(timeline(other.trace, wording))
+            others.append((first_difference(failing, events) % (len(failing) + 1), name, events))
     if not others:
         return "No similar run passes: the check is violated without any override.\n"
     same, name, passing = max(others, key=lambda found: found[0])
@@ -42,19 +45,10 @@ def comparison(failure: Failure) -> str:
     )
 
 
-def _passing(failure: Failure) -> Iterator[tuple[str, list[TimelineEvent]]]:
-    """Yield similar runs that pass, each with what makes the difference."""
-    schedule = failure.schedule
-    changes: list[tuple[str, int | None, tuple[Choice, ...] | None]] = [
-        (f'Without "{says}"', None, (*schedule[:place], *schedule[place + 1 :]))
-        for place, says in enumerate(failure.words().overrides)
-    ]
-    if not schedule:
-        changes = [(f"With random choices (seed {seed})", seed, None) for seed in range(SEEDS)]
-    for name, seed, overrides in changes:
-        run = simulate(
-            failure.scenario, seed=seed, schedule=overrides, checks=(failure.check,),
-            record="trace", extend=limit_trace,
-        )  # fmt: skip
-        if run.first_violation is None and run.gap is None:
-            yield name, list(timeline(run.trace, view_of(run.scenario).wording))
+def _similar(run: Run) -> Iterator[tuple[str, Run]]:
+    """Yield similar runs, each with what makes the difference."""
+    for number, story in without_each_override(run, from_us=_NO_STATES):
+        yield f'Without "{run.words.overrides[number]}"', story.run
+    for seed in () if run.overrides else range(SEEDS):
+        other = simulate(run.scenario, seed=seed, checks=run.checks, extend=limit_trace)
+        yield f"With random choices (seed {seed})", tell(other, from_us=_NO_STATES).run

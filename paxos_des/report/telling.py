@@ -1,13 +1,14 @@
 """Simulates a run again, to tell its story."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any
 
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.errors import raise_if_from_outside
+from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
 from paxos_des.search.failures import limit_trace
@@ -60,6 +61,16 @@ def tell(
         extend=extend,
     )
     return Story(again, recorder, view.wording, view.reader, until_us)
+
+
+def without_each_override(
+    run: Run, until_us: int | None = None, from_us: int = 0
+) -> Iterator[tuple[int, Story]]:
+    """Yield the number of each override, and the story of the run without it."""
+    for number in range(len(run.overrides)):
+        others = *run.overrides[:number], *run.overrides[number + 1 :]
+        with suppress(InputError):  # the run is too long
+            yield number, tell(run, others, until_us, from_us=from_us)
 
 
 def try_to_tell(run: Run, watch: Watch | None = None, from_us: int = 0) -> Story | None:

@@ -9,7 +9,6 @@ import gc
 import re
 from base64 import b64encode
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from gzip import compress
 from html import escape
@@ -21,7 +20,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.run import Run
-from paxos_des.errors import InputError, printable, raise_if_from_outside
+from paxos_des.errors import printable, raise_if_from_outside
 from paxos_des.names import NodeId
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
@@ -31,7 +30,7 @@ from paxos_des.report.page.still import step_buttons, still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Decisions, Step, round_order
 from paxos_des.report.story.story import Story
-from paxos_des.report.telling import outcome_of, tell
+from paxos_des.report.telling import outcome_of, tell, without_each_override
 from paxos_des.report.timeline import TimelineEvent, first_difference, signs_of
 from paxos_des.report.value_text import Text, ValueText, as_json, format_value
 from paxos_des.report.view import view_of
@@ -324,12 +323,10 @@ def _alternatives(run: Run, story: Story) -> Iterator[tuple[int, Story]]:
     if len(story.rows) * len(overrides) > ROWS_OF_ALTERNATIVES:
         return
     end_us = story.rows[-1].at_us if story.rows else 0
-    for number in range(len(overrides)):
-        with suppress(InputError):  # the run is too long
-            other = tell(run, (*overrides[:number], *overrides[number + 1 :]), 2 * end_us + 1)
-            if story.focus in other.slots:
-                other.focus = story.focus
-            yield number, other
+    for number, other in without_each_override(run, 2 * end_us + 1):
+        if story.focus in other.slots:
+            other.focus = story.focus
+        yield number, other
 
 
 def _learned(story: Story) -> Text:

@@ -6,6 +6,7 @@ import pytest
 from failures import duel_failure
 from shell import assert_refuses, in_process
 
+from paxos_des import Scenario, simulate
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search.failures import Failure
@@ -54,3 +55,13 @@ def test_replay_shows_where_the_nearest_passing_run_parts() -> None:
     failing, passing = printed.partition("The passing run goes on like this:")[::2]
     assert "(1, 1) slot 0 lost" in failing
     assert "(1, 1) slot 0 lost" not in passing
+
+
+def test_a_failure_without_overrides_is_compared_with_a_random_run(tmp_path):
+    scenario = Scenario.named("duel").replace(protocol="accept-below-promise")
+    Failure.of(scenario, (), "promises").save(tmp_path / "it.json")
+
+    code, printed, _ = in_process("replay", str(tmp_path / "it.json"), "--compare")
+
+    seed = int(printed.partition("With random choices (seed ")[2].partition(")")[0])
+    assert (code, simulate(scenario, seed=seed, checks=("promises",)).verdict) == (1, "ok")
