@@ -8,9 +8,8 @@ from paxos_des.sim.describe import format_duration
 
 
 def describe_scenario(scenario: Scenario, sent: int | None = None) -> str:
-    """Return `3 nodes, 2 clients, 4 requests; messages take 7 ms`.
+    """Return `3 nodes, 2 clients, 4 requests; messages take 7 ms by default`.
 
-    The time is that of the default schedule, so it does not hold for a run with a seed.
     `sent` is the number of requests in a run, if that is known.
     """
     sizes = [pluralize(len(names), group) for group, names in scenario.groups.items()]
@@ -37,6 +36,7 @@ def _describe_delays(scenario: Scenario) -> str:
     time = " to ".join(map(format_duration, sorted({medians_us[0], medians_us[-1]})))
     if scenario.default_seed is not None and any(type(one) is not Constant for one in shown):
         time = f"a median of {time}"
+    time += " by default"  # overrides, faults and a seed change it
     if scenario != scenario.without_bandwidth():
         time += ", plus the time for their size"
     return f"; messages{'' if shown == every else ' between servers'} take {time}"

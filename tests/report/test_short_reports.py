@@ -17,7 +17,7 @@ def test_the_time_of_messages_is_that_of_the_default_schedule(delay):
     trace = simulate(scenario, schedule=()).trace
     (took_us,) = {one for entry in trace for one in entry.get("delays_us", ())}
 
-    assert describe_scenario(scenario).endswith(f" {format_duration(took_us)}")
+    assert describe_scenario(scenario).endswith(f" {format_duration(took_us)} by default")
 
 
 def test_the_words_for_scenarios(snapshot):

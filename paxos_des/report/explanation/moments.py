@@ -173,7 +173,10 @@ def _size(moments: Iterable[Moment]) -> int:
 
 def wrapped(text: str, width: int = COLUMNS, most: int = 3) -> list[str]:
     """Return the first lines of a text."""
-    text = _WHOLE.sub(lambda found: found[0].replace(" ", "\0"), printable(text))
+    text = printable(text)
+    if 0 < len(text.rstrip()) == len(text) <= width:  # `wrap` is slow, and most texts are short
+        return [text]
+    text = _WHOLE.sub(lambda found: found[0].replace(" ", "\0"), text)
     lines = wrap(
         text, width, subsequent_indent="  ", break_on_hyphens=False, max_lines=most,
         placeholder=" …",

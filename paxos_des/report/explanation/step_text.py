@@ -32,10 +32,11 @@ from paxos_des.report.snapshots import opened
 from paxos_des.report.story.changes import whole_message
 from paxos_des.report.value_text import describe_data
 from paxos_des.sim.describe import format_duration
-from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
+from paxos_des.sim.events import ErrorEvent, LearnEvent, RecoveredEvent, RecoveringEvent, SendEvent
 from paxos_des.sim.link_words import join_names
 
 _CAUSES = {START: "starts", RESTART: "restarts", OTHER: "goes on", CHECK: "is checked"}
+_RECOVERY = {RecoveringEvent: "begins to recover", RecoveredEvent: "has recovered"}
 _REMARKABLE = 0.65
 """The least weight of an oddity whose remark is shown."""
 _HELD_SIZE, _TAKEN_MAX = 44, 5
@@ -185,6 +186,7 @@ class StepWriter:
                     5,
                     f"raises {one.error}" if is_raised else f"{one.check} fails after this step",
                 )
+        yield from ((2, _RECOVERY[type(one)]) for one in call.outputs if type(one) in _RECOVERY)
         sentences = self._found.sentences.get(call, [])
         yield from ((4, text) for text in sentences)
         learned = sorted(

@@ -128,6 +128,22 @@ def test_a_missing_recovery_has_no_steps_of_other_work():
     assert "gets client-0" not in text
 
 
+def test_a_step_says_that_its_node_begins_or_ends_a_recovery():
+    class RecoversEarly(NeverRecovers):
+        def on_message(self, sender, message):
+            super().on_message(sender, message)
+            assert self.acks < 2
+            if self.acks:
+                self.ends_recovery()
+
+    faults = [{"at": "1ms", "crash": "node-2", "duration": "1ms"}]
+    told = assert_explained(run_of(RecoversEarly, stop_when="horizon", faults=faults, disks="on"))
+    steps = [one for one in told.moments if one.call]
+
+    for words, kind in (("begins to recover", "restart"), ("has recovered", "Ack")):
+        assert [one.call.kind for one in steps if words in "".join(one.texts)] == [kind]
+
+
 class Echoes(NeverRecovers):
     def on_start(self):
         self.acks = 0
