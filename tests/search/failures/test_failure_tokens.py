@@ -58,7 +58,7 @@ def test_replay_shows_where_the_nearest_passing_run_parts() -> None:
 
 
 def test_a_failure_without_overrides_is_compared_with_a_random_run(tmp_path):
-    scenario = Scenario.named("duel").replace(protocol="accept-below-promise")
+    scenario = Scenario.named("duel").replace(protocol="accept-below-promise", drop=0.5)
     Failure.of(scenario, (), "promises").save(tmp_path / "it.json")
 
     code, printed, _ = in_process("replay", str(tmp_path / "it.json"), "--compare")
