@@ -5,53 +5,80 @@ import inspect
 import re
 from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
-from types import NoneType, UnionType
-from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from paxos_des.checks import CHECKS, Check
 from paxos_des.cli.commands import PROGRAM
+from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.paxos import MULTI_PAXOS, PARTS
 from paxos_des.paxos.adapter.partitions import ROLE_SHAPES
 from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime, OneSlotEach, PumpsRun
 from paxos_des.scenario.faults import OPTIONS, Fault
 from paxos_des.scenario.keys import CommonKeys, declared_keys, format_keys
 from paxos_des.scenario.protocol.partitions import SHAPES
-from paxos_des.scenario.rules import Table, unparse
+from paxos_des.scenario.rules import unparse
 from paxos_des.search.fuzzing.strategies import STRATEGIES
 from paxos_des.sim.events import TraceEvent, event_types
 from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sweep.metrics import COLUMNS
 
+KEY_GROUPS = {
+    "The cluster": "acceptors quorums leaders protocol nodes params name",
+    "The network": """delay drop duplicate links bandwidth transport transport_retry latency_matrix
+        regions intra_region_delay pump pump_wait pump_skip""",
+    "Faults": """faults nemesis random_failures failed_acceptors failed_leaders failed_nodes
+        failure_probability failed_at failed_order""",
+    "Requests": """clients requests state_machine operations key_count max_in_flight arrivals
+        think_min think_max interarrival_min interarrival_max arrival_rate first_contact
+        request_timeout request_timeout_max retry_jitter client_retries timed_out""",
+    "The end of a run": """stop_when horizon grace_period liveness_deadline handler_cpu_limit
+        event_limit""",
+    "Disks, clocks and processors": """disks fsync disk_faults clocks receive_cost send_cost
+        stall_max""",
+    "Elections in Paxos": """initial_primaries heartbeats heartbeat_interval heartbeat_timeout
+        elections check_quorum backoff_min backoff_max""",
+    "The log of Paxos": """phase1 window batch_size batch_wait max_slots retransmit_timeout
+        gap_timeout catch_up_interval catch_up_batch snapshot_interval peer_timeout""",
+    "Leases and reconfiguration in Paxos": """reads lease_duration max_clock_drift reconfigurations
+        reconfiguration_lag standby_acceptors""",
+    "Keys that shrinking sets": "default_seed recovery_bound",
+}
+"""The scenario keys by subject. Each key is here, or else in `CORRECTIONS`."""
 
-def _keys(declared: type) -> str:
-    fields = declared_keys(declared)
+
+def _key_rows() -> dict[str, tuple[str, str, str]]:
+    """Return the name, the default and the description of each scenario key."""
+    fields = declared_keys(CommonKeys, MULTI_PAXOS.settings_type)
     defaults = format_keys({name: field.default for name, field in fields.items()})
-    described = _attribute_docs(declared)
-    rows = (
-        (f"`{key}`", _type(field.type), _default(defaults[key]), described[field.name])
-        for key, field in zip(defaults, fields.values(), strict=True)
-    )
-    return _table(("key", "type", "default", "description"), rows)
+    of_paxos = _attribute_docs(MULTI_PAXOS.settings_type)
+    described = _attribute_docs(CommonKeys) | of_paxos
+    return {
+        key: (f"`{key}`{'†' if name in of_paxos else ''}", _default(default), described[name])
+        for (key, default), name in zip(defaults.items(), fields, strict=True)
+    }
 
 
 def scenario_keys() -> str:
+    rows, header = _key_rows(), ("key", "default", "description")
+    groups = "\n\n".join(
+        f"## {title}\n\n{_table(header, (rows[key] for key in keys.split()))}"
+        for title, keys in KEY_GROUPS.items()
+    )
     return f"""# Scenario keys
 
-The same keys are used in a scenario's TOML file, in `Scenario(…)`, and in `--set KEY=VALUE`. All of
-them are optional.
+Set these keys in a TOML file, in `Scenario(…)`, or with `--set KEY=VALUE`. Those marked † exist
+only in Multi-Paxos and its variants. [Scenarios](scenarios.md) has the rules behind them.
 
-A duration has a unit: `500us`, `2ms`, `1.5s`, `1m` or `2h`. Python also accepts whole microseconds
-if the key ends in `_us`: `horizon_us=60_000_000` is the same as `horizon="60s"`. A delay is a
-duration or a distribution: see [Delays](scenarios.md#delays). For the table `nemesis`, see
-[Random faults](scenarios.md#random-faults).
+A time has a unit: `500us`, `2ms`, `1.5s`, `1m` or `2h`. In Python, `horizon_us=60_000_000` is the
+same as `horizon="60s"`.
 
-## Every protocol
+{groups}
 
-{_keys(CommonKeys)}
+[Further keys](../formats.md#corrected-rules) only keep old files running."""
 
-## Multi-Paxos and its variants
 
-{_keys(MULTI_PAXOS.settings_type)}"""
+def old_rules() -> str:
+    rows = _key_rows()
+    return _table(("key", "default", "old rule"), (rows[one.key] for one in CORRECTIONS))
 
 
 def faults() -> str:
@@ -233,6 +260,7 @@ In Paxos, these parts add up to each latency:
 PAGES: dict[str, Callable[[], str]] = {
     "reference/commands.md": commands,
     "reference/scenario-keys.md": scenario_keys,
+    "reference/old-rules.md": old_rules,
     "reference/faults.md": faults,
     "reference/checks.md": checks,
     "reference/strategies.md": strategies,
@@ -247,22 +275,6 @@ def _table(header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
     return "\n".join(
         f"| {' | '.join(cell.replace('|', '&#124;') for cell in line)} |" for line in lines
     )
-
-
-def _type(hint: Any) -> str:
-    """Return the type of a value in words; of a choice, all words."""
-    names = {int: "integer", float: "number", NoneType: "`none`"}
-    if hint in names:
-        return names[hint]
-    if get_origin(hint) is Annotated:
-        return _type(get_args(hint)[0])
-    if get_origin(hint) is Literal:
-        return ", ".join(f"`{word}`" for word in get_args(hint))
-    if isinstance(hint, UnionType) or get_origin(hint) is Union:
-        return " or ".join(map(_type, get_args(hint)))
-    if get_origin(hint) is tuple:
-        return "list"
-    return "table" if issubclass(hint, Table) else str(hint.__name__)
 
 
 def _attribute_docs(declared: type) -> dict[str, str]:

@@ -9,7 +9,7 @@ import tomllib
 from pathlib import Path
 from pkgutil import resolve_name
 from textwrap import indent
-from typing import NamedTuple
+from typing import Literal, NamedTuple, get_args, get_origin
 
 import pytest
 from pages import (
@@ -31,6 +31,7 @@ from docs import reference
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.commands import PROGRAM
+from paxos_des.cluster.corrected_rules import CORRECTIONS
 from paxos_des.scenario.faults import OPTIONS
 from paxos_des.sim.fault_kinds import RULES
 from paxos_des.sweep.plan import PlanFile
@@ -112,7 +113,6 @@ def test_the_list_of_scenarios_has_the_three_nodes_that_the_guide_promises() -> 
 @pytest.mark.parametrize(
     ("page", "names"),
     [
-        ("scenario-keys", {key.removesuffix("_us") for key in FIELDS}),
         ("faults", {rule.action for rule in RULES.values()} | set(OPTIONS)),
         ("checks", set(CHECKS)),
     ],
@@ -124,6 +124,41 @@ def test_the_reference_describes_every_name(page: str, names: set[str]) -> None:
 
     assert {name for name, _ in rows} >= names
     assert all(description.strip(" |") for _, description in rows)
+
+
+def _described_keys(page: str) -> list[tuple[str, str]]:
+    """Return each row of a key, a default and a description: the key, and the rest."""
+    return re.findall(r"^\| `(\w+)`†? (\| [^|\n]+ \| [^|\n]+ \|)$", DOCS[page], re.MULTILINE)
+
+
+def test_the_scenario_keys_begin_with_acceptors_and_quorums() -> None:
+    keys = [key for key, _ in _described_keys("reference/scenario-keys.md")]
+
+    assert keys[:2] == ["acceptors", "quorums"]
+
+
+def test_each_key_is_described_once_and_those_of_old_rules_with_the_formats() -> None:
+    current = [key for key, _ in _described_keys("reference/scenario-keys.md")]
+    old = [key for key, _ in _described_keys("formats.md")]
+
+    assert old == [one.key for one in CORRECTIONS]
+    assert sorted(current + old) == sorted(key.removesuffix("_us") for key in FIELDS), (
+        "list each key in KEY_GROUPS of docs/reference.py, and run `make reference`"
+    )
+
+
+def test_the_row_of_a_key_names_each_word_that_it_takes() -> None:
+    rows = dict(_described_keys("reference/scenario-keys.md") + _described_keys("formats.md"))
+    words = [
+        (key.removesuffix("_us"), word)
+        for key, field in FIELDS.items()
+        for hint in (field.type, *get_args(field.type))
+        if get_origin(hint) is Literal
+        for word in get_args(hint)
+    ]
+
+    assert ("max_in_flight", "all") in words
+    assert [(key, word) for key, word in words if f"`{word}`" not in rows[key]] == []
 
 
 def test_the_reference_has_the_help_of_every_command() -> None:

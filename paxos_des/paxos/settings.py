@@ -145,21 +145,21 @@ class PaxosSettings(ProtocolSettings):
     standby_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
     """Number of further acceptors, which take part once a reconfiguration adds them."""
     failed_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
-    """Number of acceptors that fail, by default from the start and counted from `acceptor-0`."""
+    """Number of acceptors that fail."""
     failed_leaders: Annotated[int, Meta(ge=0, le=100)] = 0
-    """Number of leaders that fail, by default from the start and counted from `leader-0`."""
+    """Number of leaders that fail."""
     initial_primaries: Literal["highest", "all", "none"] | tuple[Text, ...] = "highest"
     """Leaders that start as primary: `highest` (the last one), `all`, `none`, or a list."""
     phase1: Literal["per-slot", "stable"] = "stable"
-    """Whether phase 1 of Paxos runs for each slot, or once for all slots."""
+    """Whether phase 1 runs once for all slots (`stable`), or `per-slot`."""
     reconfigurations: tuple[Change, ...] = ()
-    """Changes to the set of acceptors, which need a `reconfiguration_lag`. Each has a time `at`,
-    and `add = "acceptor-5"`, `remove = "acceptor-0"` or `replace = ["acceptor-0", "acceptor-5"]`.
+    """List of changes of the acceptors. Each has a time `at`, and `add = "acceptor-5"`,
+    `remove = "acceptor-0"` or `replace = ["acceptor-0", "acceptor-5"]`.
     """
     reconfiguration_lag: Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"] = "never"
     """Number of slots after which a chosen reconfiguration takes effect."""
     window: Count = 100
-    """Number of slots that a leader with `phase1 = "stable"` works on at the same time."""
+    """Number of slots that a stable leader works on at once."""
     batch_size: Annotated[int, Meta(ge=1, le=10_000)] = 1
     """Largest number of requests in one slot."""
     batch_wait_us: parse.DurationOrZero = 1_000
@@ -169,23 +169,21 @@ class PaxosSettings(ProtocolSettings):
     max_slots: Count | Literal["unbounded"] = "unbounded"
     """Leaders propose only in slots below this number."""
     heartbeats: Literal["on", "off"] = "on"
-    """Whether the primary sends heartbeats."""
+    """With `off`, the primary sends none."""
     heartbeat_interval_us: Duration = 1_000_000
-    """Time between two heartbeats of the primary."""
+    """Time between two heartbeats."""
     heartbeat_timeout: AnyDelay = Constant(2_000_000)
     """Time without a heartbeat after which another leader takes over, written like `delay`. It is
     drawn anew after each heartbeat.
     """
     elections: Literal["highest-index", "highest-ballot"] = "highest-index"
-    """Which one of several primaries the other leaders follow. With `highest-ballot`, this is the
-    last one that became primary.
-    """
+    """Which of several primaries the other leaders follow; with `highest-ballot`, the latest."""
     retransmit_timeout_us: Duration = 500_000
-    """Time after which a leader resends a message that was not answered."""
+    """Time after which a leader resends an unanswered message."""
     backoff_min_us: Duration = 10_000
     """Shortest time before a rejected leader tries a higher ballot. It doubles each time."""
     backoff_max_us: Duration = 50_000
-    """Longest time before a rejected leader tries a higher ballot. It doubles each time."""
+    """Longest such time, which doubles too."""
     gap_timeout_us: Duration = 1_000_000
     """Time after which the primary fills a gap in its log with a no-op."""
     catch_up_interval_us: Duration = 500_000
@@ -193,19 +191,18 @@ class PaxosSettings(ProtocolSettings):
     catch_up_batch: Annotated[int, Meta(ge=1, le=10**6)] = 500
     """Largest number of values in one answer to such a leader."""
     snapshot_interval: Count | Literal["never"] = "never"
-    """Number of slots between two snapshots. Needs a `state_machine`."""
+    """Number of slots between two snapshots."""
     peer_timeout_us: Duration = 10_000_000
     """Time without a message after which a leader no longer prevents the deletion of slots."""
     reads: Literal["log", "lease"] = "log"
-    """Whether reads take a slot in the log, or the primary answers them while it holds a lease.
-    That needs `phase1 = "stable"` and a `state_machine`."""
+    """With `lease`, a primary that holds a lease answers reads without a slot."""
     lease_duration_us: Duration = 500_000
     """Time for which an acceptor grants a lease."""
     max_clock_drift: Probability = 0.01
     """Leases are safe as long as every clock runs at a rate of 1 ± this number."""
     check_quorum: Literal["on", "off"] = "off"
-    """`on`: the primary steps down if no quorum of acceptors answers it within `heartbeat_timeout`,
-    and a leader takes over only if a quorum answers it.
+    """With `on`, a leader becomes and stays primary only if a quorum answers it within
+    `heartbeat_timeout`.
     """
 
     @cached_property

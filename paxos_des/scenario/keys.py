@@ -40,149 +40,129 @@ class CommonKeys:
     """The keys that a scenario has with any protocol.
 
     Each attribute declares a key: its type, its range, its description and its default value. The
-    reference page is made from them. Durations are in microseconds here. With a unit, their key has
-    no suffix: `horizon="60s"` is the same as `horizon_us=60_000_000`.
+    reference page is made from them, in the order of `KEY_GROUPS` in `docs/reference.py`. Durations
+    are in microseconds here. With a unit, their key has no suffix: `horizon="60s"` is the same as
+    `horizon_us=60_000_000`.
     """
 
     name: Text = "custom"
-    """Name of the run, shown in its output. By default, the name of the scenario's file."""
+    """Name in the output; by default, that of the scenario's file."""
     protocol: AnyProtocol = DEFAULT_PROTOCOL
-    """Protocol that the nodes run: `multi-paxos`, a mutant, or your own: `file.py:Class`."""
+    """`multi-paxos`, a mutant, or your own: `file.py:Class`."""
     nodes: rules.AnyNodes = rules.NodeCounts()
     """Number of nodes of your own protocol, or a table with the number in each of its groups."""
     params: AnyParams = Params()
-    """Other values for the `params` that the classes of your protocol declare, as a table."""
+    """Table of values for the `params` that your protocol declares."""
     default_random: Literal["per-node", "same"] = "per-node"
-    """`Node.random` in the default schedule: with `per-node`, each node and each restart gets other
-    numbers. Failures that were saved without this key replay with `same`.
+    """With `same`, `Node.random` gives each node and each restart the same numbers in the default
+    schedule.
     """
     default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
-    """In the default schedule, times that have no override are drawn with this number, and so is
-    `Node.random`. Without it, delays are the median, and timers fire at their earliest time. It
-    adds no loss and no fault. Saved failures of progress set it.
+    """Seed for `Node.random`, and for the times that a schedule does not override. It adds no loss
+    and no fault.
     """
     recovery_bound: Literal["off", "on"] = "off"
-    """Without a nemesis, leave out those faults of a schedule that a bounded one would, if nodes
-    call `begins_recovery`. Shrinking sets it when it removes the nemesis.
+    """With `on`, the faults of a schedule keep the bound of a removed nemesis while nodes recover
+    (`begins_recovery`).
     """
     handler_cpu_limit_us: Duration = 3_000_000
     """CPU time after which a handler of your own protocol counts as endless."""
     event_limit: Annotated[int, Meta(ge=1, le=10**15)] = 100_000
-    """Messages, or events, within one simulated second that count as a storm in your own protocol.
-    An allowance for the number of nodes and requests is added.
-    """
+    """Messages or events of your own protocol in one simulated second that count as a storm."""
     stall_max_us: DurationOrZero | None = None
     """Longest time for which the threads of a `Program` lose the processor, each between two of its
     waits. By default, the `stall_max` of the adapter, or 20 ms.
     """
     program_rules: Literal["v1", "v2"] = "v2"
     """With `v1`, the clocks of a `Program` stand still within an event, log files are discarded,
-    and a failed task or a cycle of locks is judged at once. Failures that were saved without this
-    key replay with `v1`.
+    and a failed task or a cycle of locks is judged at once.
     """
     power_loss_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, each crash of a `Program` after a `power-loss` is a loss of power, too. Failures
-    that were found with `v1` replay with it.
-    """
+    """With `v1`, each crash of a `Program` after a `power-loss` is a loss of power, too."""
     crash_rules: Literal["v1", "v2"] = "v2"
     """With `v1`, a crash at a write that overlaps another crash of its node can come after its
-    `duration`, or keep the node down for longer. Failures that were found with `v1` replay with it.
+    `duration`, or keep the node down for longer.
     """
     mutant_rules: Literal["v1", "v2"] = "v2"
-    """With `v1`, some built-in bugs also fail for another reason than the one that they describe.
-    Failures that were saved without this key replay with `v1`.
+    """With `v1`, some built-in bugs also fail for another reason than the one that they
+    describe.
     """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0
-    """Number of nodes that fail, by default from the start and counted from index 0; or a table
-    with the number in each group. In Paxos, a number counts acceptors.
-    """
+    """Number of nodes that fail, or a table by group. In Paxos, a number counts acceptors."""
     failure_probability: Probability = 0.0
-    """Probability that an acceptor fails, independently of the others; in your own protocol, any
-    node. The seed of a run decides. With the same seed, a higher probability adds nodes.
+    """Probability that each acceptor, or each node of your own protocol, fails. With the same seed,
+    a higher probability adds nodes.
     """
     failed_at_us: DurationOrZero = 0
-    """Time at which `failed_nodes`, `failed_acceptors`, `failed_leaders` and the nodes of
-    `failure_probability` fail.
-    """
+    """Time at which the nodes of `failed_…` and `failure_probability` fail."""
     failed_order: Literal["index", "nearest", "farthest", "random"] = "index"
     """Which nodes of a group fail: those with the lowest `index`; the `nearest` or `farthest` from
-    the first primary, by the median round trip; or `random` ones, which the seed of a run picks.
+    the first primary, by the median round trip; or `random` ones.
     """
     faults: tuple[AnyFault, ...] = ()
-    """Faults, and the times or the steps of nodes at which they begin."""
+    """List of [faults](faults.md) at fixed times or steps."""
     nemesis: NemesisConfig | None = None
-    """Settings of the nemesis, which injects random faults."""
+    """Table of settings for [random faults](scenarios.md#random-faults)."""
     random_failures: tuple[rules.FailureRepairRule, ...] = ()
-    """Nodes that fail and recover again and again, after random times. All start up. With
-    `start = "stationary"`, each starts as it would be at a random time of a very long run.
-    """
+    """List of nodes with [random outages](scenarios.md#random-outages)."""
     requests: Annotated[int, Meta(ge=0, le=10**7)] = 100
     """Number of requests that all clients send in total."""
     state_machine: Literal["none", "kv", "register", "list"] = "none"
-    """What commands are applied to: a key-value store, a register or an append-only list."""
+    """What commands are applied to: `kv`, `register` or `list`."""
     operations: rules.AnyOperations = rules.OperationMix()
     """`puts` for plain writes, or weights by operation, such as `{ put = 2, get = 1 }`."""
     key_count: Annotated[int, Meta(ge=1, le=1000)] = 1
-    """Number of keys that the operations on a key-value store use."""
+    """Number of keys that operations on `kv` use."""
     max_in_flight: Count | Literal["all"] = "all"
     """Number of unanswered requests that a client may have."""
     arrivals: Literal["closed", "open", "poisson"] = "closed"
-    """Whether a client waits for an answer before its next request (`closed`) or not: requests then
-    arrive after the `interarrival` times (`open`), or at random with `arrival_rate` (`poisson`).
+    """With `closed`, a client fills `max_in_flight`, and then asks again after each answer. With
+    `open` or `poisson`, requests arrive regardless of answers.
     """
     arrival_rate: Annotated[float, Meta(ge=0.001, le=10**6)] = 100.0
     """Requests per second of each client, with Poisson arrivals."""
     think_min_us: DurationOrZero = 0
     """Shortest time between an answer and the next request, with closed arrivals."""
     think_max_us: DurationOrZero = 0
-    """Longest time between an answer and the next request, with closed arrivals."""
+    """Longest such time."""
     interarrival_min_us: Duration = 10_000
     """Shortest time between two requests of a client, with open arrivals."""
     interarrival_max_us: Duration = 10_000
-    """Longest time between two requests of a client, with open arrivals."""
+    """Longest such time."""
     first_contact: Text = "highest"
     """Leader that a client asks first: `highest`, `spread` (each in turn), `own` (client i asks
     leader i), or a name. In your own protocol, the default also asks each node in turn.
     """
     client_retries: Literal["on", "off"] = "on"
-    """`off`: a client sends a request once. After `request_timeout` its outcome is unknown, and the
-    client goes on.
-    """
+    """With `off`, a client sends a request once, and gives it up after `request_timeout`."""
     timed_out: Literal["pending", "ended"] = "pending"
-    """When `linearizability` lets an operation take effect that its client has given up: at any
-    time (`pending`), or only before that (`ended`). It may also have no effect.
-    """
+    """With `ended`, an operation must not take effect after its client has given it up."""
     request_timeout_us: Duration = 2_000_000
-    """A client sends an unanswered request to the next leader after one to two of these times: by
-    default, after 2 to 4 s.
-    """
+    """A client sends an unanswered request to the next leader after one to two of these times."""
     request_timeout_max_us: DurationOrZero = 0
-    """Limit of the request timeout, which doubles with each attempt. 0us: it stays the same."""
+    """If set, the request timeout doubles with each attempt, up to this limit."""
     retry_jitter: Probability = 0.0
     """Largest random addition to the request timeout, as a share of it."""
     pump: Literal["plain", "adversarial"] = "plain"
-    """Whether a node handles messages in order of arrival (`plain`), or late and in any order."""
+    """With `adversarial`, a node handles its messages late and in any order."""
     pump_wait_us: Duration = 100_000
     """Time that the adversarial pump waits for a message before it delivers an earlier one."""
     pump_skip: Probability = 0.05
     """Probability that the adversarial pump skips a delivery."""
     delay: LinkDelay = Uniform(low_us=200, high_us=1_000)
-    """Time that a message takes, such as `2ms` or `uniform 1ms 10ms`."""
+    """Time that a message takes: fixed, or a [distribution](scenarios.md#delays)."""
     latency_matrix: AnyMatrix | None = None
-    """Round trips between regions, used instead of `delay`: a name, a CSV or JSON file, a table."""
+    """[Round trips between regions](measurements.md), instead of `delay`: a name, file or table."""
     regions: Regions = ()
-    """Region of each node: a table from names or patterns to regions."""
+    """Table from names or patterns of nodes to regions."""
     intra_region_delay_us: DurationOrZero = 1_000
-    """Time that a message takes between two nodes in one region. If set, it overrides the
-    diagonal of `latency_matrix`.
-    """
+    """Time that a message takes within a region."""
     transport: Literal["datagram", "ordered", "first-come", "shuffled"] = "datagram"
-    """`ordered`: links as over TCP. Messages arrive once and in order, until a crash or a reset.
-    Datagrams are handled after the timers of their microsecond. The other two values replay files
-    of version 0.1.0: datagrams and timers keep the order in which they were made (`first-come`), or
-    get a random one (`shuffled`).
+    """Datagrams are handled after the timers of their microsecond. `ordered` gives [links as over
+    TCP](scenarios.md#ordered-links). `first-come` and `shuffled` are for [old
+    files](../formats.md#values-of-version-010).
     """
     transport_retry_us: Duration = 200_000
     """Time after which an ordered link resends a lost message."""
@@ -191,39 +171,34 @@ class CommonKeys:
     duplicate: Probability = 0.0
     """Probability that a message arrives twice."""
     bandwidth: AnyBandwidth = UNLIMITED
-    """What each link carries in each direction, such as `10MB/s` or `100Mbit/s`. Messages queue for
-    the link, occupy it for a time that grows with their size, and then take their `delay`.
+    """What each link carries in each direction, such as `10MB/s` or `100Mbit/s`. A message's time
+    on the link adds to its `delay`.
     """
     links: tuple[rules.LinkRule, ...] = ()
-    """Links with a `delay`, `drop`, `duplicate` or `bandwidth` of their own, by `from` and `to`."""
+    """List of links, by `from` and `to`, with their own `delay`, `drop`, `duplicate` or
+    `bandwidth`.
+    """
     receive_cost: AnyCosts = FREE
-    """Processor time that a node needs to receive a message, written like `delay`; or a table of
-    these by node pattern. Clients need none, unless a pattern names them.
-    """
+    """[Processor time](scenarios.md#processor-time) to receive a message."""
     send_cost: AnyCosts = FREE
-    """Processor time that a node needs to send a message to one receiver, written likewise."""
+    """Processor time to send a message to one receiver."""
     clocks: tuple[rules.ClockRule, ...] = ()
-    """Clocks that are wrong: `node`, with an `offset`, a `rate`, or both."""
+    """List of wrong clocks: `node`, with an `offset`, a `rate`, or both."""
     disks: Literal["as-needed", "on"] = "as-needed"
-    """Whether nodes always have disks (`on`), or only if a fault needs them."""
+    """With `on`, nodes have disks even if no fault or `fsync` needs them."""
     fsync: AnyDelay = Constant(0)
-    """Time that a disk takes to make a write durable, written like `delay`. A file can have a
-    histogram, or the output of `ioping`, `fio`, `strace -T` or Prometheus.
-    """
+    """Time that a disk takes to make a write durable, written like `delay`."""
     disk_faults: rules.DiskFaults = rules.DiskFaults()
-    """`torn`: the probability that a crash keeps some of the bytes that were being written,
-    and that a loss of power keeps a part of what a `Program` has not synced. `lost_names`: the
-    probability that it undoes a rename, creation or removal in a folder that was not synced.
-    `corrupt`, `fsync_fails` and `misdirected` are for scenarios of version 0.1.0: the probability
-    that a crash damages a record, that an fsync fails, and that it writes to the wrong place.
+    """Table of probabilities: `torn`, that a crash keeps a part of a write; `lost_names`, that a
+    [loss of power](libraries.md#files) undoes a change of a folder.
     """
     horizon_us: Duration = 60_000_000
     """Simulated time at which the run ends at the latest."""
     grace_period_us: DurationOrZero = 0
-    """Time for which the run continues after the condition of `stop_when` holds."""
+    """Time for which the run continues after `stop_when` holds."""
     liveness_deadline_us: Duration | None = None
-    """Time after the last fault within which all requests must be answered. The functions of
-    `Node.eventually` have as long after the last fault and the last answer.
+    """Time after the last fault within which all requests must be answered. It also applies to
+    `Node.eventually`.
     """
     stop_when: Literal["answered", "learned", "horizon"] = "answered"
     """What ends the run: all requests `answered`, all values `learned`, or only the `horizon`."""

@@ -97,9 +97,9 @@ def test_commands_have_their_options():
 
 
 @pytest.mark.parametrize(
-    ("kind", "page"),
+    ("kind", "pages"),
     [
-        ("scenario-key", "scenario-keys"),
+        ("scenario-key", "scenario-keys old-rules"),
         ("fault", "faults"),
         ("fault-option", "faults"),
         ("partition", "faults"),
@@ -109,8 +109,9 @@ def test_commands_have_their_options():
         ("sweep-column", "metrics"),
     ],
 )
-def test_the_reference_finds_each_name_in_the_code(kind, page):
-    listed = re.findall(r"^\| `([^`]+)`", PAGES[f"reference/{page}.md"](), re.MULTILINE)
+def test_the_reference_finds_each_name_in_the_code(kind, pages):
+    text = "\n".join(PAGES[f"reference/{page}.md"]() for page in pages.split())
+    listed = re.findall(r"^\| `([^`]+)`", text, re.MULTILINE)
 
     assert set(released(kind)) <= set(listed)
 
