@@ -9,6 +9,7 @@ from functools import cache
 from inspect import signature
 from pathlib import Path
 from pkgutil import resolve_name
+from textwrap import wrap
 from typing import Any
 
 import griffe
@@ -16,10 +17,8 @@ import griffe
 SECTIONS = {
     "Run a scenario": """simulate Scenario Run Stats ClientRecord NemesisRecord FORGOTTEN
         Choice ChoiceKey describe with_deliveries InputError NotSimulatedError __version__""",
-    "Run step by step": "Cluster Simulation ChoiceSource Trace",
     "Write a protocol": """Node Program Request UNKNOWN Storage NodeId same_value register
         registered""",
-    "Check runs": "checks.CHECKS checks.Violation checks.Check checks.read_history",
     "Find, shrink and replay failures": """search.fuzz search.FuzzReport search.FuzzProgress
         search.Failure search.replay search.replay_failure search.Replayed search.shrink
         search.Shrunk search.explore search.Exploration""",
@@ -29,6 +28,8 @@ SECTIONS = {
     "Measure": """sweep.sweep sweep.read_plan sweep.summarize sweep.compare paxos.PARTS
         sweep.provenance_of sweep.new_figure sweep.plot_metric sweep.plot_service sweep.save
         sweep.COLOURS sweep.MARKERS sweep.STYLE""",
+    "Check runs": "checks.CHECKS checks.Violation checks.Check checks.read_history",
+    "Run step by step": "Cluster Simulation ChoiceSource Trace",
     "Change the built-in Paxos": """paxos.MULTI_PAXOS paxos.Acceptor paxos.Leader paxos.Ballot
         paxos.Vote
         paxos.Prepare paxos.Promise paxos.Accept paxos.Accepted paxos.Nack paxos.Heartbeat""",
@@ -36,6 +37,15 @@ SECTIONS = {
         paxos.saved_schedule paxos.schedule_path paxos.BUGS paxos.program_2009 paxos.with_bugs""",
 }
 """The names of each section, by their import paths below `paxos_des`."""
+RULES = {
+    "Write a protocol": "[Nodes](nodes.md) and [Hosted libraries](libraries.md)",
+    "Find, shrink and replay failures": "[Searches](fuzzing.md), [Failures](failures.md) and "
+    "[Complete searches](explore.md)",
+    "Test with Hypothesis": "[Drawn runs](hypothesis.md)",
+    "Measure": "[Sweeps](sweeps.md)",
+    "Change the built-in Paxos": "[Multi-Paxos](paxos.md)",
+}
+"""The written pages of a section. Docstrings do not repeat their rules."""
 
 MEMBERS = {
     "Scenario": """named names load from_dict replace with_settings to_dict node_names client_names
@@ -62,20 +72,52 @@ INTERNAL = {
     **dict.fromkeys(("Promise", "Accept", "Accepted", "Heartbeat"), "IDENTITY"),
 }
 """The members to leave out, for classes whose other members are all listed."""
+FIRST = {
+    "Run": """verdict verdicts reasons violations first_violation explain timeline picture
+        leader_histories logs client_history trace digest finished schedule decisions""",
+    "Node": """on_start on_restart on_message on_request on_timer send reply redirect set_timer
+        cancel_timer learned believes name nodes peers storage params now wall_clock random
+        invariants eventually model operations""",
+    "Program": "packages main tick",
+    "FuzzReport": "verdict bugs command schedules violated unknown",
+    "Failure": "load save replay explain timeline",
+    "Replayed": "verdict reason",
+    "LiveCluster": "advance request inject crash restart cut heal_link",
+}
+"""The members that most readers need. The others follow in the order of the source."""
+ONLY_NAMED = {
+    "Run": "stats nemesis scenario seed checks stop_at extend",
+    "ClientRecord": "at_us type client sequence operation",
+    "Cluster": "trace",
+    "Request": "client number operation",
+    "Violation": "check message time_us",
+    "FuzzReport": "scenario strategy checks jobs",
+    "Failure": "scenario schedule check message time_us digest",
+    "SafetyViolation": "run verdict violation",
+    "LiveCluster": "scenario now_us",
+    "Vote": "slot ballot value",
+    "Promise": "ballot votes slot from_slot",
+    "Accept": "slot ballot value",
+    "Accepted": "slot ballot value",
+    "Nack": "ballot promised slot from_slot",
+    "Heartbeat": "learned ballot",
+    "Mutant": "name summary description protocol scenario",
+}
+"""Attributes that their name, or the text of their class, explains."""
 CONSTRUCTED = ("Simulation", "ChoiceSource", "Trace", "LiveCluster")
 """Classes whose constructor is shown."""
 LINE_MAX = 96
 DEFAULT_MAX = 25
 """A longer default value is shown by its name."""
+_INPUT_ERRORS = ("InputError", "ScenarioError", "NotSimulatedError")
 
 _INTRODUCTION = """# Python API
 
-Import each name as its entry shows; other modules are internal. `Scenario` takes the
-[scenario keys](scenario-keys.md). Its `protocol` is a class, or the `name` of a
-[registered](#register) protocol. Names that end in `_us` are whole microseconds.
-`ScenarioError`, `ScheduleError`, `FailureError`, `NotReproducibleError` and `NotSimulatedError`
-are kinds of `InputError`: catch that.
-`simulate(extend=…)` [adds your own SimPy processes](../simpy.md#add-your-own-processes)."""
+Import each name from the module that its entry shows; other modules are internal. All have type
+hints. Names that end in `_us` are whole microseconds.
+
+An argument `scenario` or `failure` can also be a [name or a path](commands.md#names). `**keys`
+changes [scenario keys](scenario-keys.md). Wrong input raises an [`InputError`](#inputerror)."""
 
 
 def python_api() -> str:
@@ -87,6 +129,8 @@ def python_api() -> str:
         links = ", ".join(f"[`{name}`](#{name.lower()})" for name in names)
         contents.append(f"- **{title}:** {links}")
         parts.append(f"## {title}")
+        if title in RULES:
+            parts.append(f"The rules are in {RULES[title]}.")
         parts += (part for path in paths for part in _entry(path))
     return "\n\n".join([_INTRODUCTION, "\n".join(contents), *parts])
 
@@ -98,17 +142,21 @@ def _package() -> Any:
 
 def _entry(path: str) -> Iterator[str]:
     found = _package()[path]
-    module, _, name = f"paxos_des.{path}".rpartition(".")
-    code = f"from {module} import {name}"
+    code = f"paxos_des.{path}"
+    module, _, name = code.rpartition(".")
     if found.is_function or name in CONSTRUCTED:
         function = found if found.is_function else found["__init__"]
-        defaults = _defaults(resolve_name(f"{module}:{name}"))
-        code += f"\n\n{_signature(name, function, defaults)}"
-    heading = f"`{name}`" if name.startswith("_") else name
-    yield f"### {heading}\n\n```text\n{code}\n```"
+        code = _signature(code, function, _defaults(resolve_name(f"{module}:{name}")))
+    yield f"### `{name}`" if name.startswith("_") else f"### {name}"
+    yield f"```text\n{code}\n```" if "\n" in code else f"`{code}`"
     yield from _paragraphs(found)
-    if found.is_class and (members := "\n".join(_members(found))):
-        yield members
+    if found.is_class:
+        members = "\n".join(_members(found))
+        if members:
+            yield members
+        if name in ONLY_NAMED:
+            names = ", ".join(f"`{found[one].name}`" for one in ONLY_NAMED[name].split())
+            yield f"{'Further attributes' if members else 'Attributes'}: {names}."
 
 
 def _members(found: Any) -> Iterator[str]:
@@ -121,9 +169,14 @@ def _members(found: Any) -> Iterator[str]:
     }
     internal = INTERNAL.get(found.name, "").split()
     public = [name for name in found.members if not name.startswith("_") and name not in internal]
-    for name in sorted(described.keys() - found.all_members.keys()):  # assigned in a tuple
-        yield f"- `{name}`<br>{' '.join(described[name].split())}"
-    for name in MEMBERS[found.name].split() if found.name in MEMBERS else public:
+    in_tuples = sorted(described.keys() - found.all_members.keys())  # Griffe does not see these
+    listed = MEMBERS[found.name].split() if found.name in MEMBERS else public
+    for name in dict.fromkeys([*FIRST.get(found.name, "").split(), *in_tuples, *listed]):
+        if name in ONLY_NAMED.get(found.name, "").split():
+            continue
+        if name in in_tuples:
+            yield f"- `{name}`<br>{' '.join(described[name].split())}"
+            continue
         member = found.all_members[name]
         code = _signature(name, member) if member.is_function else _annotated(name, member)
         text = " ".join(" ".join([described.get(name, ""), *_paragraphs(member)]).split())
@@ -158,9 +211,14 @@ def _paragraphs(found: Any) -> Iterator[str]:
                 for item in section.value:
                     names.setdefault(" ".join(item.description.split()), []).append(item.name)
                 yield "\n".join(f"- `{'`, `'.join(one)}`: {text}" for text, one in names.items())
-            case "raises" | "returns" | "warns" as kind:
+            case "raises":  # the introduction and the entries of the errors say it once
+                assert all(str(one.annotation) in _INPUT_ERRORS for one in section.value), (
+                    found.path
+                )
+            case "returns":
                 for one in section.value:
-                    yield f"{kind.capitalize()} `{one.annotation}`: {one.description.strip()}"
+                    text = one.description.strip()
+                    yield f"It returns {text[0].lower()}{text[1:]}"
             case kind:
                 assert kind == "attributes", f"{found.path}: cannot format the section {kind}"
 
@@ -170,7 +228,7 @@ def _annotated(name: str, found: Any) -> str:
 
 
 def _signature(name: str, function: Any, defaults: dict[str, str] | None = None) -> str:
-    """Return a signature in one line; with `defaults`, for a code block, which may have more."""
+    """Return a signature without the types of parameters. With `defaults`, it may be wrapped."""
     parts: list[str] = []
     for one in function.parameters:
         if one.name in ("self", "cls", "old"):  # `**old` takes the keywords of version 0.1.0
@@ -179,10 +237,11 @@ def _signature(name: str, function: Any, defaults: dict[str, str] | None = None)
         if one.kind.name == "keyword_only" and not any(part[0] == "*" for part in parts):
             parts.append("*")
         value = (defaults or {}).get(one.name, one.default)
-        default = "" if stars or one.default is None else f" = {value}"
-        parts.append(f"{_annotated(stars + one.name, one)}{default}")
+        default = "" if stars or one.default is None else f"={value}"
+        parts.append(f"{stars}{one.name}{default}")
     result = "" if str(function.returns) == "None" else f" -> {function.returns}"
     line = f"{name}({', '.join(parts)}){result}"
     if defaults is not None and len(line) > LINE_MAX:
-        return "\n".join([f"{name}(", *(f"    {part}," for part in parts), f"){result}"])
+        lines = wrap(", ".join(parts), LINE_MAX, break_on_hyphens=False)
+        return "\n".join([f"{name}(", *(f"    {one}" for one in lines), f"){result}"])
     return line

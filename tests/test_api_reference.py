@@ -9,14 +9,14 @@ FRONT_DOORS = [
     f"paxos_des{name}" for name in ("", ".search", ".testing", ".sweep", ".paxos", ".checks")
 ]
 ENTRIES = re.findall(
-    r"^### `?(\w+)`?\n\n```text\nfrom (\S+) import (\w+)\n.*?```\n(.*?)(?=^##|^<!--)",
+    r"^### `?(\w+)`?\n\n(?:`|```text\n)([\w.]+)\.(\w+)[^`]*`+\n(.*?)(?=^##|^<!--)",
     PAGE,
     re.MULTILINE | re.DOTALL,
 )
-"""Each has its heading, the module and the name of its import line, and the text below the code."""
+"""Each has its heading, its module, its name, and the text below the code."""
 
 
-def test_every_entry_begins_with_an_import_of_its_name_from_a_front_door() -> None:
+def test_every_entry_begins_with_its_name_in_a_front_door() -> None:
     assert len(ENTRIES) == PAGE.count("\n### ")
     for heading, module, name, _ in ENTRIES:
         assert (name, module in FRONT_DOORS) == (heading, True)
@@ -43,5 +43,6 @@ def test_every_member_and_parameter_has_a_description() -> None:
 
 def test_no_text_refers_to_a_constant_or_a_module_without_an_entry() -> None:
     named = re.findall(r"`([A-Z][A-Z_]{3,}|paxos_des\.[\w.]+)`", PAGE)
+    entries = {one for _, module, name, _ in ENTRIES for one in (name, f"{module}.{name}")}
 
-    assert set(named) - {name for name, *_ in ENTRIES} - set(FRONT_DOORS) == set()
+    assert set(named) - entries - set(FRONT_DOORS) == set()

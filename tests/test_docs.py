@@ -74,13 +74,14 @@ def test_the_python_reference_has_every_name_that_released_docs_import() -> None
     released = (ROOT / "tests/releases/0139ed0/public.txt").read_text(encoding="utf-8")
     names = re.findall(r"^(paxos_des\S*):(\w+)$", released.split("\n\n")[1], re.MULTILINE)
     page = (ROOT / "docs/reference/python.md").read_text(encoding="utf-8")
-    listed = [resolve_name(".".join(one)) for one in re.findall(r"from (\S+) import (\w+)\n", page)]
+    listed = [resolve_name(one) for one in re.findall(r"### .*\n\n`(?:``text\n)?([\w.]+)", page)]
 
     missing = {name for module, name in names if resolve_name(f"{module}.{name}") not in listed}
     assert missing == {"main", "pytest_addoption", "mutants"}
     for owner, member in re.findall(r"^paxos_des\S*:(\w+)\.([a-z]\w*)$", released, re.MULTILINE):
         section = page.split(f"### {owner}\n")[1].split("\n##")[0]
-        assert owner == "Scenario" or f"- `{member}" in section, (owner, member)
+        is_listed = re.search(rf"- `{member}|ttributes: .*`{member}`", section)
+        assert owner == "Scenario" or is_listed, (owner, member)
 
 
 def test_the_index_and_the_site_list_every_page() -> None:
