@@ -209,7 +209,8 @@ def _paragraphs(found: Any) -> Iterator[str]:
             case "parameters":
                 names: dict[str, list[str]] = {}
                 for item in section.value:
-                    names.setdefault(" ".join(item.description.split()), []).append(item.name)
+                    if item.name != "**keys":  # see the introduction
+                        names.setdefault(" ".join(item.description.split()), []).append(item.name)
                 yield "\n".join(f"- `{'`, `'.join(one)}`: {text}" for text, one in names.items())
             case "raises":  # the introduction and the entries of the errors say it once
                 assert all(str(one.annotation) in _INPUT_ERRORS for one in section.value), (

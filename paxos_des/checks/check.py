@@ -133,8 +133,8 @@ class Check:
     def violate(self, time_us: int, message: str, *evidence: int) -> None:
         """Record a violation. Later ones are ignored: they may be consequences of the first.
 
-        `evidence` has the `index` of each entry that proves it. Negative ones are left out: they
-        stand for entries that a damaged trace lacks.
+        `evidence` has the `index` of each entry that proves it. Negative ones, for missing entries,
+        are left out.
         """
         if self.violation is None:
             numbers = tuple(sorted({number for number in evidence if number >= 0}))

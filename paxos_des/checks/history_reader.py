@@ -198,7 +198,7 @@ def read_history(
     timed_out: str = "pending",
     per_key: bool = False,
 ) -> ClientHistory:
-    """Read a client history. A file that cannot be read or judged is an InputError.
+    """Read a client history.
 
     The result's `check()` tells in `verdict` and `message` whether the history is linearizable.
 

@@ -150,7 +150,7 @@ TO_ITSELF = LinkConfig(Constant(1))
 class Cluster:
     """The machines, links and faults of a scenario, in an environment of their own.
 
-    Stock processes, resources and stores of SimPy may be put into `env`.
+    See [The cluster in SimPy](simpy.md).
 
     Attributes
     ----------
@@ -217,9 +217,7 @@ class Cluster:
 
     @property
     def processes(self) -> ProcessTable:
-        """The SimPy processes that the nodes have now, by name: `leader-0`,
-        `leader-0/heartbeat-sender`, and so on. Those of a node that is down have ended.
-        """
+        """The SimPy processes that the nodes have now, by name."""
         return ProcessTable(self.machines)
 
     def histories(self) -> dict[NodeId, LeaderHistory]:

@@ -37,7 +37,7 @@ RecordType = Literal["invoke", "ok", "fail", "info"]
 class ClientRecord(msgspec.Struct, frozen=True, gc=False):
     """An event in the history of a client, as in Jepsen.
 
-    `invoke`: the client sent a request. `ok`: it was answered. `info`: the outcome is unknown.
+    Its `type` is `invoke` for a request, `ok` for an answer, or `info` if the outcome is unknown.
     """
 
     at_us: int  # simulated time of the event
@@ -81,9 +81,7 @@ class RunTrace:
 
 
 class Stats(msgspec.Struct, frozen=True, kw_only=True):
-    """Counts and latencies of a run. Times are in µs of simulated time. Only Paxos and its
-    variants count what is chosen.
-    """
+    """Counts and latencies of a run. Only Paxos and its variants count what is chosen."""
 
     messages: dict[str, int]  # number of messages sent, by type, without the network's duplicates
     events: int  # number of events that the simulator has executed
@@ -102,7 +100,7 @@ class Stats(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """What the nemesis, which injects random faults, did in a run."""
+    """What the nemesis did in a run."""
 
     bounded: bool  # whether it injected only faults under which the protocol must make progress
     kinds: tuple[str, ...]

@@ -86,35 +86,30 @@ def simulate(
     stop_at: Collection[str] | None = None,
     **keys: object,
 ) -> "Run":
-    """Simulate a scenario once. The same arguments give the same run. An invalid scenario, seed,
-    recording, override or name of a check is an InputError.
+    """Simulate a scenario once. The same arguments give the same run.
 
     Parameters
     ----------
     seed
         The seed of all random choices; 0 if there is neither a seed nor a schedule.
     schedule
-        Overrides of single choices, as `Choice` objects or as the dicts that failure files contain.
-        All other choices are random if there is a seed. Without one, they have their default
-        values: median delays, no loss, no faults. A list of dicts without a seed may be an
-        example that an earlier release has printed: if it fits the rules of that release better
-        than today's, `Run.scenario` has those.
+        Overrides, as `Choice` objects or the dicts of a failure file. Other choices are random if
+        there is a seed, and else the default: median delays, no loss, no faults.
     record
         `digest` computes the hash of the trace, `trace` also keeps the trace, `nothing` does
         neither.
     checks
-        Names of the checks to run. The run stops when one of them is violated, unless that is
-        `linearizability`, has a deadline as `liveness` does, or happens while the nodes start. The
-        default is all that apply. `no-exceptions` always runs.
+        Names of the checks to run; `no-exceptions` always runs. A violation stops the run, unless
+        it is of `linearizability` or of a deadline, or happens while the nodes start.
     extend
-        Called with the cluster before it starts, for example to add SimPy processes.
+        Called with the cluster before it starts, for example to [add SimPy
+        processes](../simpy.md#add-your-own-processes).
     observe
         Called with the cluster and the votes before it starts, to collect data. It must not change
-        the run. It is called once, and not again when `Run.trace` or `Run.schedule` repeat the
-        simulation.
+        the run, and is not called when the run is repeated.
     stop_at
-        Names of the checks whose violation ends the run; by default, all. Violations of other
-        checks are reported too, but the run goes on. `no-exceptions` is always one of these names.
+        Names of the checks whose violation ends the run; by default, all. An exception always ends
+        it.
     **keys
         Scenario keys to change, such as `protocol` or `drop`.
     """
@@ -235,41 +230,40 @@ class _Lines(str):  # noqa: SLOT000
 class Run:
     """The result of a simulation.
 
-    Some properties repeat the simulation. If that gives another run, it is a NotReproducibleError.
+    Explanations, pictures, `words`, `violations`, `client_history`, `schedule`, `decisions` and a
+    `trace` that was not kept repeat the simulation. If that gives another run, it is a
+    NotReproducibleError.
 
     Attributes
     ----------
     scenario, seed, checks, stop_at, extend
         The argument of `simulate` with this name.
     digest
-        SHA-256 of the trace's lines after the header, 64 hex digits; None with `record="nothing"`.
+        SHA-256 of the trace; None with `record="nothing"`.
     verdict
         "violated" if any check is; "unknown" if any could not decide, or nothing was checked; else
         "ok".
     verdicts
         The verdict of each check, by name.
     reasons
-        For each check whose verdict is "unknown", a sentence that says why.
+        By check, why its verdict is "unknown".
     gap
-        A sentence with the line in which a hosted library used something that is not simulated, or
-        in which the simulator itself has failed; else None. The run has ended there, and no check
-        is "ok".
+        Where a hosted library used something that is not simulated, or the simulator itself failed.
+        The run has ended there, and no check is "ok".
     tolerated
         How often a `Program` has tolerated each exception, by its class and line.
     logged
-        How often a `Program` has logged or printed each exception, by its class and line.
+        The same for exceptions that it has logged or printed.
     no_quorum
-        If `liveness` is unknown because nodes or links were missing, a sentence that names them.
+        The missing nodes or links, if they make `liveness` unknown.
     no_contact
-        A sentence with the likely cause if there are several nodes and none has reached another;
-        else None. It is also None after a `gap`, and after a violation of safety.
+        The likely cause if no node has reached another.
     reached
-        How often nodes have reached each mark: see `Node.reached`.
+        How often nodes have reached each mark.
     leader_histories
         For each leader, the values that it has learned, by slot: None in a gap, and `FORGOTTEN`
-        where a snapshot has replaced them. Use `tuple(history)` to print one, or to compare it with
-        a tuple. With your own protocol, values have their form from the trace: see `same_value`.
-        A leader of Paxos loses its values when it restarts.
+        where a snapshot has replaced them. Use `tuple(history)` to print or compare one. A leader
+        of Paxos loses its values when it restarts.
     logs
         What was learned in logs with names, by log, node and index: `logs["x"]["node-0"][3]`.
         `logs[None]` has the indexes without a log that are texts, or tuples other than pairs.
@@ -278,9 +272,9 @@ class Run:
     nemesis
         What the nemesis did; None without one.
     overrides
-        The schedule that `simulate` got. `schedule` has all overrides that reproduce the run.
+        The schedule that `simulate` got.
     unused_overrides
-        Overrides of the schedule for choices that never came up.
+        Overrides for choices that never came up.
     override_numbers
         The number of each override in the schedule: see `ChoiceKey`.
     finished
@@ -380,8 +374,8 @@ class Run:
         return f"{said}: {why}" if why else said
 
     def explain(self) -> str:
-        """Return what `paxos-des show` prints: the verdict, and up to ten steps that lead to the
-        first violation, with their lines of code. The simulation is repeated.
+        """Return what `paxos-des show` prints: the verdict, and the steps that lead to the first
+        violation.
         """
         from paxos_des.report.explanation.explain import explanation_of  # noqa: PLC0415 - few runs need it
 
@@ -403,7 +397,7 @@ class Run:
 
     @cached_property
     def trace(self) -> RunTrace:
-        """All events in order. The simulation is repeated if the trace was not kept."""
+        """All events in order."""
         again = self._repeat("trace")
         if self._violations:
             self._violations = again.suite.violations  # with all their evidence
@@ -419,15 +413,15 @@ class Run:
 
     @cached_property
     def client_history(self) -> tuple[ClientRecord, ...]:
-        """What clients requested and were answered. The simulation is repeated to find it."""
+        """What clients requested and were answered."""
         history = HistoryRecorder()
         self._repeat("nothing", observe=lambda cluster, _: history.observe(cluster.trace))
         return history.records(self.stats.simulated_us)
 
     @property
     def first_violation(self) -> Violation | None:
-        """The first violation, without its trace entries and perhaps without some of the evidence;
-        None if there is none. Unlike `violations`, it never repeats the simulation.
+        """The first one, without repeating the run. It lacks its `entries`, and perhaps some
+        `evidence`.
         """
         return self._violations[0] if self._violations else None
 
@@ -450,9 +444,8 @@ class Run:
         )
 
     def timeline(self, path: str | Path, *, command: str = "") -> None:
-        """Write a web page that explains the run, for any browser: an HTML file that contains
-        everything it needs. The simulation is repeated. If the run is too long, it is a
-        FailureError. The page shows `command` as the way to repeat the run.
+        """Write a self-contained HTML page that explains the run. It shows `command` as the way to
+        repeat it.
         """
         from paxos_des.report.page.page import write_page  # noqa: PLC0415 - few runs need it
 
@@ -462,9 +455,8 @@ class Run:
         write_page(self, output_path(path, "html"), command=command)
 
     def picture(self, path: str | Path | None = None) -> "Picture":
-        """Return the run as SVG: the steps of `explain` if a check is violated, and else who is up,
-        who leads, faults, and how long clients wait. A notebook shows it as a picture. With a path,
-        it is also written to this file. A name of another format is an InputError.
+        """Return the run as SVG, which a notebook shows: the steps to a violation, or else an
+        overview. With a path, also save it.
         """
         from paxos_des.report.picture import picture_of  # noqa: PLC0415 - as above
 
@@ -482,13 +474,13 @@ class Run:
     @cached_property
     def schedule(self) -> tuple[Choice, ...]:
         """The overrides that reproduce this run without its seed: all choices that did not have
-        their default values. The simulation is repeated to find them.
+        their default values.
         """
         return tuple(self._repeat("nothing", "schedule").choices.remembered)
 
     @cached_property
     def decisions(self) -> tuple[Choice, ...]:
-        """All choices of the run, in order. The simulation is repeated to find them."""
+        """All choices of the run, in order."""
         return tuple(self._repeat("nothing", "decisions").choices.remembered)
 
     def unverified_schedule(self) -> tuple[Choice, ...]:

@@ -38,12 +38,11 @@ _NO_CONTEXT = nullcontext()  # a short run would make five
 class Simulation:
     """Call `start`, then `advance` and `step` in any order, then `finish`. `run` does all of it.
 
-    By default, the simulation is *timed*: delays determine the order of events. Searches pass an
-    internal `env`, in which any enabled event can be the next one, also a crash or a restart.
-    For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
+    Delays determine the order of events, unless a search passes its internal `env`. For `checks`
+    and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
 
-    Do all this in a `with` block. Its end stops all nodes and frees them; the trace and
-    `suite.verdict` remain. Without the block, the garbage collector does so at some later time.
+    Use it in a `with` block, whose end stops and frees all nodes. The trace and `suite.verdict`
+    remain.
     """
 
     def __init__(
@@ -135,16 +134,14 @@ class Simulation:
 
     @property
     def enabled(self) -> list[EnabledEvent]:
-        """The events that are pending. Those of a timed simulation are in the order of time."""
+        """The pending events; without `env`, in the order of time."""
         return [] if self.env.has_stopped else self.env.pending_events()
 
     def step(
         self, event: EnabledEvent | None = None, action: Action = "happen"
     ) -> EnabledEvent | None:
-        """Let one event happen, after all faults and stock processes that are due before it. Return
-        the event, or None if the run is over.
-
-        It is the next one in time. The arguments are for searches, which choose another one.
+        """Let the next event happen, after the faults and SimPy processes that are due before it.
+        Return it, or None if the run is over. Searches use the arguments to choose another one.
         """
         env, until_us = self.env, self.scenario.horizon_us
         with self.guarded():

@@ -30,9 +30,7 @@ __all__ = [
 
 
 class Request(NamedTuple):
-    """What a client asks for. It may come twice: an answer can get lost, and the client then asks
-    again with the same number.
-    """
+    """What a client asks for. It may come twice, with the same `number`."""
 
     client: str  # the client's name
     number: int  # the number of the request at this client
@@ -93,8 +91,8 @@ def run_loop_once(node: "Node", timer: object) -> None:
 class Node:
     """One role of a protocol, on a machine of its own.
 
-    Handlers run one at a time, and never wait. Whatever a node sends leaves it only after all that
-    it has written before is durable, unless it is sent with `waits=False`.
+    Handlers run one at a time, and never wait. What a node sends leaves only when its earlier
+    writes are durable, unless it has `waits=False`.
 
     Attributes
     ----------
@@ -103,27 +101,26 @@ class Node:
         raise an exception if something is wrong. One with a second parameter gets a dict that lasts
         as long as the run.
     eventually
-        Functions like `invariants`. Each has to hold at some moment within `liveness_deadline`
-        after the last fault and the last answer. They get the nodes that run and reach each other.
+        Functions like `invariants` that [must come true](nodes.md#what-must-come-true).
     must_reach
-        Names of marks that some schedule of a search has to reach: see `reached`.
+        Marks that some schedule of a search has to reach.
     model
         What clients may see: a function that returns, for a state and an operation, the next state
-        and the result. With a third parameter for the result, it yields each state that may follow
-        instead; that result may be `UNKNOWN`. The first state is None.
+        and the result. The first state is None. A [third
+        parameter](histories.md#a-model-that-allows-several-results) allows several results.
     operations
         What clients ask for, each as likely; or a function of a `Random`, the client's name and the
-        request's number that draws it. By default, they write different values.
+        request's number that draws it.
     nodes_needed
         How many nodes of its group make progress possible: a number, or "all". By default, it is
         a majority.
     cluster_sizes
-        The sizes of its group for which the protocol is correct, such as `(3, 5)`. Shrinking tries
-        the smaller ones, and `scenarios` draws from them. `fuzz` searches only that of `nodes`.
+        The sizes of its group for which the protocol is correct, such as `(3, 5)`. Shrinking and
+        `scenarios` use them.
     params
-        Settings with their defaults, as a dict. The key `params` of a scenario changes them.
+        Settings with their defaults, which the key `params` changes.
     host
-        The simulator's side of the node, which carries out calls such as `send` and `set_timer`.
+        The simulator's side of the node.
     storage
         What the node keeps when it crashes; all else is lost.
     wall_clock
@@ -158,8 +155,8 @@ class Node:
         """Handle the start of the run."""
 
     def on_restart(self) -> None:
-        """Handle a restart after a crash. The node is a new object, and `storage` holds what the
-        disk has kept. By default, it calls `on_start`.
+        """Handle a restart after a crash. The node is a new object. By default, it calls
+        `on_start`.
         """
         self.on_start()
 
@@ -183,49 +180,45 @@ class Node:
 
     def on_connection_reset(self, peer: str) -> None:
         """Handle the end of a connection, with `transport = "ordered"`. The last messages to and
-        from the peer, which may be a client, may be lost. Later ones use a new connection.
+        from the peer, which may be a client, may be lost.
         """
 
     def send(self, to: str | Iterable[str], message: Any, waits: bool = True) -> None:  # noqa: ANN401, FBT001, FBT002 - a keyword-only parameter costs time for each message
-        """Send a dataclass or named tuple to one node, or to several. With `waits=False`, it leaves
-        at once, even if earlier writes are not durable yet, and overtakes those that wait for them.
-        """
+        """Send a dataclass, named tuple or msgspec struct to one node, or to several."""
         if waits is True:
             self.host.send(to, message)  # type: ignore[arg-type] # roles of Paxos pass tuples
         else:
             cast("EarlyHost", self.host).send(to, message, waits=waits)
 
     def reply(self, request: Request, result: Any = None, *, waits: bool = True) -> None:  # noqa: ANN401
-        """Answer a request. Any node may do so that has it. For `waits`, see `send`."""
+        """Answer a request. Any node may do so that has it."""
         if waits is True:
             cast("AnsweringHost", self.host).reply(request, result)
         else:
             cast("EarlyHost", self.host).reply(request, result, waits=waits)
 
     def redirect(self, request: Request, node: str, *, waits: bool = True) -> None:
-        """Tell the client to ask another node. For `waits`, see `send`."""
+        """Tell the client to ask another node."""
         if waits is True:
             cast("AnsweringHost", self.host).redirect(request, node)
         else:
             cast("EarlyHost", self.host).redirect(request, node, waits=waits)
 
     def receive(self, *types: type, timeout: float | None = None) -> Receive:
-        """Return what a process waits for: the next message or request, with its sender.
-
-        Write `sender, message = yield self.receive()`, or `await`, in `run` or in a started
-        process. With `types`, it gets only such messages. Each message goes to the process that has
-        waited longest for it. After a timeout, in seconds, both are None.
+        """Wait in `run` or a process for a message or request, perhaps only of some classes:
+        `sender, message = yield self.receive()`, or `await`. After `timeout` seconds, both are
+        None.
         """
         return Receive(types, timeout)
 
     def start_process(self, steps: object, name: str | None = None) -> str:
         """Start a generator or a coroutine as a process of this node, and return its name. It runs
-        at once, until it first waits for `sleep` or `receive`. A crash ends it.
+        at once, until it first waits.
         """
         return cast("ProcessHost", self.host).start_process(steps, name)
 
     def interrupt_process(self, name: str, cause: object = None) -> None:
-        """Raise `simpy.Interrupt` in a process, if it still runs. It ends unless it catches it."""
+        """Raise `simpy.Interrupt` in a process, if it still runs."""
         cast("ProcessHost", self.host).interrupt_process(name, cause)
 
     def sleep(self, after: float, up_to: float | None = None) -> Sleep:
@@ -269,8 +262,8 @@ class Node:
         self.host.emit(event)
 
     def trace(self, kind: type, *fields: Any, waits: bool = False) -> None:  # noqa: ANN401
-        """Add a built-in event to the trace; `waits`: only when all that was written before is
-        durable. It is for the roles of Paxos: in your own protocol, use `emit`.
+        """Like `emit`, for the built-in events of Paxos. With `waits`, it waits for earlier
+        writes.
         """
         self.host.trace(kind, fields, waits=waits)
 
@@ -281,7 +274,7 @@ class Node:
         log: str | tuple[Any, ...] | None = None,
     ) -> None:
         """Report what this node knows to be decided at an index of the log. All nodes have to agree
-        on that value, which is not None. `log` names one of several logs, as `(log, index)` does.
+        on that value, which is not None. `log` names one of several logs.
         """
         self.host.learned(index if log is None else (log, index), value)
 
@@ -291,14 +284,14 @@ class Node:
 
     @gives_way
     def begins_recovery(self) -> None:
-        """Report that this node runs, but cannot take part yet. Until `ends_recovery` or a crash,
-        it counts as down for the nemesis and for checks of progress.
+        """Report that this node runs, but cannot take part yet. It counts as down until
+        `ends_recovery` or a crash.
         """
         cast("SearchHost", self.host).set_recovering(is_recovering=True)
 
     @gives_way
     def ends_recovery(self) -> None:
-        """Report that this node takes part again. `liveness` demands that within its deadline."""
+        """Report that this node takes part again."""
         cast("SearchHost", self.host).set_recovering(is_recovering=False)
 
     @gives_way
@@ -308,15 +301,15 @@ class Node:
 
     @gives_way
     def chance(self, name: str, probability: float) -> bool:
-        """Return whether to take a rare path. It is a choice of the schedule: true with this
-        probability in the run of a seed, and false by default.
+        """Return whether to take a rare path: true with this probability in the run of a seed, and
+        false by default.
         """
         return cast("SearchHost", self.host).chance(name, probability)
 
     @property
     def now(self) -> float:
         """The time in seconds, on a clock of this node that never goes back. It goes on during a
-        crash. Another node has another clock.
+        crash.
         """
         return self.host.now_us() / 1_000_000
 

@@ -35,7 +35,7 @@ _NAMES_SHOWN = 12
 def register(protocol: ProtocolDefinition, home: str | None = None) -> None:
     """Make a variant of Paxos, as from `MULTI_PAXOS.replace`, known by its name. A `Node` class
     needs no registration. `home` is the module that registers the variant when it is imported; by
-    default, the module of the caller. If another protocol has the name, this is a ScenarioError.
+    default, the module of the caller.
     """
     _require_definition(protocol)
     if _PROTOCOLS.setdefault(protocol.name, protocol) is not protocol:

@@ -99,10 +99,9 @@ class _HasDefaultSettings(type):
 class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """What is simulated: a cluster, its workload, its faults, and when the run ends.
 
-    It takes the scenario keys as keywords, and has them as attributes. The attribute of a duration
-    is in microseconds: `horizon="1s"` gives `horizon_us`. A protocol of your own refuses the keys
-    of Paxos, but their attributes keep the defaults: `acceptors` is 5. Some attributes, such as
-    `nodes` and `delay`, are internal objects: use `to_dict()`.
+    It takes the scenario keys as keywords; `protocol` can be a class. They become attributes:
+    `horizon="1s"` gives `horizon_us`. Some, such as `nodes` and `delay`, are internal objects: use
+    `to_dict()`. With your own protocol, those of Paxos keep their defaults.
 
     Raises
     ------
@@ -177,7 +176,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @classmethod
     def named(cls, name: str) -> "Scenario":
-        """Return a preset, or the scenario of a built-in bug or a file; else a ScenarioError."""
+        """Return a preset, or the scenario of a built-in bug or a file."""
         if name not in cls.names():
             return as_scenario(name)
         return cls.load(SHIPPED / f"{name}.toml").with_given_keys(())
@@ -195,21 +194,17 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @classmethod
     def names(cls) -> tuple[str, ...]:
-        """Return the names of the shipped scenarios."""
+        """Return the names of the presets."""
         return tuple(sorted(path.stem for path in SHIPPED.glob("*.toml")))
 
     @classmethod
     def load(
         cls, path: str | Path, *, protocol: object = None, settings: Iterable[str] = ()
     ) -> "Scenario":
-        """Return the scenario in a TOML file. Relative paths in it start at its folder. A file that
-        cannot be read, or is not a scenario, is a ScenarioError.
+        """Return the scenario in a TOML file. Relative paths in it start at its folder.
 
         `protocol` and `settings` (`KEY=VALUE`) change it before its keys are checked against each
-        other. So the file may name nodes that only this protocol has.
-
-        With `from = "own"`, the file starts from a shipped scenario. A table `nemesis` then changes
-        only the keys that it has.
+        other.
         """
         path = as_path(path)
         keys = resolve_paths(parse.read_toml(path), path.parent)
@@ -243,19 +238,17 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def replace(self, **keys: object) -> "Scenario":
         """Return this scenario with some keys changed.
 
-        `replace(**{"nemesis.bounded": "no"})` changes one key of a table, and keeps the others.
+        `replace(**{"nemesis.bounded": "no"})` changes one key of a table.
         """
         return self._but(("", keys))
 
     def with_settings(self, settings: Iterable[str]) -> "Scenario":
-        """Return this scenario with settings as the command line gives them: `KEY=VALUE`."""
+        """Return this scenario with a list of `KEY=VALUE` applied."""
         keys = dict(map(parse_setting, settings))
         return self.with_users_keys(("--set ", keys)) if keys else self
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the keys, as a file has them; some are left out if they have their defaults.
-        `from_dict` makes the same scenario of them.
-        """
+        """Return the keys for a file or `from_dict`. Some defaults are left out."""
         fields = self.fields
         keys = format_keys({key: getattr(self, key) for key in fields})
         if "nodes" not in keys and self.nodes.groups:  # for a protocol that may replace this one

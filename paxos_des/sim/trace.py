@@ -75,8 +75,7 @@ class TraceHeader(msgspec.Struct, frozen=True, omit_defaults=True):
 class Trace:
     """Records the events of one `Simulation`, and passes them to observers.
 
-    With `digest`, it computes their hash; with `trace`, it also keeps them for `lines()`; `nothing`
-    does neither.
+    `recording` is the `record` of `simulate`. With `trace`, `lines()` returns the events.
     """
 
     def __init__(self, recording: Recording) -> None:

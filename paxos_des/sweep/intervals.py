@@ -65,13 +65,12 @@ def summarize(
     Parameters
     ----------
     column
-        A column with a number for each run, or with an array that has a number for each request.
-        Names of the printed table work too, such as `latency_p99`.
-        Without one, the result is the summary that `sweep --csv` saves.
+        A column of numbers, or of arrays of them. Names of the printed table work too, such as
+        `latency_p99`. Without one, the result is the summary that `sweep --csv` saves.
     by
         By default, the varied keys.
     statistic
-        `mean`, or a quantile: `p50` is the median, and 99.9 % of all values are at most `p99.9`.
+        `mean`, or a quantile such as `p50` or `p99.9`.
 
     Returns
     -------

@@ -82,23 +82,21 @@ def sweep(
     Parameters
     ----------
     vary
-        By key: its values. Impossible combinations are left out, with a warning that lists them.
-        To change several keys at once, name tables of keys: `{"net": {"bad": {"drop": 0.1}, …}}`.
+        A dict from keys to their values. To change several keys at once, name tables of keys:
+        `{"net": {"bad": {"drop": 0.1}, …}}`.
     scenario
         What all runs have in common. The default has a steady load.
     metrics
         Further columns, by name. Each function gets a `Run` that violates no check, and returns a
         number, or None if the run has none.
     extend
-        Called with the cluster of each run before it starts: see `simulate`.
+        As for `simulate`.
     out
-        A folder for the table, a file for each finished point, and the failures. A sweep that was
-        stopped continues there with the points that are not finished. The table and the figure of
-        another sweep move to `earlier/`.
+        A folder for the table and the failures. A stopped sweep continues there.
     jobs
-        Number of processes. None: this process starts alone, and all CPUs join in a long sweep.
+        Number of processes, as for `fuzz`.
     executor
-        What runs the tasks instead, for example that of a Dask client.
+        An `Executor` to use instead, for example that of a Dask client.
     on_progress
         Called with the number of finished runs, of all runs, and of violated ones.
     **settings
@@ -109,8 +107,7 @@ def sweep(
     Returns
     -------
     pandas.DataFrame
-        The varied keys, `seed`, `verdict`, `violation`, `failure`, and the [metrics](metrics.md).
-        Columns ending in `_us` are in µs.
+        The columns that [Metrics](metrics.md) lists.
 
     Raises
     ------

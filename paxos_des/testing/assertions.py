@@ -96,14 +96,11 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
 def assert_safe(run: Run) -> None:
     """Raise an error if a run violates a safety check.
 
-    A run whose verdict is `unknown` passes: compare `run.verdict` with `ok` if that is not enough.
-    Only a run with a `gap` is a NotSimulatedError.
-    `liveness`, `something-chosen` and the functions of `Node.eventually` are not checked, as a
-    schedule may prevent all progress.
+    An `unknown` run passes, unless it has a `gap`. `liveness`, `something-chosen` and the functions
+    of `Node.eventually` are not checked, as a schedule may prevent all progress.
 
     The error has the text of `Run.explain`, and the command that replays it. The run of a seed is
-    shrunk before. The failure is saved in the folder of `--paxos-failures`, else in pytest's
-    cache; without pytest, in a temporary folder.
+    shrunk first. Without pytest, the failure is saved in a temporary folder.
     """
     __tracebackhide__ = True  # pytest shows the line of the test
     _require_run(run)
@@ -122,8 +119,7 @@ def assert_histories_agree(run: Run) -> None:
     """Raise an error if two leaders have learned different values for a slot, or a node raised.
 
     A slot that a leader has not learned does not count. What leaders learned before a crash does.
-    The error is that of `assert_safe`. If nothing was learned, it gives an `UntestedWarning`; in a
-    Hypothesis test, only if that holds for all runs.
+    The error is that of `assert_safe`.
 
     If a violation of another check may have ended the run, it is repeated with `agreement` alone.
     """

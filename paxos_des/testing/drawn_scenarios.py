@@ -33,12 +33,9 @@ _DRAWS_MAX, _REJECTED_MAX = 8, 30
 def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
     """Return a strategy for legal scenarios: `@given(runs(scenarios(protocol=…)))`.
 
-    They differ in the size of the cluster, the workload, delays, loss, duplicates, the pump and the
-    faults; those of Paxos also in phase 1, elections, quorums, snapshots and leases. They shrink to
-    a small cluster without faults.
+    They shrink to a small cluster without faults.
 
     A keyword fixes a key of `Scenario`, or is a strategy for it. The other keys are drawn to fit.
-    Draws that contradict each other are skipped. If none fits, that is a ScenarioError.
     """
     if fixed.keys() & {"acceptors_max", "leaders_max"}:
         fixed = compat("old_strategies").without_maximums(fixed)

@@ -18,8 +18,7 @@ __getattr__ = old_names(__name__, "assert_mended")
 
 
 def assert_fixed(path: Failure | Run | str | Path, *, trust: bool = False) -> None:
-    """Replay a failure, or each one in a folder. It is an AssertionError if the same check is
-    violated, and also if nothing is known, for example because the schedule no longer fits.
+    """Replay a failure, or each one in a folder. Any verdict but "ok" is an AssertionError.
 
     For `trust`, see `Failure.load`. A file beside the calling test is trusted as the test is.
     """

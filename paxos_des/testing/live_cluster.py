@@ -27,8 +27,8 @@ from paxos_des.testing.property_hooks import property_hooks_of
 class LiveCluster:
     """A simulated cluster with its checks. Time passes only in `advance`.
 
-    The simulation does not end at its horizon, nor when all requests are answered, but when a check
-    is violated: later calls do nothing. Without a seed, all choices have their default answers.
+    Only a violation ends it: later calls do nothing. Without a seed, all choices have their default
+    answers.
     """
 
     def __init__(self, scenario: Scenario | str | Path, *, seed: int | None = None) -> None:
@@ -60,11 +60,8 @@ class LiveCluster:
     @property
     def leader_histories(self) -> dict[NodeId, tuple[Value, ...]]:
         """The requests that each leader has learned, from slot 0 up to the first slot that it
-        lacks; so none if your log starts at 1. In contrast to `Run.leader_histories`, crashes and
-        snapshots remove nothing.
-
-        A request that was chosen twice, because the client had repeated it, is listed once. No-ops
-        are left out. With a protocol of your own, both stay.
+        lacks; so none if your log starts at 1. Crashes and snapshots remove nothing. In Paxos,
+        no-ops and repeated requests are left out.
         """
         histories, hooks = {}, property_hooks_of(self.scenario.definition)
         for name, learned in self._learned.items():
@@ -142,7 +139,7 @@ class LiveCluster:
         self.inject(request=client)
 
     def crash(self, name: NodeId) -> None:
-        """Crash a node. It loses everything that is not on its disk, so it needs one."""
+        """Crash a node that has a disk."""
         self.inject(crash=name)
 
     def restart(self, name: NodeId) -> None:
@@ -150,7 +147,7 @@ class LiveCluster:
         self.inject(restart=name)
 
     def cut(self, source: NodeId, target: NodeId) -> None:
-        """Lose all messages from `source` to `target`. The other direction still works."""
+        """Lose all messages from `source` to `target`."""
         self.inject(cut=[source, target])
 
     def heal_link(self, source: NodeId, target: NodeId) -> None:

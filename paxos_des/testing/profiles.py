@@ -1,11 +1,5 @@
-"""Hypothesis profiles for development, continuous integration and deep runs.
-
-Hypothesis knows them as `paxos-des-dev`, `paxos-des-ci` and `paxos-des-deep`:
-
-    python -m pytest --hypothesis-profile paxos-des-ci
-
-No profile has a deadline: the length of a run depends on its schedule, and a slow machine is not a
-bug.
+"""The Hypothesis profiles `paxos-des-dev`, `paxos-des-ci` and `paxos-des-deep`, for
+`pytest --hypothesis-profile`. None has a deadline, because a slow machine is not a bug.
 """
 
 import warnings

@@ -66,10 +66,9 @@ def _one_of(
 class ClusterMachine(RuleBasedStateMachine):
     """Sends requests, injects faults, repairs them and lets time pass, in any order.
 
-    After each step, it applies the checks. `assert_safe` describes their violations.
+    After each step, it applies the checks.
 
-    Subclasses can select a scenario, and add rules and invariants, which use `self.cluster`. Nodes
-    crash only if they have disks.
+    Subclasses can select a scenario, and add rules and invariants, which use `self.cluster`.
     """
 
     scenario: ClassVar[Scenario] = SMALL  # what is simulated; by default a small Paxos cluster
@@ -83,8 +82,9 @@ class ClusterMachine(RuleBasedStateMachine):
         {"phase1": "stable"},
         {"phase1": "stable", **_HEARTBEATS},
     )
-    """Changes of the scenario; each example has one of them. The default ones apply only to a
-    scenario that is made from the default one, and only to the keys that it has not changed."""
+    """Changes of the scenario; each example has one of them. The default ones apply only to
+    unchanged keys of the default scenario.
+    """
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()

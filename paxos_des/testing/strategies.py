@@ -67,15 +67,12 @@ def runs(
     """Return a strategy for runs of a scenario, or of drawn ones: `@given(runs(scenarios()))`.
 
     A run goes on after a violation, until histories disagree or a node raises an exception. Such an
-    exception fails the test, unless the test reads `verdict`, `violations` or `first_violation`. A
-    test that passes gives an `UntestedWarning` for what it has not tested. Keywords change keys of
-    the scenario; alone, they are those of `scenarios`. Without any argument, this is the function
-    of version 0.1.0, which draws other objects.
+    exception fails the test, unless the test reads `verdict`, `violations` or `first_violation`.
+    Keywords without a scenario go to `scenarios`. Without any argument, this is the function of
+    version 0.1.0, which draws other objects.
 
     Each example is the outcome of a short search as by `fuzz`: a run that violates a check, or else
-    the run of a random seed. If a test fails because a check is violated, the example is shrunk as
-    by `fuzz`, which may also simplify the scenario. Otherwise, it loses the overrides that the test
-    does not need to fail. It is saved, and shown as code for `@example(…)`.
+    the run of a random seed.
     """
     if (scenario is None and not keys) or "max_interventions" in keys:
         cases: st.SearchStrategy[Any] = compat("old_strategies").drawn_cases(scenario, **keys)

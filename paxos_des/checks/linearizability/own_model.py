@@ -69,8 +69,8 @@ class _Unknown:
 Sequence.register(_Unknown)  # else a pattern would not ask its length
 
 UNKNOWN: Any = _Unknown()
-"""The `result` that a model gets if the client saw none, as after a timeout. The model then yields
-the states that any result could lead to. Test it with `result is UNKNOWN`, before any other use.
+"""The `result` that a model gets if the client saw none, as after a timeout. Test it with
+`result is UNKNOWN`, before any other use.
 """
 
 

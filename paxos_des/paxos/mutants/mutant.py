@@ -206,7 +206,7 @@ def schedule_path(name: str) -> Path:
 
 
 def saved_schedule(name: str) -> Path:
-    """Return the path of a mutant's failure file. If there is none, it is an InputError."""
+    """Return the path of a mutant's failure file, which must exist."""
     path = schedule_path(name)
     if not path.is_file():
         message = (

@@ -86,15 +86,13 @@ class Failure:
     digest
         The digest of the run.
     found
-        How the failure was found (`seed`, `strategy`, …), for people to read. A replay reads only
-        its notes on timers, missing answers and varied keys, and what it was `made with`.
+        How it was found: see [Failure file](../formats.md#failure-file).
     core
-        The events that are enough to cause the violation, in order; None if it was not computed.
+        The events that are enough to cause the violation, in order.
     original
-        The failure as it was found, if this one was shrunk from it. It may have another cause.
+        The failure as it was found, if this one was shrunk from it.
     is_edited
-        Whether somebody has changed the scenario, check or schedule of its file: see `exactly`.
-        None if the file is too old to tell.
+        Whether its file was edited; None if that is too old to tell.
     """
 
     scenario: Scenario  # the scenario in which it happens
@@ -162,18 +160,16 @@ class Failure:
         return saved_violation(self.check, self.message, self.time_us)
 
     def exactly(self) -> "Failure":
-        """Return a failure that is run as it reads. It has no `original`, no override is applied
-        to another choice, and `replay_failure` tries no similar runs.
+        """Return a failure that is run as with `--exact`: without its `original`, moved overrides
+        or similar runs.
         """
         return replace(self, original=None, numbers=(), is_edited=True)
 
     def replay(self, record: Recording = "digest") -> Run:
         """Run the schedule again with the violated check.
 
-        If the protocol has changed, some overrides may fit no choice any more. Then they are used
-        for the choices with the same numbers, whose keys they have in `Run.overrides`. No override
-        moves a timer out of the range that the node asks for now, unless one did so when the
-        failure was found.
+        If the protocol has changed, [overrides may move](failures.md#after-a-fix): `Run.overrides`
+        has their new keys.
         """
         run = self.simulate(self.scenario, self.schedule, record=record)
         unused = set(run.unused_overrides)
@@ -233,28 +229,26 @@ class Failure:
         return f"Failure of {self.scenario.name}, with {overrides}: {self.violation}"
 
     def explain(self) -> str:
-        """Return what `paxos-des show` prints: see `Run.explain`."""
+        """Return `Run.explain` of a replay."""
         with quiet_nodes():
             return self.replay("trace").explain()
 
     def timeline(self, path: str | Path) -> None:
-        """Write a web page that explains the failure: see `Run.timeline`."""
+        """Write `Run.timeline` of a replay."""
         self.replay().timeline(path)
 
     def _repr_html_(self) -> str:
         return self.replay()._repr_html_()
 
     def save(self, path: str | Path) -> None:
-        """Write the failure to a file, completely or not at all. A FailureError says why it cannot
-        be written, or is too large for a failure file.
-        """
+        """Write the failure to a file, completely or not at all."""
         path = Path(path)
         check_size(self.scenario, short_path(path))
         write_text(path, format_json(self.to_dict()))
 
     def words(self) -> Words:
-        """Return what each override, and each fault of the scenario, does in a replay. If the
-        schedule no longer fits the code, or the run has no end, return what they ask for.
+        """Return `Run.words` of a replay; if that does not fit or has no end, what the overrides
+        ask for.
         """
 
         def repeat(observe: Observe) -> bool:
@@ -298,11 +292,10 @@ class Failure:
     def load(
         cls, path: str | Path, *, trust: bool = False, code: Mapping[str, object] | None = None
     ) -> "Failure":
-        """Read a failure from a file. An InputError says what is wrong with it.
+        """Read a failure from a file.
 
-        Its protocol is imported if it is part of your project, or installed. With `trust`, any code
-        that the file names is imported, also from the file's folder and those above. `code` may
-        have a `protocol` and `params`, which replace those of the file.
+        With `trust`, [any code that it names](failures.md#files-from-other-people) is imported.
+        `code` may have a `protocol` and `params`, which replace those of the file.
         """
         with expecting("failure", path := as_path(path)):
             document = with_code(read_document(path), code or {})
@@ -317,8 +310,8 @@ class Failure:
         folder: Path | None = None,
         trust: bool = False,
     ) -> "Failure":
-        """Return the failure that a file in `folder` contains; `where` is for messages. An
-        InputError says what is not valid, or asks for too much. For `trust`, see `load`.
+        """Return the failure that a file in `folder` contains, as `load` does. Error messages start
+        with `where`.
         """
         found: _Document = convert_json(document, _Document, where, FailureError)
         if is_old_scenario(found.scenario):

@@ -45,11 +45,9 @@ def replay(
     record: Recording = "digest",
     **keys: Any,  # noqa: ANN401 - a seed, and keys of a scenario
 ) -> Run:
-    """Repeat the run of a failure or its file; to judge a fix, use `replay_failure`. Or simulate a
-    scenario with a schedule, a single check, and no random choices. A trace of more than a
-    million events or 500 MB is an InputError, and a run with a `gap` a NotSimulatedError.
-
-    Keywords change the scenario. With `seed`, it is the same as `simulate`.
+    """Repeat the run of a failure; to judge a fix, use `replay_failure`. Or simulate a scenario
+    with a schedule, a single check, and no random choices; with `seed`, this is `simulate`. A trace
+    is limited to a million events and 500 MB.
     """
     if "seed" in keys and check is None and not isinstance(scenario, Failure | Run):
         return simulate(scenario, schedule=schedule, record=record, **keys)

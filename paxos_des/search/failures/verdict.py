@@ -65,9 +65,7 @@ class Replayed:
     Attributes
     ----------
     verdict
-        "violated" if the same check is; an exception has to be of the same class, in the same
-        function. "ok" if that check passes, no run raises or violates another, clients still get
-        answers, and the run is reproducible. Else "unknown".
+        "violated" if the bug is still there, "ok" if it is fixed, and else "unknown".
     run
         Checked by the failure's check and, if that passes, by all checks, perhaps with a later
         horizon. None after a `gap`, or an exception outside the nodes.
@@ -96,7 +94,7 @@ class Replayed:
     @property
     def changed(self) -> tuple[str, ...] | None:
         """What is different since the failure was saved: Python, paxos_des, a library or your code.
-        None if the failure does not say what it was made with.
+        None if that is not known.
         """
         saved = self.failure.found.get(MADE_WITH)
         protocol = self.failure.scenario.protocol
@@ -106,12 +104,8 @@ class Replayed:
 def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool = False) -> Replayed:
     """Replay a failure, or its file, with the code as it is now.
 
-    After a change, the same schedule may no longer lead to the bug, although it is still there. So
-    if the check passes, the run goes on for longer, and similar runs are tried. Shrinking may have
-    ended at another bug, so the schedule that was found has to pass as well.
-
-    A failure that `is_edited` gets the verdict of its check in its own run. With `keeps_horizon`,
-    no run goes on for longer.
+    As `paxos-des replay` does, it also tries [longer and similar runs](failures.md#after-a-fix),
+    and the original failure. With `keeps_horizon`, no run goes on for longer.
     """
     failure = as_failure(failure)
     try:

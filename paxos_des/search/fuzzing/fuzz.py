@@ -84,35 +84,34 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     Parameters
     ----------
     seeds
-        A range with step 1; 100 is `range(100)`. None: from 0 on, until `max_seconds` have passed.
+        A range; 100 is `range(100)`. None: from 0 on, until `max_seconds` have passed.
     strategy
-        Name of the strategy that chooses the schedules.
+        Name of a [strategy](fuzzing.md#strategies).
     checks
         Names of the checks that judge the runs.
     jobs
         Number of processes that search. With more than 1, each imports the main module, which
         therefore needs `if __name__ == "__main__":`. None: this process starts alone, and all cores
-        join if the search is long. One further process imports your own protocol to repeat runs.
+        join if the search is long.
     executor
-        What tries the seeds instead, for example that of a Dask client; `jobs` is then the number
+        An `Executor` to use instead, for example that of a Dask client; `jobs` is then the number
         of its workers.
     max_failures
-        Stop after so many distinct failures; None: try all seeds.
+        Stop after so many distinct failures.
     max_seconds
-        Stop searching and shrinking after so many seconds of real time. At least one seed is tried.
+        Stop searching and shrinking after so many seconds of real time.
     shrink
         False: report and save failures as they are found.
     folder
-        Where failures and the journal are saved. If the folder has a journal of the same run, the
-        run continues there, unless your code or a data file beside it has changed.
+        Where failures and the journal are saved. The same search continues there.
     save
-        Saves a shrunk failure in a file of the folder.
+        Called with each shrunk failure and its path.
     on_progress
-        Called after each chunk of seeds, and before a failure is shrunk.
+        Called with a `FuzzProgress` after each chunk of seeds, and before a failure is shrunk.
     tell
-        Called with a sentence when something happens: a failure was found and saved, or shrunk.
+        Called with a sentence when a failure is found or shrunk.
     on_interrupt
-        Called after Ctrl-C with the report of what was done. Then the KeyboardInterrupt is raised.
+        Called after Ctrl-C with the report so far, before the KeyboardInterrupt is raised.
     **keys
         Scenario keys to change, such as `protocol` or `drop`.
 

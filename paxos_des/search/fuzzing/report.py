@@ -33,7 +33,7 @@ CONFIDENCE = 0.95
 
 
 class FuzzProgress(NamedTuple):
-    """How far a search has come: what `fuzz` passes to `on_progress`."""
+    """How far a search has come."""
 
     schedules: int  # number of schedules tried
     failures: int  # number of distinct bugs that they have shown
@@ -87,10 +87,10 @@ class Undecided:
 
 @dataclass(kw_only=True)
 class FuzzReport:
-    """The result of a fuzzing run.
+    """The result of `fuzz`.
 
-    Its seeds are those of the strategy. Only with `random-delays` do they always give the same runs
-    in `simulate`. To repeat a bug, use `bug.as_found.replay()` or `command`.
+    Its seeds may give other runs in `simulate`. To repeat a bug, use `bug.as_found.replay()` or
+    `command`.
     """
 
     scenario: Scenario  # the scenario that was searched
@@ -111,14 +111,14 @@ class FuzzReport:
     skipped: Counter[str] = field(default_factory=Counter)
     """By check: number of schedules in which its verdict was "not checked"."""
     tolerated: Counter[str] = field(default_factory=Counter)
-    """How often a `Program` has tolerated each exception, by its class and line."""
+    """The sum of `Run.tolerated`."""
     logged: Counter[str] = field(default_factory=Counter)
-    """How often a `Program` has logged or printed each exception, by its class and line."""
+    """The sum of `Run.logged`."""
     no_contact: str | None = None
-    """A sentence with the likely cause if no node has reached another in any schedule."""
+    """The likely cause if no node has reached another in any schedule."""
     untried_sends: set[str] = field(default_factory=set)  # a part of `not_tried`
     reached: Counter[str] = field(default_factory=Counter)
-    """By mark: number of schedules that have reached it. See `Node.reached`."""
+    """By mark: number of schedules that have reached it."""
     errors: list[tuple[int, str]] = field(default_factory=list)
     """Seeds under which an assertion failed outside nodes, with its message. They are unknown."""
     behaviours: int = 0  # number of distinct behaviours: sequences of what each node did
@@ -128,12 +128,11 @@ class FuzzReport:
     """The distinct bugs, in the order in which they were found. Each has its shrunk `failure`, the
     failure `as_found`, and the `count` of shrunk failures that showed it."""
     not_shrunk: Counter[str] = field(default_factory=Counter)
-    """By check: number of failures that were skipped, because earlier ones were all known bugs, or
-    because the search has ended."""
+    """By check: number of failures that were only counted."""
     not_reproduced: dict[int, str] = field(default_factory=dict)
     """By seed: why its failure did not occur again on replay."""
     difference: str | None = None
-    """Why a schedule that passed is not reproducible; None if all that were repeated are."""
+    """Why a schedule that passed is not reproducible."""
     seconds: float = 0.0  # real time that the search took
     never_ran: tuple[str, ...] = ()
     """Functions of the user's protocol that no schedule called; empty after `max_failures`."""
@@ -172,8 +171,8 @@ class FuzzReport:
         return [*untried_faults(self.scenario, self.strategy), *sorted(self.untried_sends)]
 
     def command(self, bug: Bug) -> str | None:
-        """Return a shell command that repeats a bug as it was found. It is None if no command can
-        import the protocol, or if the line would be too long.
+        """Return a shell command that repeats a bug as it was found; None if it would be too long,
+        or could not import the protocol.
         """
         protocol, varied = self.scenario.protocol, set(self.varied)
         if not is_importable(protocol):
@@ -206,12 +205,10 @@ class FuzzReport:
 
     @property
     def verdict(self) -> Verdict:
-        """One verdict for all schedules.
-
-        It is "violated" if a failure could be replayed. It is "unknown" if there were failures but
-        none could, a schedule is not reproducible, there are `errors`, all verdicts are unknown, a
-        check that was selected by name was never checked, a required mark was never reached, or the
-        search was interrupted. Else, it is "ok".
+        """It is "violated" if a failure could be replayed. It is "unknown" if there were failures
+        but none could, a schedule is not reproducible, there are `errors`, all verdicts are
+        unknown, a check that was selected by name was never checked, a required mark was never
+        reached, or the search was interrupted. Else, it is "ok".
         """
         if self.bugs:
             return "violated"

@@ -90,13 +90,9 @@ def shrink(
 ) -> Shrunk:
     """Make a failure as small as possible; only the violated check is run.
 
-    If the maximum number of runs, of simulated events or of seconds of CPU time is reached, if
-    `time.monotonic` reaches `deadline_s`, or if the user presses Ctrl-C, the best result so far is
-    returned. It may lack its `core`, and its `found` says that it was cut short. `on_progress` is
-    called with such a result, for example to save it: at once if it has a tenth fewer overrides,
-    and within seconds after any other gain.
-
-    If the schedule does not violate the check, it is an InputError.
+    It returns the best result so far after Ctrl-C, or at a limit: of runs, simulated events, CPU
+    seconds, or `time.monotonic` (`deadline_s`). `found` then says so. `on_progress` gets each
+    better failure within seconds, for example to save it.
     """
     failure = as_failure(failure)
     found = failure.original or failure

@@ -88,8 +88,8 @@ def save(figure: Figure | Axes, path: str | Path, formats: Sequence[str] = FORMA
     """Write a figure, or that of some axes, to `path` plus the suffix of each format, and return
     the files. A path such as `latency.pdf` names a single file.
 
-    The same code and table give the same files. Their metadata name this package and its version,
-    and have the provenance of each table as a list in JSON.
+    The same code and table give the same files. Their metadata have this package's version, and the
+    provenance of each table as a list in JSON.
     """
     if isinstance(figure, Axes):
         figure = figure.figure.figure  # the first may be a subfigure

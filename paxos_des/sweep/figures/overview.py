@@ -82,7 +82,7 @@ def plot_service(
     ----------
     varied
         By default, the varied keys. The last one is the horizontal axis, and the others name the
-        lines. If these are too many, the first columns name groups of panels (*facets*).
+        lines.
     details
         Whether to draw the figure of `--plot`: wide, with a title, and with further panels. Without
         them, it fits a column of a paper.

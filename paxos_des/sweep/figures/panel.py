@@ -89,18 +89,17 @@ def plot_metric(  # noqa: PLR0913
     Parameters
     ----------
     table
-        The table of a sweep: see `sweep`.
+        The result of `sweep`.
     axes
         Where to draw; by default, in a new figure of pyplot. A name in this place is `y`.
     x, by
         The column on the horizontal axis, and those that name the lines. By default, the last
         varied key and the others. With `x`, and `by` or `axes`, runs of further keys are mixed.
     y, statistic
-        The measured column, and `mean` or a quantile such as `p99`: see `summarize`.
+        The measured column and its statistic, as for `summarize`.
     theory
         A function that gets a dict with a point's values of `x` and `by`, among others, and returns
-        the expected value. That is drawn as a line in the colour of its series, and the
-        measurements as markers.
+        the expected value. That is drawn as a line.
     steps
         Whether the quantity changes in steps, between two values of x.
     ax, hue
