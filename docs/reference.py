@@ -3,6 +3,7 @@
 import ast
 import inspect
 import re
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 
@@ -18,7 +19,7 @@ from paxos_des.scenario.protocol.partitions import SHAPES
 from paxos_des.scenario.rules import unparse
 from paxos_des.search.fuzzing.strategies import STRATEGIES
 from paxos_des.sim.events import TraceEvent, event_types
-from paxos_des.sim.fault_kinds import RULES
+from paxos_des.sim.fault_kinds import RULES, Rule
 from paxos_des.sweep.metrics import COLUMNS
 
 KEY_GROUPS = {
@@ -81,49 +82,60 @@ def old_rules() -> str:
     return _table(("key", "default", "old rule"), (rows[one.key] for one in CORRECTIONS))
 
 
+def _subject(rule: Rule) -> str:
+    """Return the heading under which a fault is listed."""
+    if rule.aim != "node":
+        return "Links" if rule.aim == "link" else "The whole cluster"
+    if rule.at_write or rule.corrupts or rule.restarts:
+        return "Disks"
+    return "Clocks and timers" if rule.needs in ("clock", "script") else "Nodes"
+
+
 def faults() -> str:
+    rows = defaultdict(list)
+    for rule in RULES.values():
+        keys = [*(f"`{key}`" for key in rule.required), *(f"[`{key}`]" for key in rule.optional)]
+        rows[_subject(rule)].append((f"`{rule.action}`", ", ".join(keys), rule.description))
     targets = {
-        "node": "a node",
-        "link": "a link",
-        "parts": "groups of nodes, or a name from below",
-        "all": '`"all"`',
+        "Links": "The target is a list of two nodes, the sender first.\n\n",
+        "The whole cluster": "`partition` takes groups of nodes, or a "
+        '[name](#partitions-with-a-name). `heal` takes `"all"`.\n\n',
     }
-    rows = (
-        (
-            f"`{rule.action}`",
-            targets[rule.aim],
-            ", ".join(
-                [*(f"`{key}`" for key in rule.required), *(f"[`{key}`]" for key in rule.optional)]
-            ),
-            rule.description,
-        )
-        for rule in RULES.values()
+    groups = "\n\n".join(
+        f"## {title}\n\n{targets.get(title, '')}{_table(('fault', 'options', 'effect'), group)}"
+        for title, group in rows.items()
     )
     described = _attribute_docs(Fault)
     optional = {name for rule in RULES.values() for name in rule.optional}
     options = (
         (
             f"`{name}`",
-            _code(unparse(option.name, option.default))
+            f"{described[option.name]} Default: `{unparse(option.name, option.default)}`."
             if option.default and name in optional
-            else "",
-            described[option.name],
+            else described[option.name],
         )
         for name, option in OPTIONS.items()
     )
-    shapes = ((f"`{name}`", effect, _summary(ROLE_SHAPES[name])) for name, effect in SHAPES.items())
+    in_paxos = {name: _summary(shape) for name, shape in ROLE_SHAPES.items()}
+    shapes = (
+        (
+            f"`{name}`",
+            effect,
+            "The same." if in_paxos[name].startswith(effect.rstrip(".")) else in_paxos[name],
+        )
+        for name, effect in SHAPES.items()
+    )
     return f"""# Faults
 
-A fault is a table with a time `at`, one fault from this list with its target, and options:
-`{{ at = "20ms", crash = "acceptor-1", duration = "30ms" }}`. A link is a list of two nodes.
-Options in brackets can be left out. With `on` or `after`, any fault begins at a step.
-See [Scenarios and faults](../scenarios-and-faults.md) for examples.
+A fault has a time, a [target](scenarios.md#faults-at-fixed-times), which is usually a node, and
+options: `{{ at = "20ms", crash = "acceptor-1", duration = "30ms" }}`. Options in brackets can be
+left out. See [Scenarios and faults](../scenarios-and-faults.md) for examples.
 
-{_table(("fault", "target", "options", "effect"), rows)}
+{groups}
 
 ## Options
 
-{_table(("option", "default", "description"), options)}
+{_table(("option", "description"), options)}
 
 ## Partitions with a name
 
@@ -136,14 +148,13 @@ def checks() -> str:
     of_2009 = ((f"`{one.name}`", _summary(one)) for one in (PumpsRun, OneSlotEach, LearnedInTime))
     return f"""# Checks
 
-Every run is checked while it goes on. These checks read only the trace, so `paxos-des check` can
-apply them to a saved trace. [Limits](../limits.md) says what a result proves.
-
-With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state_machine`.
-`liveness` needs a `liveness_deadline`. It is not checked if the nemesis is unbounded.
-[Nodes](nodes.md#checks) has the checks of your own protocol.
+These checks judge each run, and with `paxos-des check` a saved trace. [Nodes](nodes.md#checks) says
+which apply to your own protocol, and [Limits](../limits.md) what a result proves.
 
 {_table(("check", "what must hold"), rows)}
+
+With Paxos, `exactly-once`, `in-order-apply` and `linearizability` need a `state_machine`.
+`liveness` needs a `liveness_deadline`, and is not checked if the nemesis is unbounded.
 
 The [program of 2009](../gallery.md) has further checks:
 
@@ -152,6 +163,8 @@ The [program of 2009](../gallery.md) has further checks:
 
 def trace_events() -> str:
     common = TraceEvent.__struct_fields__
+    kinds = event_types()
+    of_messages = {name: kinds[name] for name in ("send", "deliver", "drop", "duplicate")}
     rows = (
         (
             f"`{name}`",
@@ -164,14 +177,12 @@ def trace_events() -> str:
             ),
             _summary(kind),
         )
-        for name, kind in event_types().items()
+        for name, kind in (of_messages | kinds).items()
     )
     return f"""# Trace events
 
-Each line of a trace after the first is an event: a JSON object with its name (`event`), its number
-from 0 (`index`), the simulated time in µs (`time_us`), and the node where it happened (`node`). The
-other fields depend on the event. Fields with their default value are left out. See [Read a
-trace](../traces.md) for an example.
+Each event of a [trace](../traces.md) has its name (`event`), its number from 0 (`index`), the
+simulated time (`time_us`), and its `node`. Fields with their default value are left out.
 
 {_table(("event", "fields", "what happened"), rows)}"""
 
@@ -187,34 +198,32 @@ def commands() -> str:
     options = (one for command in PROGRAM.commands.values() for one in command.params)
     records = dict(filter(None, (one.get_help_record(program) for one in options)))
     shared = {one: text for one, text in records.items() if one.split()[0] in SHARED_OPTIONS}
-    usage = re.sub(r"Commands:\n(.+\n)+\n", "", PROGRAM.get_help(program))
+    summary = ", ".join(f"[`{name}`](#{name})" for name in PROGRAM.commands)
     parts = [
-        f"""# Commands
-
-{", ".join(f"[`{name}`](#{name})" for name in PROGRAM.commands)}
-
-```text
-{usage}
-```
-
-Each command also takes `--help`, and `--json` to print one JSON document. Several take these:
-
-{_table(("option", "meaning"), ((f"`{one}`", text) for one, text in shared.items()))}"""
+        f"# Commands\n\n{summary}\n\nEach takes `-h` or `--help`, and `--json` to print one JSON document."
     ]
     for name, command in PROGRAM.commands.items():
         context = command.make_context(name, [], parent=program, resilient_parsing=True)
         text = re.sub(r"\n  (--json|-h, --help) .*", "", command.get_help(context))
-        text = text.replace("Options:\n\n", "").replace("Positional arguments:\n", "")
         if name != "run":
             text = re.sub(r"(\n  \[SCENARIO\]) .*(\n    .*)*", r"\1  As for run.", text)
-        text = re.sub(rf"(\n  (?:{'|'.join(shared)})) .*(\n    .*)*", r"\1", text)
+        taken = ", ".join(f"`{one.split()[0]}`" for one in shared if f"\n  {one} " in text)
+        text = re.sub(rf"\n  (?:{'|'.join(shared)}) .*(\n    .*)*", "", text)
+        text = text.replace("Options:\n\n", "").replace("Positional arguments:\n", "")
         parts.append(f"## {name}\n\n```text\n{text}\n```")
+        if taken:
+            parts.append(f"[Shared options](#shared-options): {taken}.")
+    rows = ((f"`{one}`", text) for one, text in shared.items())
+    completion = re.findall(r"(Completion .*:)\n +(.*)", PROGRAM.get_help(program))[0]
+    parts.append(f"""## Shared options
+
+{_table(("option", "meaning"), rows)}
+
+`paxos-des --version` prints the version. {completion[0]} `{completion[1]}`""")
     parts.append("""## Names
 
-| for | commands and functions take | functions also take |
-|---|---|---|
-| a scenario | a preset, a built-in bug, a TOML file | a `Scenario` |
-| a failure | a file, a token, a built-in bug | a `Failure`, a failed `Run` |
+A scenario is a preset, a built-in bug or a TOML file. A failure is a file, a token or a built-in
+bug. Functions also take a `Scenario`, or a `Failure` or failed `Run`.
 
 `run`, `replay` and `check` take several names, and folders with their subfolders.
 The worst exit code counts: 2, then 1, then 3.
@@ -244,11 +253,9 @@ def metrics() -> str:
     parts = ((f"`{name}`", says) for name, says in PARTS.items())
     return f"""# Metrics of sweeps
 
-The table of a sweep has one row for each run: the settings that vary, `seed`, `verdict`, the
-violated check in `violation`, its file in `failure` (without a folder, the text of that
-file), and these columns. Those that end in `_us` are
-in microseconds. Latencies, their parts and times without a leader are arrays, with a value for each
-request or time.
+The table of a sweep has one row for each run: the varied keys, `seed`, `verdict`, the violated
+check in `violation`, its file in `failure` (without a folder, that file's text), and these columns.
+`_us` means microseconds. Latencies, their parts and `leaderless_us` are arrays.
 
 {_table(("column", "what it holds"), rows)}
 
@@ -289,11 +296,7 @@ def _attribute_docs(declared: type) -> dict[str, str]:
 
 
 def _default(found: object) -> str:
-    return _code(found) if found or found == 0 else "none"
-
-
-def _code(found: object) -> str:
-    return f"`{found}`"
+    return f"`{found}`" if found or found == 0 else "none"
 
 
 def _summary(documented: object) -> str:

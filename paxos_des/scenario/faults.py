@@ -53,9 +53,10 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     kind: FaultKind  # `heal-link` is written `heal`, with two names; `heal-all` is `heal = "all"`
     nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
-    """Time after which the fault ends. Without it, the fault lasts until another one ends it.
-    After `corrupt` and `misdirected-write`, the node then crashes and restarts, so that it reads
-    the damage. After `fsync-fails`, `wipe` and `power-loss`, it then restarts."""
+    """Time after which the fault ends; without it, another fault has to end it. After a fault that
+    damages a record, the node then crashes and restarts, to read the damage. After `fsync-fails`,
+    `wipe` and `power-loss`, it restarts; after the last two, by default in 1 ms.
+    """
     when: When = "now"
     """`now`, or at the next write to disk: `before-durable` or `after-durable`. `duration` counts
     from `at` all the same. `after-send` waits until the node sends a message just before a write,
@@ -96,7 +97,9 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     operation: AnyValue | None = None
     """What the client asks for, such as `["put", "x", 1]`."""
     on: Trigger | None = None
-    """The step at which any fault begins, just before the step's message leaves."""
+    """The [step](scenarios.md#scripts) at which any fault begins, just before the step's message
+    leaves.
+    """
     after: Trigger | None = None
     """The same, but the message leaves first."""
     until: Trigger | None = None

@@ -49,15 +49,15 @@ class SendEvent(_Sized, frozen=True, gc=False, omit_defaults=True, tag="send"):
 
 
 class DuplicateEvent(SendEvent, frozen=True, gc=False, omit_defaults=True, tag="duplicate"):
-    """The network duplicated the message that was sent in event `message_id`. This is the second
-    one: it arrives by itself, and its own index stands for it in later events.
+    """The network duplicated the message that was sent in event `message_id`. Later events name the
+    copy by the index of this one.
     """
 
     message_id: int
 
 
 class DeliverEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="deliver"):
-    """A node handles a message now; `message_id` is the index of the event in which it was sent."""
+    """A node handles the message that was sent in event `message_id`."""
 
     message_id: int
 
@@ -128,7 +128,7 @@ class ResumeEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="re
 
 
 class RecoveringEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="recovering"):
-    """A node has called `begins_recovery`. It counts as down until it has recovered, or crashes."""
+    """A node has called `begins_recovery`."""
 
 
 class RecoveredEvent(TraceEvent, frozen=True, gc=False, omit_defaults=True, tag="recovered"):

@@ -117,7 +117,7 @@ RULES: dict[FaultKind, Rule] = {
         says="cut the power of {aim}",
         needs="disk", hits="servers", stops="down", restarts=True, ends_like="crash"),
     "wipe": Rule(
-        "wipe", "node", "The node crashes, and restarts with an empty disk, by default after 1 ms.",
+        "wipe", "node", "The node crashes, and restarts with an empty disk.",
         (), _END, says="wipe the disk of {aim}",
         needs="disk", hits="servers", stops="down", restarts=True, ends_like="crash"),
     "corrupt": Rule(
