@@ -74,7 +74,8 @@ INTERNAL = {
 """The members to leave out, for classes whose other members are all listed."""
 FIRST = {
     "Run": """verdict verdicts reasons violations first_violation explain timeline picture
-        leader_histories logs client_history trace digest finished schedule decisions""",
+        leader_histories logs client_history trace digest finished schedule decisions overrides
+        unused_overrides override_numbers words""",
     "Node": """on_start on_restart on_message on_request on_timer send reply redirect set_timer
         cancel_timer learned believes name nodes peers storage params now wall_clock random
         invariants eventually model operations""",
@@ -88,10 +89,10 @@ FIRST = {
 ONLY_NAMED = {
     "Run": "stats nemesis scenario seed checks stop_at extend",
     "ClientRecord": "at_us type client sequence operation",
-    "Cluster": "trace",
+    "Check": "name violation",
     "Request": "client number operation",
     "Violation": "check message time_us",
-    "FuzzReport": "scenario strategy checks jobs",
+    "FuzzReport": "scenario strategy checks jobs seconds",
     "Failure": "scenario schedule check message time_us digest",
     "SafetyViolation": "run verdict violation",
     "LiveCluster": "scenario now_us",
@@ -116,7 +117,7 @@ _INTRODUCTION = """# Python API
 Import each name from the module that its entry shows; other modules are internal. All have type
 hints. Names that end in `_us` are whole microseconds.
 
-An argument `scenario` or `failure` can also be a [name or a path](commands.md#names). `**keys`
+Functions take a scenario or a failure also by its [name or path](commands.md#names). `**keys`
 changes [scenario keys](scenario-keys.md). Wrong input raises an [`InputError`](#inputerror)."""
 
 
@@ -150,13 +151,11 @@ def _entry(path: str) -> Iterator[str]:
     yield f"### `{name}`" if name.startswith("_") else f"### {name}"
     yield f"```text\n{code}\n```" if "\n" in code else f"`{code}`"
     yield from _paragraphs(found)
-    if found.is_class:
-        members = "\n".join(_members(found))
-        if members:
-            yield members
-        if name in ONLY_NAMED:
-            names = ", ".join(f"`{found[one].name}`" for one in ONLY_NAMED[name].split())
-            yield f"{'Further attributes' if members else 'Attributes'}: {names}."
+    if name in ONLY_NAMED:
+        *others, last = (f"`{found[one].name}`" for one in ONLY_NAMED[name].split())
+        yield f"It has {', '.join(others)} and {last}."
+    if found.is_class and (members := "\n".join(_members(found))):
+        yield members
 
 
 def _members(found: Any) -> Iterator[str]:

@@ -199,9 +199,7 @@ def commands() -> str:
     records = dict(filter(None, (one.get_help_record(program) for one in options)))
     shared = {one: text for one, text in records.items() if one.split()[0] in SHARED_OPTIONS}
     summary = ", ".join(f"[`{name}`](#{name})" for name in PROGRAM.commands)
-    parts = [
-        f"# Commands\n\n{summary}\n\nEach takes `-h` or `--help`, and `--json` to print one JSON document."
-    ]
+    parts = ["# Commands", summary, "Each takes `--help` (`-h`), and `--json` to print JSON."]
     for name, command in PROGRAM.commands.items():
         context = command.make_context(name, [], parent=program, resilient_parsing=True)
         text = re.sub(r"\n  (--json|-h, --help) .*", "", command.get_help(context))

@@ -104,12 +104,12 @@ class NemesisRecord(msgspec.Struct, frozen=True, kw_only=True):
 
     bounded: bool  # whether it injected only faults under which the protocol must make progress
     kinds: tuple[str, ...]
-    """The enabled kinds of fault. With your own protocol, each run uses a random subset of them."""
+    """The enabled kinds of fault."""
     happened: dict[str, int]  # how many faults there were, by kind; partitions by shape
     refused: dict[NodeId, str]
     """Nodes that refused to recover after a restart, each with what its disk had lost."""
     from_schedule: dict[str, int] = {}  # like `happened`, for the faults that a schedule has added
-    crashes: int = 0  # of all nodes; an injected one may wait in vain for a write
+    crashes: int = 0  # number of crashes, without those that waited in vain for a write
 
 
 def nemesis_record(cluster: Cluster) -> NemesisRecord | None:

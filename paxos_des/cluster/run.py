@@ -91,7 +91,7 @@ def simulate(
     Parameters
     ----------
     seed
-        The seed of all random choices; 0 if there is neither a seed nor a schedule.
+        Decides all random choices. Without a schedule, the default is 0.
     schedule
         Overrides, as `Choice` objects or the dicts of a failure file. Other choices are random if
         there is a seed, and else the default: median delays, no loss, no faults.
@@ -108,8 +108,8 @@ def simulate(
         Called with the cluster and the votes before it starts, to collect data. It must not change
         the run, and is not called when the run is repeated.
     stop_at
-        Names of the checks whose violation ends the run; by default, all. An exception always ends
-        it.
+        Names of the checks whose violation ends the run; by default, all. `no-exceptions` is always
+        one.
     **keys
         Scenario keys to change, such as `protocol` or `drop`.
     """
@@ -230,8 +230,8 @@ class _Lines(str):  # noqa: SLOT000
 class Run:
     """The result of a simulation.
 
-    Explanations, pictures, `words`, `violations`, `client_history`, `schedule`, `decisions` and a
-    `trace` that was not kept repeat the simulation. If that gives another run, it is a
+    Explanations, pictures, `violations`, `client_history`, `schedule`, `decisions` and a `trace`
+    that was not kept repeat the simulation. If that gives another run, it is a
     NotReproducibleError.
 
     Attributes
@@ -420,7 +420,7 @@ class Run:
 
     @property
     def first_violation(self) -> Violation | None:
-        """The first one, without repeating the run. It lacks its `entries`, and perhaps some
+        """The first violation, without repeating the run. It lacks its `entries`, and perhaps some
         `evidence`.
         """
         return self._violations[0] if self._violations else None

@@ -38,8 +38,9 @@ _NO_CONTEXT = nullcontext()  # a short run would make five
 class Simulation:
     """Call `start`, then `advance` and `step` in any order, then `finish`. `run` does all of it.
 
-    Delays determine the order of events, unless a search passes its internal `env`. For `checks`
-    and `stop_at`, see `simulate`. `is_quiet` drops what nodes print and log.
+    It takes a `ChoiceSource` and a `Trace`. Delays determine the order of events, unless a search
+    passes its internal `env`. For `checks` and `stop_at`, see `simulate`. `is_quiet` drops what
+    nodes print and log.
 
     Use it in a `with` block, whose end stops and frees all nodes. The trace and `suite.verdict`
     remain.

@@ -309,7 +309,7 @@ class Node:
     @property
     def now(self) -> float:
         """The time in seconds, on a clock of this node that never goes back. It goes on during a
-        crash.
+        crash. Each node has its own.
         """
         return self.host.now_us() / 1_000_000
 

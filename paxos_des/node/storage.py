@@ -176,7 +176,7 @@ class StoredLog(list[Any]):
 class Storage(StoredMap):
     """What a node keeps when it crashes: a dict from names to values. Each change is one write.
 
-    Writes become durable in their order. Values must not change once they are stored.
+    Values must not change once they are stored.
     """
 
     __slots__ = ()

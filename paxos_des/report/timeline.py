@@ -204,9 +204,9 @@ def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
     """Yield the events of a trace in order, with a `deliver` event for each message that is
     handled.
 
-    A trace has such an event only if a message is not handled when its `send` says so. The events
-    `deliver` and `drop` have three more fields here: `peer`, the sender; `message`; and `sent_us`.
-    On a link with a bandwidth, they also have `size` and `wire_us`; of a copy, `is_duplicate`.
+    The events `deliver` and `drop` have three more fields here: `peer`, the sender; `message`; and
+    `sent_us`. On a link with a bandwidth, they also have `size` and `wire_us`; of a copy,
+    `is_duplicate`.
     """
     entries = list(entries._for_reports() if isinstance(entries, RunTrace) else entries)
     exceptions = {(one["message_id"], one["node"]) for one in entries if "message_id" in one}

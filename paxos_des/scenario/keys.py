@@ -58,8 +58,8 @@ class CommonKeys:
     schedule.
     """
     default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
-    """Seed for `Node.random`, and for the times that a schedule does not override. It adds no loss
-    and no fault.
+    """In a run without a seed, it draws `Node.random` and the times that have no override. It adds
+    no loss and no fault.
     """
     recovery_bound: Literal["off", "on"] = "off"
     """With `on`, the faults of a schedule keep the bound of a removed nemesis while nodes recover

@@ -220,7 +220,7 @@ def warn_of_unanswered(table: pd.DataFrame, column: str, *, is_figure: bool = Fa
 
 
 def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataFrame:
-    """Return by how much the mean of a column differs from that at `base`, compared run by run.
+    """Return by how much the mean of a column differs from that at `base`.
 
     Runs with the same seed are compared, so that the random choices that they share cancel out. If
     other keys vary too, only those of their combinations count that both values have. The result

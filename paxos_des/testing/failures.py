@@ -20,7 +20,7 @@ __getattr__ = old_names(__name__, "assert_mended")
 def assert_fixed(path: Failure | Run | str | Path, *, trust: bool = False) -> None:
     """Replay a failure, or each one in a folder. Any verdict but "ok" is an AssertionError.
 
-    For `trust`, see `Failure.load`. A file beside the calling test is trusted as the test is.
+    For `trust`, see `Failure.load`. A file beside the calling test needs none.
     """
     if not isinstance(path, str | os.PathLike):
         _assert_fixed(as_failure(path), None)

@@ -92,7 +92,7 @@ class Failure:
     original
         The failure as it was found, if this one was shrunk from it.
     is_edited
-        Whether its file was edited; None if that is too old to tell.
+        Whether its file was edited; None if the file is too old to tell.
     """
 
     scenario: Scenario  # the scenario in which it happens

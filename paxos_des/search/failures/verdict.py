@@ -65,7 +65,7 @@ class Replayed:
     Attributes
     ----------
     verdict
-        "violated" if the bug is still there, "ok" if it is fixed, and else "unknown".
+        "violated" if the bug shows again, "ok" if all runs pass, and else "unknown".
     run
         Checked by the failure's check and, if that passes, by all checks, perhaps with a later
         horizon. None after a `gap`, or an exception outside the nodes.
@@ -102,7 +102,7 @@ class Replayed:
 
 
 def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool = False) -> Replayed:
-    """Replay a failure, or its file, with the code as it is now.
+    """Replay a failure with the code as it is now.
 
     As `paxos-des replay` does, it also tries [longer and similar runs](failures.md#after-a-fix),
     and the original failure. With `keeps_horizon`, no run goes on for longer.

@@ -103,7 +103,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     shrink
         False: report and save failures as they are found.
     folder
-        Where failures and the journal are saved. The same search continues there.
+        Where failures and the journal are saved. The same search continues there, unless your code
+        or a data file beside it has changed.
     save
         Called with each shrunk failure and its path.
     on_progress

@@ -89,8 +89,8 @@ class Undecided:
 class FuzzReport:
     """The result of `fuzz`.
 
-    Its seeds may give other runs in `simulate`. To repeat a bug, use `bug.as_found.replay()` or
-    `command`.
+    Except with `random-delays`, its seeds may give other runs in `simulate`. To repeat a bug, use
+    `bug.as_found.replay()` or `command`.
     """
 
     scenario: Scenario  # the scenario that was searched
@@ -224,19 +224,16 @@ class FuzzReport:
 
     @property
     def failure_bound(self) -> float:
-        """Upper bound on the probability that a schedule fails, at 95 % confidence.
-
-        If none has failed and n have passed, it is 1 - 0.05^(1 / n), which is about 3 / n (the
-        rule of three). Otherwise, and with `no_contact`, it is 1: then nothing is estimated.
+        """Upper bound on the probability that a schedule fails, at 95 % confidence: 1 - 0.05^(1/n)
+        if n have passed. After a failure, and with `no_contact`, it is 1.
         """
         passed = 0 if self.violated or self.no_contact else self.schedules - self.unknown
         return -expm1(log(1 - CONFIDENCE) / passed) if passed else 1.0
 
     @property
     def unseen_chance(self) -> float:
-        """Estimated probability that the next schedule shows a behaviour not seen before.
-
-        This is the Good-Turing estimate: the share of schedules whose behaviour was seen once.
+        """The Good-Turing estimate of the probability that the next schedule shows a new
+        behaviour.
         """
         return self.once / self.schedules if self.schedules else 1.0
 

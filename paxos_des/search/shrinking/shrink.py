@@ -91,8 +91,8 @@ def shrink(
     """Make a failure as small as possible; only the violated check is run.
 
     It returns the best result so far after Ctrl-C, or at a limit: of runs, simulated events, CPU
-    seconds, or `time.monotonic` (`deadline_s`). `found` then says so. `on_progress` gets each
-    better failure within seconds, for example to save it.
+    seconds, or `time.monotonic` (`deadline_s`). `found` then says so. `on_progress` gets the best
+    failure within seconds of a gain, for example to save it.
     """
     failure = as_failure(failure)
     found = failure.original or failure
