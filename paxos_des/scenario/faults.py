@@ -53,9 +53,9 @@ class Fault(Table, frozen=True, rename=lambda name: "to" if name == "rate_ppm" e
     kind: FaultKind  # `heal-link` is written `heal`, with two names; `heal-all` is `heal = "all"`
     nodes: tuple[Text, ...] = ()  # or a link's source and target; also patterns, regions, `primary`
     duration_us: Duration | None = None
-    """Time after which the fault ends. Without it, `wipe` and `power-loss` take 1 ms, and other
-    faults last until one ends them. After `fsync-fails`, the node then restarts. After `corrupt`
-    and `misdirected-write`, it crashes and restarts, to read the damage.
+    """Time after which the fault ends. After `fsync-fails`, the node then restarts. After
+    `corrupt` and `misdirected-write`, it crashes and restarts, to read the damage. By default,
+    `wipe` and `power-loss` take 1 ms, and other faults last until another ends them.
     """
     when: When = "now"
     """`now`, or at the next write to disk: `before-durable` or `after-durable`. `duration` counts
