@@ -96,6 +96,7 @@ def run_python(snippet: str, folder: Path) -> str:
 
 def with_outputs(page: str, kind: str, outputs: list[str]) -> str:
     """Return a page in which each block of a kind is a true excerpt of the output for it."""
+    assert len(blocks(kind, page)) == len(outputs), f"expected a `{kind}` block for each output"
     left = iter(outputs)
 
     def renew(block: re.Match[str]) -> str:

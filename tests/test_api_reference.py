@@ -31,7 +31,9 @@ def test_every_name_of_a_front_door_has_one_entry() -> None:
 
 
 def test_every_entry_has_a_description() -> None:
-    assert [name for name, _, _, text in ENTRIES if not re.match(r"\n[^-\s]", text)] == []
+    description = re.compile(r"\n(?!It has `)[^-\s]")  # not a list of members
+
+    assert [name for name, _, _, text in ENTRIES if not description.match(text)] == []
 
 
 def test_every_member_and_parameter_has_a_description() -> None:

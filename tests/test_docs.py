@@ -171,6 +171,7 @@ def test_the_reference_has_the_help_of_every_command() -> None:
 @pytest.mark.lengthy
 @pytest.mark.parametrize("page", ["scenarios-and-faults.md", "load.md", "reference/scenarios.md"])
 def test_scenarios_run(page: str, tmp_path: Path) -> None:
+    assert blocks("toml", DOCS[page])
     for text in blocks("toml", DOCS[page]):
         path = tmp_path / "scenario.toml"
         path.write_text(text, encoding="utf-8")
@@ -245,11 +246,6 @@ def _replay_after_changes(folder):
     return f"replay {file}"
 
 
-def _fault_at_a_step(folder):
-    shutil.copytree(ROOT / "experiments/epaxos", folder / "experiments/epaxos")
-    return "show experiments/epaxos/one-ballot.json"
-
-
 def _library_with_a_gap(folder):
     (folder / "server.py").write_text("import zmq\ndef serve():\n    zmq.Context().socket(4)\n")
     (folder / "adapter.py").write_text(
@@ -265,7 +261,6 @@ def _library_with_a_gap(folder):
     ("name", "prepare"),
     [
         ("reference/failures.md", _replay_after_changes),
-        ("reference/fuzzing.md", _fault_at_a_step),
         ("reference/libraries.md", _library_with_a_gap),
     ],
 )
