@@ -64,6 +64,17 @@ def test_a_log_file_is_as_on_a_real_disk(kind, look, tmp_path, monkeypatch):
     assert results_of(main) == [real]
 
 
+def test_a_write_to_a_log_that_nobody_has_looked_at_succeeds():
+    """A handler would catch the error, and only print it."""
+
+    def main(_):
+        with logging.FileHandler("log").stream as stream:
+            stream.write("first")
+        return Path("log").read_text()
+
+    assert results_of(main) == ["first"]
+
+
 @pytest.mark.parametrize(("fault", "exists"), [("crash", True), ("wipe", False)])
 def test_the_next_life_finds_a_log_file(fault, exists):
     def main(_):

@@ -38,7 +38,7 @@ class _RawLog(io.RawIOBase):
                 self._log.content += data
             else:
                 files = self._system.owned[FileSystem]
-            files.change("write", inode.number, len(inode.content), bytes(data))
+                files.change("write", inode.number, len(inode.content), bytes(data))
         return len(data)
 
     def fileno(self) -> int:
