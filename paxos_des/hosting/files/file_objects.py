@@ -285,9 +285,9 @@ class MappedFile(mmap.mmap):
         self._files.change("truncate", self._inode.number, newsize)
         self.refresh(self._inode, 0, newsize)
 
-    def flush(self, offset: int = 0, size: int | None = None, /, **options: int) -> None:
-        size = len(self) if size is None else size
-        super().flush(offset, size, **options)  # for its errors
+    def flush(self, offset: int = 0, /, *given: int, **options: int) -> None:
+        super().flush(offset, *given, **options)  # for its errors
+        size = len(self) - offset if given in ((), (-1,)) else given[0]
         if options.get("flags", 0) & _NOT_WAITING:
             return
         self.check_sometimes()

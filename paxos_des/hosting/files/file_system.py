@@ -576,8 +576,14 @@ class FileSystem:
             self._system.owned[Threads].wait("a blocking flock", None, is_free, needs_news=False)
         opened.lock = wanted
 
-    def lockf(self, fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0) -> None:
-        """Lock for the process, which never conflicts with itself."""
+    def lockf(self, fd: int, command: int, length: int) -> None:
+        if command not in (os.F_LOCK, os.F_TLOCK, os.F_TEST, os.F_ULOCK):
+            raise os_error(errno.EINVAL)
+        wanted = _EXCLUSIVE if command in (os.F_LOCK, os.F_TLOCK) else _UNLOCKED
+        self.lock(fd, wanted, length, 0, os.SEEK_CUR)
+
+    def lock(self, fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0) -> None:
+        """Stand for `fcntl.lockf`. It locks for the process, which never conflicts with itself."""
         if cmd != _UNLOCKED and not cmd & (_SHARED | _EXCLUSIVE):
             message = "unrecognized lockf argument"
             refuse(ValueError(message))

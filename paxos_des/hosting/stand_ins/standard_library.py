@@ -140,7 +140,7 @@ def _constant(value: object) -> Callable[..., Any]:
     return lambda *_, **__: value
 
 
-def _random_bytes(size: int, *_: int) -> bytes:
+def _random_bytes(size: int, *_: int, **__: int) -> bytes:
     return running_system().entropy.randbytes(size)
 
 
@@ -238,7 +238,8 @@ def _functions() -> Table:
         "importlib.util": {"spec_from_file_location": _spec_from_file},
         "os": of_os,
         os.name: of_os | {name: _real_for_python(name) for name in ("stat", "listdir", "getcwd")},
-        "fcntl": {name: _of_system(f"files.{name}") for name in ("flock", "lockf", "ioctl")},
+        "fcntl": {name: _of_system(f"files.{name}") for name in ("flock", "ioctl")}
+        | {"lockf": _of_system("files.lock")},
         "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
         "time": time_functions(shared_steady_ns, shared_wall_us),
         "timeit": {"default_timer": lambda: time.perf_counter()},  # noqa: PLW0108 - the replaced one
