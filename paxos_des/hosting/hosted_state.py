@@ -52,7 +52,7 @@ class HostedState:
         # "hidden" (the port is open only to the node itself), "local", or "unbound" (local,
         # although nodes share localhost).
         self.contacts: dict[str, tuple[NodeId, int]] = {}
-        self.localhost_ports: dict[tuple[int, int], Any] = {}  # see `SharedLocalhost`
+        self.localhost_ports: dict[tuple[int, int], Any] = {}  # see `SocketTable`
         self.has_shared_localhost = False  # one of these has led to another node
 
         self.shuffled: set[type] = set()  # each class whose `shuffles_tasks` had a choice

@@ -14,7 +14,6 @@ from weakref import ref
 
 from paxos_des.errors import ScenarioError
 from paxos_des.hosting.gaps import abandon, gap, gap_unless_caught, os_error
-from paxos_des.hosting.hosted_state import HostedState
 from paxos_des.hosting.life import NodeLife, running_system
 from paxos_des.hosting.linux_names import SOCKET_CONSTANTS
 from paxos_des.hosting.network.host_names import ANY_HOST, LOOPBACK, PORT_MAX, Address, HostNames
@@ -48,19 +47,9 @@ class SocketTable:
         self.connections: dict[tuple[int, Address], Endpoint] = {}  # by port and peer
         self.inheritable: set[int] = set()  # descriptors, also of files
         self.contacts = system.hosted.contacts
-        self.localhost: SharedLocalhost | None = None
-
-    def share_localhost(self) -> None:
-        """Each node gets other free ports, so that they do not depend on what the others do."""
-        self.localhost = SharedLocalhost(self.system.hosted, self.own)
-        addresses = [*self.hosts.addresses.values()]
-        self._ports = cycle(_FREE_PORTS[addresses.index(self.own) :: len(addresses)])
-
-    def route(self, kind: int, target: Address) -> Address:
-        return target if self.localhost is None else self.localhost.route(kind, target)
-
-    def shown(self, kind: int, peer: Address) -> Address:
-        return peer if self.localhost is None else self.localhost.shown(kind, peer)
+        self.shares_localhost = False
+        # By type and port of a shared localhost: the address and sockets of its last binder.
+        self._binders: dict[tuple[int, int], tuple[str, ref[SocketTable]]] = {}
 
     def open(self, endpoint: "Endpoint") -> int:
         """Return a new descriptor for a socket."""
@@ -76,8 +65,7 @@ class SocketTable:
 
     def free_port(self, kind: int) -> int:
         for _, port in zip(_FREE_PORTS, self._ports, strict=False):
-            is_taken = self.localhost is not None and self.localhost.holder(kind, port)
-            if (kind, port) not in self.bound and not is_taken:
+            if (kind, port) not in self.bound and not self._holder(kind, port):
                 return port
         raise os_error(errno.EADDRINUSE)
 
@@ -120,7 +108,7 @@ class SocketTable:
         )
         outcome = "reached" if here else "hidden" if locally else "refused"
         if self.is_local(host):
-            outcome = "local" if self.localhost is None else "unbound"
+            outcome = "unbound" if self.shares_localhost else "local"
         self.contacts.setdefault(outcome, (self.system.name, port))
 
     def local_host_for(self, host: str) -> str:
@@ -137,57 +125,50 @@ class SocketTable:
 
     def _bound_for(self, kind: int, host: str, port: int) -> "Endpoint | None":
         found = self.bound.get((kind, port))
-        is_shared = self.localhost is not None
-        hosts = ANY_HOST, self.local_host_for(host), LOOPBACK if is_shared else ANY_HOST
+        hosts = ANY_HOST, self.local_host_for(host), LOOPBACK if self.shares_localhost else ANY_HOST
         return found if found and found.local[0] in hosts else None
 
     def _listener(self, host: str, port: int) -> "Endpoint | None":
         found = self._bound_for(TCP, host, port)
         return found if found and found.state == "listening" else None
 
+    # `Program.shares_localhost`. Packets still have the addresses of nodes, so they use the links.
 
-class SharedLocalhost:
-    """One node's view of the ports, with `Program.shares_localhost`. Packets still have the
-    addresses of nodes, so they use the links.
-    """
+    def share_localhost(self) -> None:
+        """Each node gets other free ports, so that they do not depend on what the others do."""
+        self.shares_localhost, self._binders = True, self.system.hosted.localhost_ports
+        addresses = [*self.hosts.addresses.values()]
+        self._ports = cycle(_FREE_PORTS[addresses.index(self.own) :: len(addresses)])
 
-    def __init__(self, hosted: HostedState, own: str) -> None:
-        self._hosted, self._own = hosted, own
-        # By type and port: the address and the sockets of the life that has bound it last.
-        self._binders = hosted.localhost_ports
-
-    def holder(self, kind: int, port: int) -> SocketTable | None:
-        """Return the sockets of the node that has a port open."""
-        table = self._live_binder(kind, port)
-        return table if table is not None and (kind, port) in table.bound else None
-
-    def _live_binder(self, kind: int, port: int) -> SocketTable | None:
-        table: SocketTable | None = (
-            found[1]() if (found := self._binders.get((kind, port))) else None
-        )
-        return (
-            table if table and table.system.machine.is_up and not table.system.has_ended else None
-        )
-
-    def bind(self, table: SocketTable, kind: int, port: int) -> None:
-        if (other := self.holder(kind, port)) is not None:
+    def bind_shared(self, kind: int, port: int) -> None:
+        if (other := self._holder(kind, port)) is not None:
             advice = "with shares_localhost, give each node its own"
             what = f"port {port} at the same time as {other.system.name} ({advice})"
             raise gap_unless_caught(os_error(errno.EADDRINUSE), what)
-        self._binders[kind, port] = self._own, ref(table)
+        self._binders[kind, port] = self.own, ref(self)
 
     def route(self, kind: int, target: Address) -> Address:
         """Return where a packet goes. The sender's own kernel refuses a port without a node."""
         table = self._live_binder(kind, target[1]) if target[0] == LOOPBACK else None
-        if table is None or table.own == self._own:
+        if table is None or table.own == self.own:
             return target
-        self._hosted.has_shared_localhost = True
+        self.system.hosted.has_shared_localhost = True
         return table.own, target[1]
 
     def shown(self, kind: int, peer: Address) -> Address:
         """Return the address of a peer as the library sees it."""
         binder = self._binders.get((kind, peer[1]))
         return (LOOPBACK, peer[1]) if binder and binder[0] == peer[0] else peer
+
+    def _holder(self, kind: int, port: int) -> "SocketTable | None":
+        """Return the sockets of the node that has a port open."""
+        table = self._live_binder(kind, port)
+        return table if table is not None and (kind, port) in table.bound else None
+
+    def _live_binder(self, kind: int, port: int) -> "SocketTable | None":
+        table = found[1]() if (found := self._binders.get((kind, port))) else None
+        is_live = table and table.system.machine.is_up and not table.system.has_ended
+        return table if is_live else None
 
 
 class Endpoint:
@@ -244,8 +225,8 @@ class Endpoint:
             if self._may_share_port(host, other):
                 gap("two sockets on one port")
             raise os_error(errno.EADDRINUSE)
-        if table.localhost is not None and host != table.own:
-            table.localhost.bind(table, self.kind, port)
+        if table.shares_localhost and host != table.own:
+            table.bind_shared(self.kind, port)
         table.bound[self.kind, port] = self
         self.local, self._own_host = (host, port), host
 
