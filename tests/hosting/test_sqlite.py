@@ -1,5 +1,6 @@
 """SQLite on the files of a node."""
 
+import asyncio
 import gc
 import shelve
 import sqlite3
@@ -369,3 +370,19 @@ def test_a_shelf_outlasts_a_loss_of_power():
 
     loss = {"at": "1s", "power-loss": "node-0", "duration": "1s"}
     assert results_of(main, faults=[loss]) == [(1, b"SQLite"), (2, b"SQLite")]
+
+
+def test_each_life_has_its_own_adapters_and_converters():
+    async def main(node):
+        is_new = "OWN" not in sqlite3.converters
+        sqlite3.register_adapter(complex, lambda _: node.name)
+        sqlite3.register_converter("own", lambda data: (data.decode(), node.name))
+        await asyncio.sleep(0.1)
+        base = sqlite3.connect(":memory:", detect_types=sqlite3.PARSE_COLNAMES)
+        found = base.execute('select ? as "x [own]"', [1j]).fetchone()
+        return is_new and found == ((node.name, node.name),)
+
+    before = dict(sqlite3.adapters), dict(sqlite3.converters)
+    faults = [{"at": "1s", "crash": "node-0", "duration": "1s"}]
+    assert results_of(main, nodes=2, faults=faults) == [True] * 3
+    assert (sqlite3.adapters, sqlite3.converters) == before

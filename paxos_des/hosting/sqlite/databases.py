@@ -14,6 +14,7 @@ from urllib.parse import quote, unquote
 
 from paxos_des.errors import refuse
 from paxos_des.hosting.gaps import gap, stand_in
+from paxos_des.hosting.isolation.own_state import OwnState
 from paxos_des.hosting.life import RUNNING, NodeLife, outside_node, running_system
 from paxos_des.hosting.sqlite.sqlite_files import DatabaseFiles
 from paxos_des.hosting.sqlite.sqlite_interface import (
@@ -39,9 +40,6 @@ _CHANGE = re.compile(
 _LEAVES_NODE = re.compile(r"file:.*[?&](vfs=|cache=shared)", re.DOTALL)
 _PRAGMAS_OF_PROCESS = re.compile(r"\w+_store_directory|\w+_heap_limit|threads", re.IGNORECASE)
 _LOCKED = 6
-_REGISTER = sqlite3.register_adapter, sqlite3.register_converter
-"""No function in a tuple is replaced."""
-_TABLES: tuple[dict[Any, Any], ...] = sqlite3.adapters, sqlite3.converters
 
 
 class Databases:
@@ -52,33 +50,14 @@ class Databases:
         self._set_seed = set_seed or gap("SQLite in a Python that hides its C functions")
         self._seeds = Random(system.entropy.getrandbits(64))  # noqa: S311 - seeded by the run
         self.files = DatabaseFiles(system)
-        self._own: tuple[dict[Any, Any], ...] = {}, {}  # its entries of `_TABLES`
-        self._shared: tuple[dict[Any, Any], ...] = {}, {}  # those that they replace
 
     def show(self) -> None:
         CALLS.files, CALLS.error = self.files, None
         self._set_seed(self._seeds.randrange(1, 2**31))
-        for table, own, shared in zip(_TABLES, self._own, self._shared, strict=True):
-            shared.update((key, table.get(key)) for key in own)
-            table.update(own)
 
     def hide(self) -> None:
         CALLS.files = CALLS.error = None
         self._set_seed(0)
-        for table, shared in zip(_TABLES, self._shared, strict=True):
-            while shared:
-                key, table[key] = shared.popitem()
-                if table[key] is None:
-                    del table[key]
-
-    def register(self, which: int, *arguments: Any) -> None:
-        """Register an adapter or a converter for this life: it may be code of a hosted package."""
-        table, before = _TABLES[which], dict(_TABLES[which])
-        _REGISTER[which](*arguments)
-        for key, function in table.items():
-            if function is not before.get(key):
-                self._own[which][key] = function
-                self._shared[which].setdefault(key, before.get(key))
 
 
 def _databases() -> Databases:
@@ -277,9 +256,15 @@ def _connect(database: Any, *arguments: Any, **options: Any) -> Any:
     return factory(database, *arguments, **options)
 
 
+def _register(real: Callable[..., None], table: str, *arguments: Any) -> None:
+    """Register an adapter or a converter for this life: it may be code of a hosted package."""
+    _databases().files.system.owned[OwnState].add_attribute(sqlite3, table)
+    real(*arguments)
+
+
 def sqlite_functions() -> dict[str, Any]:
     return {
         "connect": _connect,
-        "register_adapter": lambda *arguments: _databases().register(0, *arguments),
-        "register_converter": lambda *arguments: _databases().register(1, *arguments),
+        "register_adapter": partial(_register, sqlite3.register_adapter, "adapters"),
+        "register_converter": partial(_register, sqlite3.register_converter, "converters"),
     }
