@@ -47,14 +47,6 @@ def _spec_of(name: str, folders: tuple[str, ...]) -> ModuleSpec | None:
 
 
 @lru_cache(maxsize=4096)
-def _first_names(name: str, folders: tuple[str, ...]) -> dict[str, Any]:
-    """Return those that a new module has. A copy is faster than `module_from_spec`."""
-    spec = _spec_of(name, folders)
-    assert spec is not None, name
-    return vars(module_from_spec(spec)).copy()
-
-
-@lru_cache(maxsize=4096)
 def _code_of(file: str, _node: str, has_threads: bool) -> CodeType:  # noqa: FBT001
     """Python adapts code to the classes that it meets, so nodes that share it slow each other."""
     code: CodeType = marshal.loads(compiled(file, has_threads)[0])  # noqa: S302 - our own
@@ -160,7 +152,7 @@ class ModuleCopies:
             else:
                 code = self.code_of(spec.origin)
         module = self._copies[name] = sys.modules[name] = ModuleType(name)
-        vars(module).update(outside_node(_first_names, name, folders))
+        vars(module).update(vars(outside_node(module_from_spec, spec)))
         vars(module)["__ids__"] = self.ids
         self._loading[name] = self._system.owned[Threads].current
         try:
