@@ -42,7 +42,8 @@ def why_unreached(cluster: Cluster, *, has_sent: bool) -> str | None:
 
 
 def doubts_about_classes(scenario: Scenario) -> Iterator[Doubt]:
-    yield from _doubts_about_splits_sends(scenario)
+    why = "it sent no data to another node over TCP"
+    yield from _doubts_about_switch(scenario, "splits_sends", why, _has_used_tcp, default=None)
     yield from _doubts_about_threads(scenario)
     why = "no two tasks or sockets of asyncio were ready together"
     yield from _doubts_about_switch(scenario, "shuffles_tasks", why, _has_shuffled)
@@ -50,26 +51,19 @@ def doubts_about_classes(scenario: Scenario) -> Iterator[Doubt]:
     yield from _doubts_about_switch(scenario, "shares_localhost", why, _has_shared_localhost)
 
 
-def _doubts_about_splits_sends(it: Scenario) -> Iterator[Doubt]:
-    for kind in programs_among(it.definition.classes):
-        subject, value = f"{kind.__name__}.splits_sends", getattr(kind, "splits_sends", None)
-        if type(value) is bool:
-            why = "it sent no data to another node over TCP"
-            yield Doubt(subject, why, partial(_has_used_tcp, kind))
-        elif value is not None and not hasattr(value, "__get__"):  # a method is the adapter's own
-            yield Doubt(subject, f"it needs True, False or None, not {short_repr(value)}")
-
-
 def _doubts_about_switch(
-    it: Scenario, name: str, why: str, has_effect: Callable[[type, Cluster], bool]
+    it: Scenario, name: str, why: str, has_effect: Callable[..., bool], *, default: object = False
 ) -> Iterator[Doubt]:
-    """Doubt an attribute of a `Program` that is True or False."""
+    """Doubt an attribute of a `Program` that is True or False, unless it has its default."""
+    allowed = "True, False or None" if default is None else "True or False"
     for kind in programs_among(it.definition.classes):
-        subject, value = f"{kind.__name__}.{name}", getattr(kind, name, False)
-        if value is True:
+        subject, value = f"{kind.__name__}.{name}", getattr(kind, name, default)
+        if value is default or hasattr(value, "__get__"):  # a method is the adapter's own
+            continue
+        if type(value) is bool:
             yield Doubt(subject, why, partial(has_effect, kind))
-        elif value is not False and not hasattr(value, "__get__"):
-            yield Doubt(subject, f"it needs True or False, not {short_repr(value)}")
+        else:
+            yield Doubt(subject, f"it needs {allowed}, not {short_repr(value)}")
 
 
 def _doubts_about_threads(it: Scenario) -> Iterator[Doubt]:
