@@ -130,7 +130,7 @@ def _set_inheritable(file: Any, is_inheritable: bool) -> None:
         running_system().owned[SocketTable].inheritable ^= {_number(file)}
 
 
-def _fcntl(file: Any, command: int, value: Any = 0) -> int:
+def fcntl(file: Any, command: int, value: Any = 0) -> int:
     if command == _GET_FLAGS:
         return _flags(file)
     if command == _GET_INHERITING:
@@ -144,7 +144,7 @@ def _fcntl(file: Any, command: int, value: Any = 0) -> int:
     return 0
 
 
-_OF_OS = {
+DESCRIPTOR_FUNCTIONS = {
     "read": read,
     "readinto": _read_into,
     "write": write,
@@ -160,9 +160,4 @@ _OF_OS = {
     **{name: _only_for_files(name, errno.ESPIPE) for name in ("lseek", "pread", "pwrite")},
     **{name: _only_for_files(name, errno.EINVAL) for name in ("fsync", "fdatasync", "ftruncate")},
 }
-DESCRIPTOR_FUNCTIONS: dict[str, dict[str, Any]] = {
-    "os": _OF_OS,
-    os.name: _OF_OS,
-    "fcntl": {"fcntl": _fcntl},
-}
-"""The simulated functions, by module and name."""
+"""Those of `os`, by name."""

@@ -594,7 +594,7 @@ class FileSystem:
         if cmd != _UNLOCKED and not (opened.can_read if cmd & _SHARED else opened.can_write):
             raise os_error(errno.EBADF)
 
-    lstat = fstat = stat
+    lstat = stat
     fchmod, fchdir = chmod, chdir
     unlink, replace, ftruncate, fdatasync = remove, rename, truncate, fsync
 

@@ -55,20 +55,11 @@ def socketpair(family: int | None = None, type: int = TCP, proto: int = 0) -> tu
     return tuple(Socket(fileno=one.table.open(one)) for one in _pair(socket.SocketKind(type)))
 
 
-def _pipe(flags: int = 0) -> tuple[int, ...]:
+def open_pipe(flags: int = 0) -> tuple[int, ...]:
     reader, writer = ends = _pair(TCP)
     reader.access, writer.access = os.O_RDONLY, os.O_WRONLY
     reader.is_blocking = writer.is_blocking = not flags & _NOT_BLOCKING
     return tuple(one.table.open(one) for one in ends)
-
-
-_OF_OS = {"pipe": _pipe, "pipe2": _pipe}
-PIPE_FUNCTIONS: dict[str, dict[str, Any]] = {
-    "os": _OF_OS,
-    os.name: _OF_OS,
-    "socket": {"socketpair": socketpair},
-}
-"""The simulated functions, by module and name."""
 
 
 @stand_in
@@ -109,7 +100,7 @@ class _Silent(io.TextIOBase):
     def fileno(self) -> int:
         """Return a descriptor that `select` never finds ready."""
         if self._number is None:
-            self._number = _pipe()[0]
+            self._number = open_pipe()[0]
         return self._number
 
     def readable(self) -> bool:

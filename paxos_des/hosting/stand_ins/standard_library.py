@@ -23,7 +23,7 @@ from operator import attrgetter
 from typing import Any
 
 from paxos_des.hosting.callers import module_of
-from paxos_des.hosting.files.descriptors import DESCRIPTOR_FUNCTIONS
+from paxos_des.hosting.files.descriptors import DESCRIPTOR_FUNCTIONS, fcntl
 from paxos_des.hosting.files.failed_fsync import exit_process
 from paxos_des.hosting.files.file_objects import FolderScan, MappedFile, open_simulated
 from paxos_des.hosting.files.file_system import FileSystem
@@ -47,7 +47,7 @@ from paxos_des.hosting.linux_views import VIEWS, make_views, path_functions
 from paxos_des.hosting.loops.loop_functions import LOOP_FUNCTIONS
 from paxos_des.hosting.loops.loops import Loops
 from paxos_des.hosting.network.host_names import LOOKUPS
-from paxos_des.hosting.network.pipes import PIPE_FUNCTIONS, wait_for_good
+from paxos_des.hosting.network.pipes import open_pipe, socketpair, wait_for_good
 from paxos_des.hosting.network.socket_objects import Socket, create_server
 from paxos_des.hosting.polling import Poll, Selector, select_simulated
 from paxos_des.hosting.stable_set import StableSet
@@ -224,6 +224,8 @@ def _functions() -> Table:
     draws = [name for name in random.__all__ if name.islower()]
     selectors = ("Default", "Select", "Poll", "Epoll", "Kqueue")
     of_os = _os_functions() | {
+        **DESCRIPTOR_FUNCTIONS,
+        **dict.fromkeys(("pipe", "pipe2"), open_pipe),
         "urandom": _random_bytes,
         "getrandom": _random_bytes,
         "getpid": lambda: running_system().pid,
@@ -239,7 +241,7 @@ def _functions() -> Table:
         "os": of_os,
         os.name: of_os | {name: _real_for_python(name) for name in ("stat", "listdir", "getcwd")},
         "fcntl": {name: _of_system(f"files.{name}") for name in ("flock", "ioctl")}
-        | {"lockf": _of_system("files.lock")},
+        | {"lockf": _of_system("files.lock"), "fcntl": fcntl},
         "tempfile": {"_gettempdir": _constant(TEMPORARY), "_get_candidate_names": _temporary_names},
         "time": time_functions(shared_steady_ns, shared_wall_us),
         "timeit": {"default_timer": lambda: time.perf_counter()},  # noqa: PLW0108 - the replaced one
@@ -252,7 +254,7 @@ def _functions() -> Table:
         | {"_urandom": _random_bytes},
         "uuid": uuid_functions(),
         "socket": {name: _of_system(f"sockets.hosts.{name}") for name in LOOKUPS}
-        | {"create_server": create_server},
+        | {"create_server": create_server, "socketpair": socketpair},
         "select": {"select": select_simulated, "poll": Poll}
         | {name: gap_function(f"select.{name}") for name in ("epoll", "kqueue")},
         "selectors": {f"{name}Selector": Selector for name in selectors},
@@ -281,15 +283,7 @@ CLASSES = [
     )
 ]
 """They are replaced only during events."""
-SIMULATED = _merged(
-    _ignored(),
-    _functions(),
-    _sqlite(),
-    PIPE_FUNCTIONS,
-    DESCRIPTOR_FUNCTIONS,
-    THREAD_FUNCTIONS,
-    LOOP_FUNCTIONS,
-)
+SIMULATED = _merged(_ignored(), _functions(), _sqlite(), THREAD_FUNCTIONS, LOOP_FUNCTIONS)
 if is_windows():
     SIMULATED |= path_functions()
     VIEWS.update(make_views(SIMULATED))
