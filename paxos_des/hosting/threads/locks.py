@@ -20,7 +20,7 @@ from weakref import WeakSet
 
 from paxos_des.errors import refuse
 from paxos_des.hosting.callers import callers, first_foreign, module_of
-from paxos_des.hosting.gaps import gap
+from paxos_des.hosting.gaps import gap, in_node
 from paxos_des.hosting.hosted_state import is_program
 from paxos_des.hosting.life import RUNNING, running_system
 from paxos_des.hosting.threads.open_errors import OpenErrors
@@ -274,14 +274,7 @@ def _acquire_restore(locks: Locks, lock: Any, depth: int, use: int = _MUTEX) -> 
 
 
 def _of_rlock(name: str, simulated: Callable[..., Any]) -> Callable[..., Any]:
-    real = _OF_RLOCK[name]
-
-    def method(lock: Any, *arguments: Any, **options: Any) -> Any:
-        if (system := RUNNING.system) is None:
-            return real(lock, *arguments, **options)
-        return simulated(system.owned[Locks], lock, *arguments, **options)
-
-    return method
+    return in_node(_OF_RLOCK[name], lambda *given: simulated(running_system().owned[Locks], *given))
 
 
 # Conditions and queues.
