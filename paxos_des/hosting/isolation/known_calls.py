@@ -45,7 +45,7 @@ _KNOWN_FUNCTIONS = {
     "time": r"(clock_get|get|monotonic|perf|process|pthread_get|str|thread|time)\w*"
     r"|(asc|c|gm|local|mk)time|sleep|tzset",
 }
-_FOR_IMPORTS = re.compile(
+FOR_IMPORTS = re.compile(
     r"[fl]?stat(vfs)?|f?pathconf|access|listdir|scandir|read(link)?|pread|lseek|close|dup|pipe2?"
     r"|_?get\w+|set_(inheritable|blocking)|listxattr|times|ttyname|register_at_fork"
     r"|open|mkdir|rmdir|remove|unlink|rename|replace|link|symlink|ch(dir|mod|own)|utime|truncate"
@@ -109,10 +109,6 @@ def unknown_functions(module: str) -> list[str]:
         for name, one in vars(found).items()
         if isinstance(one, BuiltinFunctionType) and not known.fullmatch(name)
     ]
-
-
-def is_for_imports(function: str) -> bool:
-    return _FOR_IMPORTS.fullmatch(function) is not None
 
 
 @cache

@@ -33,11 +33,7 @@ from paxos_des.hosting.files.log_files import open_log
 from paxos_des.hosting.gaps import do_nothing, gap, gap_function
 from paxos_des.hosting.imports.module_copies import ModuleCopies
 from paxos_des.hosting.imports.real_sets import marshal_functions
-from paxos_des.hosting.isolation.known_calls import (
-    SOURCE_READERS,
-    is_for_imports,
-    unknown_functions,
-)
+from paxos_des.hosting.isolation.known_calls import FOR_IMPORTS, SOURCE_READERS, unknown_functions
 from paxos_des.hosting.isolation.node_logging import add_log_handler, parse_traceback
 from paxos_des.hosting.isolation.own_state import OwnState
 from paxos_des.hosting.isolation.process_settings import SETTINGS
@@ -205,7 +201,7 @@ def _in_imports() -> Table:
     refused = {
         name: gap_function(f"os.{name}")
         for name in unknown_functions(os.name)
-        if not is_for_imports(name)
+        if not FOR_IMPORTS.fullmatch(name)
     }
     own: Table = {
         "importlib._bootstrap": {"_find_and_load": _import_shared},
