@@ -1,5 +1,6 @@
 """No run changes a real file, or leaves a setting of the process changed."""
 
+import atexit
 import gc
 import logging
 import os
@@ -258,6 +259,15 @@ def test_the_import_of_a_shared_module_changes_no_file(folder, source):
     write_shared(folder, source)
     with pytest.raises(NotSimulatedError, match=r"shared\.py, line 1"):
         results_of(lambda _: import_module("shared"))
+
+
+def test_a_shared_module_keeps_its_import_path_but_no_function_for_the_exit(folder, monkeypatch):
+    monkeypatch.setattr(sys, "path", sys.path[:])
+    write_shared(folder, "import atexit, sys; sys.path.append('plugins'); atexit.register(bool)")
+    results_of(bool)  # the first run may register functions of the simulator
+    before = atexit._ncallbacks()
+    results_of(lambda _: import_module("shared"))
+    assert (sys.path[-1], atexit._ncallbacks()) == ("plugins", before)
 
 
 def test_settings_end_with_the_run():

@@ -10,10 +10,12 @@ import asyncio
 import atexit
 import codecs
 import copy
+import logging
 import marshal
 import mmap
 import os
 import pickle
+import runpy
 import select
 import selectors
 import socket
@@ -23,6 +25,7 @@ import threading
 import time
 import weakref
 from contextlib import ExitStack, closing
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -120,6 +123,54 @@ def thread_local(_):
     return vars(local), hasattr(local, "first"), in_thread(lambda: dict(vars(local)))
 
 
+def thread_local_with_property(_):
+    class Doubles(threading.local):
+        half = 0
+        whole = property(lambda it: 2 * it.half, lambda it, new: setattr(it, "half", new // 2))
+
+    [local] = in_thread(Doubles)
+    local.whole = 6
+    return local.whole, vars(local), in_thread(lambda: local.whole)
+
+
+def nested_lock(_):
+    with (lock := threading.RLock()):
+        with lock, lock:
+            pass
+        return in_thread(lambda: lock.acquire(blocking=False))
+
+
+def dup2(it):
+    one, other = it.number(), it.number()
+    os.dup2(one, other)
+    return os.read(one, 2), os.read(other, 2), os.get_inheritable(other)
+
+
+def empty_pipe(it):
+    reader, writer = os.pipe2(os.O_NONBLOCK)
+    it.callback(os.close, writer)
+    return it.enter_context(os.fdopen(reader, "rb", 0)).read(1)
+
+
+def socket_errors(it):
+    one = it.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+    one.bind(("127.0.0.1", 0))
+    return [
+        outcome(one.bind, ("127.0.0.1", 0)),
+        outcome(one.listen),
+        outcome(one.setsockopt, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1),
+        outcome(one.getsockopt, socket.IPPROTO_TCP, socket.TCP_NODELAY),
+        outcome(one.setsockopt, socket.SOL_SOCKET, socket.SO_LINGER, 1),
+    ]
+
+
+def new_log(_):
+    for text in ("first", "second"):
+        with closing(logging.FileHandler("log", "w")) as handler:
+            handler.stream.write(text)
+    return Path("log").read_text()
+
+
 def condition_of_another_lock(_):
     class Derived(_thread.RLock):
         pass
@@ -170,11 +221,13 @@ def sqlite_backup(it):
 
 CALLS = {
     "os.chown": lambda it: os.chown(it.entry(), os.getuid(), -1),
+    "os.dup2": dup2,
     "os.fchdir": lambda it: os.fchdir(it.number(os.O_RDONLY, ".")),
     "os.fchmod": lambda it: (os.fchmod(it.number(), 0o600), Path("a").stat().st_mode),
-    "os.getcwdb": lambda _: os.getcwdb() == os.fsencode(Path.cwd()),
+    "os.getcwdb": lambda _: os.getcwdb() == os.fsencode(Path.cwd()),  # noqa: PTH109
     "os.getrandom": lambda _: len(os.getrandom(3, flags=os.GRND_NONBLOCK)),
     "os.lockf": os_lockf,
+    "os.pipe2": empty_pipe,
     "os.posix_fadvise": lambda it: os.posix_fadvise(it.number(), 0, 0, os.POSIX_FADV_NORMAL),
     "os.readinto": lambda it: hasattr(os, "readinto") and os.readinto(it.number(), bytearray(4)),
     "os.set_inheritable": inheritable,
@@ -184,6 +237,8 @@ CALLS = {
     "DirEntry.is_file": lambda it: (it.entry().is_file(), it.entry().is_symlink()),
     "null device, read": lambda it: it.null("r").read(),
     "null device, write": lambda it: it.null("wb").write(b"ab"),
+    "logging.FileHandler": new_log,
+    "mmap without a file": lambda it: it.enter_context(mmap.mmap(-1, 2))[:],
     "mmap.flush": mmap_flush,
     "mmap.write_byte": lambda it: (it.mapped().write_byte(65), Path("a").read_bytes()),
     "select.poll": poll,
@@ -191,8 +246,12 @@ CALLS = {
     "selectors": lambda _: issubclass(selectors.DefaultSelector, selectors.BaseSelector),
     "socket.getblocking": lambda it: (it.socket().getblocking(), it.socket().gettimeout()),
     "socket.recvfrom_into": lambda it: (it.socket().recvfrom_into(data := bytearray(2))[0], data),
+    "socket.gethostname": lambda _: type(socket.gethostname()),
+    "socket errors": socket_errors,
     "loop.getaddrinfo": loop_lookups,
     "threading.local": thread_local,
+    "threading.local, property": thread_local_with_property,
+    "threading.RLock": nested_lock,
     "threading.Condition": condition_of_another_lock,
     "threading.enumerate": lambda _: threading.main_thread() in threading.enumerate(),
     "sys._current_frames": lambda _: sys._current_frames()[threading.get_ident()].f_lineno,
@@ -210,19 +269,40 @@ CALLS = {
 }
 
 
+REWRITTEN = [
+    "items = {1}; found = items.pop(), len(items), [*items]",
+    "found = isinstance({0: 0}.keys() | (), type({1})), isinstance([], type({1}))",
+    "found = set.__contains__({1}, 1)",
+    "import marshal; part = {1}; found = marshal.loads(marshal.dumps([part, part]))",
+    "import mimetypes; mimetypes.suffix_map['.tgz'] += ''; found = mimetypes.suffix_map['.tgz']",
+    "import pickle; own = pickle.loads(pickle.dumps(id)); found = own(own) == own(own)",
+]
+"""These need a hosted module."""
+
+
+def results_in_node(function, *packages):
+    results = []
+    members = {"packages": packages, "threads": True, "main": lambda _: results.append(function())}
+    require_simulated(run := simulate(scenario_of(type("Host", (Program,), members))))
+    assert run.first_violation is None, run.first_violation.message
+    return results
+
+
 @pytest.mark.parametrize("name", CALLS)
 def test_a_stand_in_gives_the_result_of_the_real_function(name, tmp_path, monkeypatch):
-    class Calls(Program):
-        packages, threads = (), True
+    def call():
+        with Things() as things:
+            return CALLS[name](things)
 
-        def main(self):
-            with Things() as things:
-                simulated.append(CALLS[name](things))
-
-    simulated = []
     monkeypatch.chdir(tmp_path)
-    require_simulated(run := simulate(scenario_of(Calls)))
-    assert run.first_violation is None, run.first_violation.message
+    simulated = results_in_node(call)
     assert [*tmp_path.iterdir()] == []
-    with Things() as things:
-        assert simulated == [CALLS[name](things)]
+    assert simulated == [call()]
+
+
+@pytest.mark.parametrize("source", REWRITTEN)
+def test_rewritten_code_gives_the_result_of_the_original(source, tmp_path, monkeypatch):
+    (file := tmp_path / "guest.py").write_text(source)
+    monkeypatch.syspath_prepend(tmp_path)
+    simulated = results_in_node(lambda: import_module("guest").found, "guest")
+    assert simulated == [runpy.run_path(str(file))["found"]]
