@@ -1,6 +1,7 @@
 """An error of the simulator is never a finding, and a wrong call of the simulator always is."""
 
 import asyncio
+import heapq
 import io
 import json
 import logging
@@ -212,6 +213,16 @@ def sleeps(node, seconds):
     yield node.sleep(seconds)
 
 
+def test_our_error_is_not_thrown_into_a_process(monkeypatch):
+    def on_start(node):
+        node.start_process(sleeps(node, 1))
+
+    scenario = Scenario(protocol=type("Sleeps", (Node,), {"on_start": on_start}), requests=0)
+    plant(monkeypatch, Machine.set_timer, "len(timer)")
+
+    assert_ours(simulate(scenario), Machine.set_timer)
+
+
 def closed_file():
     with Path("state").open("w", encoding="utf-8") as file:
         return file
@@ -238,6 +249,13 @@ WRONG_CALLS = [
     lambda node: node.interrupt_process([]),
     lambda node: node.learned(-1, "value"),
     lambda node: node.reply("request"),
+    lambda node: node.storage.popitem(),
+    lambda node: node.storage.map("votes").popitem(),
+    lambda node: (log := node.storage.log("heap")).append([]) or heapq.heappop(log).clear(),
+    lambda node: node.storage.setdefault("list", []).append(object()),
+    lambda node: setattr(node, "host", "localhost") or node.cancel_timer("retry"),
+    lambda node: setattr(node, "on_timer", None) or node.set_timer("retry", 0),
+    lambda node: Greets().send(node.peers, Hello()),
     lambda node: node.storage["missing"],
     lambda node: node.storage.log("entries")[3],
     lambda node: node.storage.map("votes").pop(3),
@@ -273,6 +291,8 @@ WRONG_CALLS_OF_LIBRARIES = [
         *((Program, {"main": lambda _, it=call: it()}) for call in WRONG_CALLS_OF_LIBRARIES),
         (Node, {"on_start": lambda: None}),
         (Node, {"on_start": lambda it: it.send(it.peers, Hello()), "on_message": lambda _: None}),
+        (Node, {"timer_loops": [sleeps]}),
+        (Program, {"main": lambda node: setattr(node, "tick", 0)}),
         (Program, {"main": lambda: None}),
         (Program, {"main": lambda node: node.learned(-1, "value")}),
     ],

@@ -187,6 +187,7 @@ class Cluster:
         self.choices = choices
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
+        self.roster.clients = frozenset(prepared.topology.clients)
         program_hooks().prepare(self)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False

@@ -9,7 +9,7 @@ from functools import cached_property
 from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
 
-from paxos_des.errors import refuse
+from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.host import AnsweringHost, DrawingHost, EarlyHost, Host, ProcessHost, SearchHost
 from paxos_des.node.newer_members import default_of, gives_way
 from paxos_des.node.params import has_params, params_of_new_node
@@ -229,8 +229,12 @@ class Node:
         """Start a timer that fires once, after a time in seconds; with `up_to`, after one that is
         drawn from this range. Setting a timer again replaces it.
         """
-        low_us = round(after * 1_000_000)
-        high_us = low_us if up_to is None else round(up_to * 1_000_000)
+        try:
+            low_us = round(after * 1_000_000)
+            high_us = low_us if up_to is None else round(up_to * 1_000_000)
+        except (TypeError, ValueError, ArithmeticError) as error:
+            given = after if up_to is None else (after, up_to)
+            refuse_failed(error, "timer", "a finite time in seconds", given)
         self.host.set_timer(name, low_us, high_us, is_steady=False)
 
     def set_timer_us(
@@ -248,9 +252,12 @@ class Node:
         high_us = low_us if high_us is None else high_us
         try:
             self.host.set_timer(timer, low_us, high_us, is_steady=is_steady)
-        except TypeError as error:
+        except (TypeError, ValueError, ArithmeticError) as error:
             if type(low_us) is type(high_us) is int:
                 raise
+            if ": expected " not in str(error):
+                got = short_repr(high_us if type(low_us) is int else low_us)
+                error.args = (mismatch("set_timer_us", "whole microseconds as an int", got),)
             refuse(error.with_traceback(None))
 
     def cancel_timer(self, timer: Any) -> None:  # noqa: ANN401

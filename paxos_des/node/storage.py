@@ -8,7 +8,7 @@ from copy import deepcopy
 from functools import wraps
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, cast
 
-from paxos_des.errors import mismatch, refuse, short_repr
+from paxos_des.errors import call_for_user, mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.values import copy_of
 from paxos_des.node.values.classes import SCALARS
 
@@ -61,16 +61,19 @@ class StoredMap(dict[Any, Any]):
     def __setitem__(self, key: Any, value: Any) -> None:
         if key is None:
             self._refuse_none()
-        dict.__setitem__(self, key, value)
+        try:
+            dict.__setitem__(self, key, value)
+        except TypeError:  # so that only a wrong key pays for the further call
+            call_for_user(dict.__setitem__, self, key, value)
         self._node.host.write(((self._name, key, value, False),))
 
     def __delitem__(self, key: Any) -> None:
-        super().__delitem__(key)
+        call_for_user(super().__delitem__, key)
         self._node.host.write(((self._name, key, None, True),))
 
     def update(self, *content: Any, **named: Any) -> None:
         """Set several keys in one write."""
-        new = dict(*content, **named)
+        new = call_for_user(dict, *content, **named)
         if None in new:
             self._refuse_none()
         super().update(new)
@@ -79,14 +82,14 @@ class StoredMap(dict[Any, Any]):
             self._node.host.write(tuple(changes))
 
     def pop(self, key: Any, *default: Any) -> Any:
-        if default and key not in self:
+        if default and not call_for_user(self.__contains__, key):
             return default[0]
-        value = self[key]
+        value = call_for_user(self.__getitem__, key)
         del self[key]
         return value
 
     def popitem(self) -> tuple[Any, Any]:
-        key, value = super().popitem()
+        key, value = call_for_user(super().popitem)
         self._node.host.write(((self._name, key, None, True),))
         return key, value
 
@@ -97,7 +100,7 @@ class StoredMap(dict[Any, Any]):
             self._node.host.write(deleted)
 
     def setdefault(self, key: Any, default: Any = None) -> Any:
-        if key not in self:
+        if not call_for_user(self.__contains__, key):
             self[key] = default
         return self[key]
 
@@ -116,7 +119,7 @@ def _then_write_all(change: Callable[..., Any]) -> Any:
 
     @wraps(change)
     def method(log: "StoredLog", *arguments: Any, **options: Any) -> Any:
-        result = change(log, *arguments, **options)
+        result = call_for_user(change, log, *arguments, **options)
         log._node.host.write(((log._name, None, list(log), False),))
         return result
 
@@ -139,17 +142,18 @@ class StoredLog(list[Any]):
         self._name = name
 
     def append(self, value: Any) -> None:
-        self.extend((value,))
+        super().append(value)
+        self._write([(self._name, len(self) - 1, value, False)])
 
     def extend(self, values: Iterable[Any]) -> None:
         """Append several entries in one write."""
         start = len(self)
-        super().extend(values)
+        call_for_user(super().extend, values)
         self._write([(self._name, at, self[at], False) for at in range(start, len(self))])
 
     def __delitem__(self, index: SupportsIndex | slice) -> None:
         length = len(self)
-        super().__delitem__(index)
+        call_for_user(super().__delitem__, index)
         if isinstance(index, slice) and index.stop is None and index.step is None:
             deleted = reversed(range(len(self), length))
             self._write([(self._name, at, None, True) for at in deleted])
@@ -185,7 +189,11 @@ class Storage(StoredMap):
         super().__init__(node, "", {})
 
     def __setitem__(self, name: str, value: Any) -> None:
-        self.update({name: value})
+        try:
+            new = {name: value}
+        except TypeError as error:
+            refuse_failed(error, "storage", "a name that is a str", name)
+        self._store(new)
 
     def __delitem__(self, name: str) -> None:
         """Delete an item; a map or a log becomes empty."""
@@ -193,7 +201,7 @@ class Storage(StoredMap):
         self._node.host.write(((name, None, None, True),))
 
     def pop(self, name: str, *default: Any) -> Any:
-        value = super().get(name, *default)
+        value = call_for_user(self.get, name, *default)
         content = value.copy() if isinstance(value, StoredMap | StoredLog) else value
         super().pop(name, *default)
         return content
@@ -208,7 +216,7 @@ class Storage(StoredMap):
             self._node.host.write(tuple((name, None, None, True) for name in names))
 
     def _delete(self, name: str) -> None:
-        if isinstance(self[name], StoredMap | StoredLog):
+        if isinstance(call_for_user(self.__getitem__, name), StoredMap | StoredLog):
             self._set(name, ())
         else:
             dict.__delitem__(self, name)
@@ -217,7 +225,9 @@ class Storage(StoredMap):
         """Set several items in one write. For the name of a map or a log, this replaces its
         content.
         """
-        new = dict(*content, **named)
+        self._store(call_for_user(dict, *content, **named))
+
+    def _store(self, new: dict[str, Any]) -> None:
         for name, value in new.items():
             if type(value) not in SCALARS:
                 new[name] = copy_of(value, f"storage[{name!r}]")
@@ -230,15 +240,19 @@ class Storage(StoredMap):
 
     def map(self, name: str) -> StoredMap:
         """Return a dict of which each change is one write."""
-        found = self.get(name, {})
+        found = self.get(name, {}) if type(name) is str else call_for_user(self.get, name, {})
         if not isinstance(found, StoredMap):
-            found = StoredMap(self._node, name, found)
+            try:
+                content = dict(found)
+            except (TypeError, ValueError) as error:
+                refuse_failed(error, f"storage[{name!r}]", "a dict for a map", found)
+            found = StoredMap(self._node, name, content)
             dict.__setitem__(self, name, found)
         return found
 
     def log(self, name: str) -> StoredLog:
         """Return a list that is cheap to append to, and to cut at its end."""
-        found = self.get(name, ())
+        found = self.get(name, ()) if type(name) is str else call_for_user(self.get, name, ())
         if not isinstance(found, StoredLog):
             found = StoredLog(self._node, name, _entries(name, found))
             dict.__setitem__(self, name, found)

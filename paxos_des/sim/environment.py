@@ -22,7 +22,7 @@ import simpy
 from simpy.core import EmptySchedule, StopSimulation
 from simpy.events import NORMAL, URGENT, Event, EventPriority
 
-from paxos_des.errors import refuse
+from paxos_des.errors import call_for_user, refuse
 from paxos_des.sim.event_kinds import EnabledEvent, event_of_call
 from paxos_des.sim.node_process import NodeProcess
 
@@ -221,5 +221,6 @@ def require_microseconds(name: str, found: object) -> None:
         )
         refuse(TypeError(message))
     if found > MAX_TIME_US:
-        message = f"{name}: expected at most {MAX_TIME_US} µs (146,000 years), got {found}"
+        got = call_for_user(str, found)  # Python refuses thousands of digits
+        message = f"{name}: expected at most {MAX_TIME_US} µs (146,000 years), got {got}"
         refuse(ValueError(message))

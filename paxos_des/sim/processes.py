@@ -23,6 +23,7 @@ from paxos_des.errors import (
     mismatch,
     raise_if_from_outside,
     refuse,
+    refuse_failed,
     short_repr,
 )
 from paxos_des.node import Node, Receive, Sleep
@@ -166,8 +167,12 @@ class Processes:
         return name
 
     def interrupt(self, name: str, cause: object) -> None:
-        if name in self.others:
-            self.others[name].interrupt_now(cause)
+        try:
+            process = self.others.get(name)
+        except TypeError as error:
+            refuse_failed(error, "interrupt_process", "the name of a process", name)
+        if process is not None:
+            process.interrupt_now(cause)
 
     def _run(self, node: Node, steps: Any, name: str, after_step: Callable[[], object]) -> Steps:  # noqa: ANN401 - a generator or a coroutine
         yield Event(self._machine.env)  # so that the first step has an active process, too
@@ -219,6 +224,7 @@ class Processes:
                     if (cause := inbox.get(found, timer, self.others[name].resume)) is None:
                         break
                 except (TypeError, ValueError) as error:
+                    raise_unless_users(error)
                     with suppress(StopIteration):
                         steps.throw(error)  # so that its traceback has the line of the process
                     raise
@@ -272,10 +278,7 @@ def _start_sleep(node: Node, timer: Timer, found: object) -> None:
     if not isinstance(found, Sleep):
         expected = "a process that waits for self.receive() or self.sleep() only"
         refuse(TypeError(mismatch("start_process", expected, short_repr(found))))
-    try:
-        Node.set_timer(node, timer, found.after, found.up_to)
-    except (TypeError, ValueError, OverflowError) as error:  # of the times that the process gave
-        refuse(error.with_traceback(None))
+    Node.set_timer(node, timer, found.after, found.up_to)
 
 
 def _end(node: Node, steps: Any, reason: BaseException) -> None:  # noqa: ANN401 - as above

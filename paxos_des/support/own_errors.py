@@ -2,22 +2,24 @@
 
 An exception is the simulator's if the simulator's code has raised it, unless that code
 
-- refuses something on purpose, with `refuse`;
-- passes on an error of the simulated system to a hosted library, such as an OSError; or
-- has failed on a value or a function of the user, as in `self.set_timer("retry", "soon")`.
+- refuses something on purpose, with `refuse` or in `call_for_user`, as `Node` and `Storage` do;
+- finds that a function or an object of the user does not fit; or
+- does not check its arguments, and has failed on one. That is a guess, mainly for the simulated
+  standard library of a `Program`.
 """
 
-import ast
 import gc
+import linecache
+import re
 import sys
 from collections.abc import Iterator
-from functools import partial
-from inspect import getargvalues
+from inspect import getargvalues, getattr_static
 from pathlib import Path
-from types import FrameType, FunctionType, MethodDescriptorType, MethodType, TracebackType
+from types import FrameType, FunctionType, MethodDescriptorType, TracebackType
 
 from paxos_des.errors import (
     SimulatorError,
+    call_for_user,
     describe_call,
     describe_exception,
     from_outside,
@@ -26,19 +28,21 @@ from paxos_des.errors import (
 )
 from paxos_des.names import is_of_package
 from paxos_des.program_hooks import program_hooks
-from paxos_des.support.failed_code import failed_code, names_read, value_of
+from paxos_des.support.deferred_code import annotated_names
 
-_PYTHON = str(Path(ast.__file__).parent)
+_PYTHON = str(Path(linecache.__file__).parent)
 _DEPENDENCIES = ("simpy", "numpy", "msgspec", "greenlet")
 _OF_THREADS = ("threading", "concurrent.futures.thread")
 """Their `run` makes a call that the user has put together, so it counts as the user's code."""
 _PROTOCOLS = ("paxos", "compat")
 """These folders have roles, whose exceptions are findings as those of a user's roles are."""
-_OF_SYSTEM = ImportError, SyntaxError, Warning
+_OF_SYSTEM = OSError, ImportError, SyntaxError, Warning
 _SIMULATED = ("sqlite3", "asyncio", "concurrent", "queue", "_queue")
 """A hosted library gets these classes, and those of these modules, as it would from Python."""
 _ENDLESS = 100
 """So many calls of ours in a row are an endless recursion, unless they follow a user's value."""
+_WRONG_PARAMETERS = re.compile(r"([\w.<>]+)\(\) (?:missing|takes|got) ")
+_VARIABLE = re.compile(r"(?<![\w.])(?!self\.)\w+")
 _CONTAINERS = tuple, list, dict, set, frozenset
 _DEPTH = 3
 """A part of an argument is so deep in it at most: `*arguments`, an address, its port."""
@@ -93,77 +97,74 @@ def _own_call(error: BaseException) -> TracebackType | None:
             ours, is_called = [], True
         else:
             ours.append(call)
-    if not ours or ours[-1].tb_frame.f_code is refuse.__code__:
+    if not ours or ours[-1].tb_frame.f_code in (refuse.__code__, call_for_user.__code__):
         return None
     if isinstance(error, RecursionError):
         is_ours = len(ours) > _ENDLESS and _folder(ours[-_ENDLESS].tb_frame) != "node"
         return ours[-1] if is_ours else None
-    return None if _is_users(error, ours[-1], ours[0].tb_frame if is_called else None) else ours[-1]
+    entry = ours[0].tb_frame if is_called else None
+    is_users = _is_misfit(error) or _is_member_replaced(error, ours[-1].tb_frame)
+    return None if is_users or _is_wrong_argument(error, ours[-1], entry) else ours[-1]
 
 
-def _is_users(error: Exception, call: TracebackType, entry: FrameType | None) -> bool:  # noqa: PLR0911 - one for each rule
-    """Whether our code has failed because of the user's, which has called `entry`."""
+def _is_misfit(error: Exception) -> bool:
+    """Whether a function of the user has other parameters than we pass, or an object of the user
+    lacks an attribute that its class declares.
+    """
+    if isinstance(error, AttributeError) and _is_of_user(error.obj):
+        return any(error.name in annotated_names(one) for one in type(error.obj).__mro__)
+    if isinstance(error, TypeError) and (called := _WRONG_PARAMETERS.match(str(error))):
+        functions = (one for one in gc.get_objects() if type(one) is FunctionType)
+        return any(one.__qualname__ == called[1] and _is_of_user(one) for one in functions)
+    return False
+
+
+def _is_member_replaced(error: Exception, frame: FrameType) -> bool:
+    """Whether a node has data in place of its host or of a method, as by `self.tick = 0`."""
+    owner = frame.f_locals.get("self")
+    node = owner if _is_of_user(owner) else getattr(owner, "node", None)  # of a `Runtime`
+    if isinstance(error, AttributeError):
+        is_host = error.obj is getattr_static(node, "host", frame)
+        return is_host and not is_of_package(type(error.obj))
+    return str(error).endswith("is not callable") and any(
+        type(method) is FunctionType and not callable(getattr_static(node, name))
+        for base in filter(is_of_package, type(node).__mro__)
+        for name, method in vars(base).items()
+        if not name.startswith("_")
+    )
+
+
+def _is_wrong_argument(error: Exception, call: TracebackType, entry: FrameType | None) -> bool:
+    """Guess whether unchecked code has failed because of the user's, which has called `entry`."""
     frame, folder = call.tb_frame, _folder(call.tb_frame)
-    is_system = folder in program_hooks().folders
-    if is_system and isinstance(error, OSError):
-        return True
-    if not (path := failed_code(call)):
-        return entry is not None
-    if isinstance(path[0], ast.Raise | ast.Assert | ast.Import | ast.ImportFrom):
+    if folder in program_hooks().folders:
+        if isinstance(error, _OF_SYSTEM) or type(error).__module__.partition(".")[0] in _SIMULATED:
+            return True
+    elif entry is None or _folder(entry) == "node":
         return False
-    if isinstance(path[-1], ast.Call) and (found := _is_users_call(path[-1], frame)) is not None:
-        return found
-    home = type(error).__module__.partition(".")[0]
-    if is_system and (isinstance(error, _OF_SYSTEM) or home in _SIMULATED):
-        return True
-    if isinstance(error, AttributeError) and entry is None and _is_self(error.obj, frame):
-        return False  # our method of a user's node
-    # These folders take the user's values. Beyond them, only the type of an argument can be wrong.
-    is_door = is_system or folder == "node" or (entry is not None and folder == _folder(entry))
-    values, given = _with_parts(_read(error, path, frame)), _with_parts(_arguments(entry))
-    is_given = not set(map(id, given)).isdisjoint(map(id, values))
-    is_users = is_given or any(map(_is_of_user, values))
-    return is_users if is_door else is_given and isinstance(error, TypeError)
+    elif folder != _folder(entry) and not isinstance(error, TypeError):
+        return False  # so far from its entry, only the type of an argument can be wrong
+    line = linecache.getline(frame.f_code.co_filename, call.tb_lineno, frame.f_globals)
+    line = line.partition("  #")[0].strip()
+    if method := re.fullmatch(r"self\.(\w+)\(\)", line):
+        # The real base of a simulated class may refuse, as for a closed file.
+        return type(getattr_static(frame.f_locals["self"], method[1], None)) is MethodDescriptorType
+    given = set(map(id, _with_parts(_arguments(entry))))
+    values = _with_parts(_suspects(error, line, frame))
+    return any(id(one) in given or _is_of_user(one) for one in values)
 
 
-def _is_users_call(call: ast.Call, frame: FrameType) -> bool | None:
-    """Tell by the function alone whether the user has made a call fail; None if that is open."""
-    function = value_of(call.func, frame)
-    if _is_of_user(function):
-        return True  # a handler has other parameters, for example
-    if isinstance(call.func, ast.Attribute):
-        owner = value_of(call.func.value, frame)
-        if function is None:
-            return _folder_of(type(owner).__module__) is None  # a method of a role is replaced
-        if type(function) is MethodDescriptorType and _is_self(owner, frame):
-            return True  # the real base of a simulated class refuses, as for a closed file
-    is_passed_on = any(isinstance(one, ast.Starred) for one in call.args)
-    is_passed_on |= any(one.arg is None for one in call.keywords)
-    if type(function) is FunctionType and is_of_package(function) and not is_passed_on:
-        return False  # the call does not fit our own function
-    return None
-
-
-def _is_self(value: object, frame: FrameType) -> bool:
-    return frame.f_locals.get("self", frame) is value
-
-
-def _read(error: Exception, path: list[ast.AST], frame: FrameType) -> list[object]:
-    """Return the values on which some code may have failed."""
-    if isinstance(error, NameError):
+def _suspects(error: Exception, line: str, frame: FrameType) -> list[object]:
+    """Return the values on which a line may have failed."""
+    if isinstance(error, NameError | AssertionError) or line.startswith("raise "):
         return []
+    owner = frame.f_locals.get("self", frame)
     if isinstance(error, AttributeError) and error.name is not None:
-        return [error.name] if is_of_package(type(error.obj)) else [error.obj]
-    # In `host, port = address`, Python points at the target.
-    is_target = isinstance(getattr(path[-1], "ctx", None), ast.Store)
-    code = path[0] if is_target else path[-1]
-    names = [*names_read(code)]
-    for call in (one for one in ast.walk(code) if isinstance(one, ast.Call)):
-        if isinstance(call.func, ast.Attribute):
-            names.append(call.func.value)
-        if isinstance(call.func, ast.Name) and call.func.id == "super":
-            names += map(ast.Name, frame.f_code.co_varnames[:1])
-    return [value_of(name, frame) for name in names]
+        return [error.name] if is_of_package(type(error.obj)) or error.obj is owner else [error.obj]
+    if _WRONG_PARAMETERS.match(str(error)) and "*" not in line:
+        return []  # we have put the arguments together
+    names = _VARIABLE.findall(line.replace("super()", "(self)"))
+    return [value for name, value in frame.f_locals.items() if name in names]
 
 
 def _arguments(frame: FrameType | None) -> list[object]:
@@ -196,10 +197,7 @@ def _calls(error: BaseException) -> list[TracebackType]:
 
 def _folder(frame: FrameType) -> str | None:
     """Return the folder of the simulator that has a function; None if it is of a protocol."""
-    return _folder_of(str(frame.f_globals.get("__name__")))
-
-
-def _folder_of(module: str) -> str | None:
+    module = str(frame.f_globals.get("__name__"))
     folder = f"{module}.".split(".")[1]
     return folder if is_of_package(module) and folder not in _PROTOCOLS else None
 
@@ -215,8 +213,6 @@ def _is_of_user(value: object) -> bool:
     """Whether the user's code defines a function, a class, or the class of an object."""
     if type(value) is memoryview:  # the simulator makes none of its own data
         return True
-    while type(value) in (partial, MethodType, staticmethod, classmethod):
-        value = value.func if isinstance(value, partial) else value.__func__  # type: ignore[attr-defined]
     is_code = type(value) is FunctionType or issubclass(type(value), type)
     module = str((value if is_code else type(value)).__module__)
     return not (is_of_package(module) or _is_library(module))

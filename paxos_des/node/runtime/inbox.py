@@ -2,7 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable
-from math import isfinite
+from math import inf
 from types import CoroutineType, GeneratorType
 from typing import Any
 
@@ -99,6 +99,6 @@ class Inbox:
 
 
 def _seconds(seconds: object) -> float:
-    if not isinstance(seconds, int | float) or not isfinite(seconds):
+    if not isinstance(seconds, int | float) or not -inf < seconds < inf:
         refuse_argument("receive", "a timeout in seconds", seconds)
     return seconds

@@ -1,11 +1,11 @@
 """Explains common mistakes in the code of a node."""
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Container, Hashable
 from types import CoroutineType, GeneratorType
 from typing import NoReturn
 
-from paxos_des.errors import mismatch, refuse, short_repr
+from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node import Node, Request
 from paxos_des.node.runtime.own_methods import must_reach_of, uses_name
 
@@ -18,8 +18,13 @@ def refuse_argument(where: str, expected: str, found: object) -> NoReturn:
     refuse(TypeError(mismatch(where, expected, short_repr(found))))
 
 
-def refuse_no_request(where: str, found: object) -> None:
-    if not isinstance(found, Request) or not str(found.client).startswith("client-"):
+def refuse_no_request(where: str, found: object, clients: Container[str] | None) -> None:
+    if not (
+        isinstance(found, Request)
+        and str(found.client).startswith("client-")
+        and (clients is None or str(found.client) in clients)
+        and (type(found.number) is int or isinstance(found.number, Hashable))
+    ):
         refuse_argument(where, "the request that on_request got", found)
 
 
@@ -64,8 +69,12 @@ def refuse_wrong_time(timer: object, low_us: int, high_us: int, horizon_us: int)
         message = f"set_timer: expected a time from 0 s, and up_to not before it, got {timer!r}"
         refuse(ValueError(message))
     if low_us > SHORT_US and low_us > horizon_us:
+        try:
+            seconds = low_us / 1_000_000
+        except OverflowError as error:
+            refuse_failed(error, "set_timer", "a time within the run", low_us // 1_000_000)
         message = (
-            f"set_timer: {timer!r} would fire after {low_us / 1_000_000:g} s, and the run ends "
+            f"set_timer: {timer!r} would fire after {seconds:g} s, and the run ends "
             f"after {horizon_us / 1_000_000:g} s: times are in seconds"
         )
         refuse(ValueError(message))

@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 from paxos_des.errors import (
     RunawayError,
+    call_for_user,
     describe_exception,
     mismatch,
     refuse,
+    refuse_failed,
 )
 from paxos_des.names import NodeId, did_you_mean, invariant_name
 from paxos_des.node.runtime.events import ErrorEvent
@@ -41,6 +43,7 @@ class Roster:
         self, names: tuple[NodeId, ...], horizon_us: int, params: Mapping[str, Any] | None = None
     ) -> None:
         self.names = names
+        self.clients: Container[NodeId] | None = None  # if they are known
         self.horizon_us = horizon_us
         self.has_long_timer = False  # a node has set one that a shorter horizon would refuse
         self.has_early_output = False  # a node has sent with `waits=False`
@@ -76,9 +79,12 @@ class Roster:
     def targets(self, to: str | Iterable[str]) -> tuple[NodeId, ...]:
         """Return to whom a message goes: each node once, and in a fixed order, even for a set."""
         is_key = type(to) is str or type(to) is tuple
-        if is_key and (targets := self._targets.get(to)):
-            return targets
-        names = {to} if isinstance(to, str) else set(to)
+        try:
+            if is_key and (targets := self._targets.get(to)):
+                return targets
+            names = {to} if isinstance(to, str) else set(to)
+        except TypeError as error:
+            refuse_failed(error, "send", "the name of a node, or several", to)
         targets = tuple(filter(names.__contains__, self.names))
         if len(targets) != len(names):
             for name in sorted(names, key=str):
@@ -88,15 +94,20 @@ class Roster:
         return targets
 
     def require_known(self, where: str, name: object) -> None:
-        if name not in self.names:
-            hint = did_you_mean(str(name), self.names)
+        if not isinstance(name, str) or name not in self.names:
+            hint = did_you_mean(call_for_user(str, name), self.names)
             refuse(ValueError(mismatch(where, f"one of {', '.join(self.names)}", repr(name), hint)))
 
     def require_links(self, source: NodeId, targets: Iterable[NodeId]) -> None:
         for target in targets:
-            if self.links is not None and target not in self.links[source]:
-                expected = f"a node to which {source} has a link"
-                refuse(ValueError(mismatch("send", expected, repr(target))))
+            try:
+                if self.links is None or target in self.links[source]:
+                    continue
+            except TypeError as error:
+                refuse_failed(error, "send", "the name of a node", target)
+            refuse(
+                ValueError(mismatch("send", f"a node to which {source} has a link", repr(target)))
+            )
 
     def add_invariants(self, functions: Iterable[Callable[..., object]]) -> None:
         for function in functions:

@@ -13,7 +13,7 @@ from contextvars import copy_context
 from numbers import Real
 from typing import Any
 
-from paxos_des.errors import refuse
+from paxos_des.errors import call_for_user, refuse, refuse_failed
 from paxos_des.names import NodeId, is_of_package
 from paxos_des.node import Node, Request, Write
 from paxos_des.node.params import GIVEN_PARAMS
@@ -117,7 +117,7 @@ class Runtime:
             self.call(node.on_restart if is_restart else node.on_start)
         else:
             inbox = self.open_inbox()
-            inbox.start_run(run())
+            inbox.start_run(call_for_user(run))
             self.call(inbox.resume, None)
         if node.timer_loops:
             self._find_loop_timers()
@@ -133,9 +133,9 @@ class Runtime:
         node, is_users = self.node, not self.is_ours
         if is_users and own_methods(type(node)).wakes_loops:  # type: ignore[arg-type] # it is hashable
             return
-        for _, steps in node.timer_loops:
+        for steps in call_for_user(dict, node.timer_loops).values():
             if not (is_users and is_of_package(steps)):
-                self.loop_timers += (self.timer_names.timer_of(next(steps(node))),)
+                self.loop_timers += (self.timer_names.timer_of(call_for_user(next, steps(node))),)
 
     def on_message(self, sender: NodeId, message: Any) -> None:
         roster = self.roster
@@ -238,20 +238,24 @@ class Runtime:
         transmit(self.name, targets, message)
 
     def _note_waits(self, waits: object) -> bool:
-        if waits not in (True, False):
+        try:
+            is_flag = waits in (True, False)
+        except ValueError as error:  # of an array
+            refuse_failed(error, "waits", "True or False", waits)
+        if not is_flag:
             refuse_argument("waits", "True or False", waits)
         self.roster.has_early_output |= not waits
         return bool(waits)
 
     def reply(self, request: Request, result: Any, *, waits: object = True) -> None:
-        refuse_no_request("reply", request)
+        refuse_no_request("reply", request, self.roster.clients)
         if self.roster.on_action is not None:
             self.roster.on_action()
         result = recorded(copy_of(result, "reply"))
         self._post((request.client,), messages.Reply(request.number, result=result), waits)
 
     def redirect(self, request: Request, node: str, *, waits: object = True) -> None:
-        refuse_no_request("redirect", request)
+        refuse_no_request("redirect", request, self.roster.clients)
         if self.roster.on_action is not None:
             self.roster.on_action()
         self.roster.require_known("redirect", node)
@@ -306,6 +310,12 @@ class Runtime:
         )
 
     def trace(self, kind: type, fields: tuple[Any, ...], *, waits: bool) -> None:
+        if not self.is_ours:
+            try:
+                kind(0, 0, self.name, *fields)
+            except TypeError as error:
+                expected = "a built-in class of events and its fields: for your own, use emit"
+                refuse_failed(error, "trace", expected, (kind, *fields))
         platform = self.platform
         if waits and platform.outbox is not None and platform.outbox.is_pending:
             platform.outbox.hold(platform.record, kind, fields)

@@ -5,7 +5,7 @@
 from operator import is_
 from typing import Any
 
-from paxos_des.errors import mismatch, refuse, short_repr
+from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.storage import Storage, StoredLog, StoredMap, Write
 from paxos_des.node.values import copy_of, fields_of, same_value
 
@@ -56,7 +56,11 @@ class WatchedValues(dict[tuple[str, Any], Any]):
     def require_unchanged(self, storage: Storage) -> None:
         """Raise a ValueError if a stored value differs from what was written."""
         for (item, key), written in self.items():
-            value = storage[item] if key is None else storage[item][key]
+            try:
+                value = storage[item] if key is None else storage[item][key]
+            except LookupError as error:  # `heapq`, for example, calls no method of a list
+                expected = "changes only through its methods"
+                refuse_failed(error, f"storage[{item!r}]", expected, storage.get(item))
             if not _has_same_parts(value, written) and not same_value(value, written):
                 what = f"storage[{item!r}]" + ("" if key is None else f"[{key!r}]")
                 message = (

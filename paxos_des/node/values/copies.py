@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from paxos_des.errors import refuse, short_repr
+from paxos_des.errors import call_for_user, refuse, short_repr
 from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import SCALARS, FunctionsByClass, fields_of
 
@@ -110,7 +110,7 @@ def _copy_of_parts(value: Any, where: str) -> Any:
     copied = _copy_of_container(value, where) if names is None else _copy_of_object(value, where)
     for name, part in getattr(value, "__dict__", {}).items():
         if name not in (names or ()):  # no trace shows it, so it need not be data
-            vars(copied)[name] = deepcopy(part, {id(value): copied})
+            vars(copied)[name] = call_for_user(deepcopy, part, {id(value): copied})
     return copied
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.errors import call_for_user
 from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import (
     INTEGERS,
@@ -32,7 +33,9 @@ def to_json(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
     """
     kind: Any = type(value)
     if kind in SCALARS:
-        return value if kind is not int or _LOWEST <= value <= _HIGHEST else str(value)
+        return (
+            value if kind is not int or _LOWEST <= value <= _HIGHEST else call_for_user(str, value)
+        )
     if kind is tuple:  # the most common case; subclasses follow
         return list(map(to_json, value))
     names, _ = fields_of(kind)

@@ -9,7 +9,7 @@
 # ruff: noqa: ANN401 - data of any protocol
 
 from collections import deque
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from decimal import Decimal
 from enum import Enum, Flag
 from math import isfinite
@@ -17,6 +17,7 @@ from typing import Any
 
 import msgspec
 
+from paxos_des.errors import call_for_user, refuse
 from paxos_des.names import is_of_package
 from paxos_des.node.values.classes import INTEGERS, SCALARS, fields_of
 
@@ -39,7 +40,11 @@ def same_value(one: object, other: object) -> bool:
 
 def value_key(value: object) -> bytes:
     """Return JSON that is the same for equal values, and for no others."""
-    return _encode(recorded(value))
+    plain = recorded(value)
+    try:
+        return _encode(plain)
+    except TypeError as error:  # it is not data
+        refuse(error.with_traceback(None))
 
 
 def recorded(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
@@ -61,10 +66,14 @@ def recorded(value: Any) -> Any:  # noqa: PLR0911 - one for each kind of data
     if isinstance(value, dict):
         if all(isinstance(key, str) for key in value):
             return {recorded(key): recorded(part) for key, part in value.items()}
-        return {TYPE: "dict", "items": sorted(map(recorded, value.items()), key=_encode)}
+        return {TYPE: "dict", "items": _in_order(value.items())}
     if isinstance(value, (set, frozenset)):
-        return {TYPE: "set", "items": sorted(map(recorded, value), key=_encode)}
+        return {TYPE: "set", "items": _in_order(value)}
     return _recorded_scalar(value) if kind in SCALARS else value
+
+
+def _in_order(items: Iterable[Any]) -> Any:
+    return call_for_user(sorted, map(recorded, items), key=_encode)
 
 
 def _recorded_object(value: object, names: tuple[str, ...]) -> object:
@@ -88,7 +97,7 @@ def _recorded_scalar(value: object) -> object:
     if isinstance(value, Decimal) and value.is_finite():
         text = "{}/{}".format(*value.as_integer_ratio())  # 1.0 equals 1.00
     else:
-        text = value.hex() if isinstance(value, bytes) else str(value)
+        text = value.hex() if isinstance(value, bytes) else call_for_user(str, value)
     return {TYPE: type(value).__name__, "value": text}
 
 
