@@ -21,7 +21,7 @@ from planted import plant
 from programs import scenario_of
 from shell import in_process
 
-from paxos_des import Node, NotSimulatedError, Program, Scenario, simulate
+from paxos_des import InputError, Node, NotSimulatedError, Program, Scenario, simulate
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.hosting.files.file_system import FileSystem
 from paxos_des.hosting.program_clock import ProgramClock
@@ -339,6 +339,13 @@ def test_hypothesis_does_not_shrink_our_error(monkeypatch):
     with pytest.raises(NotSimulatedError, match=OURS):
         test()
     assert len(seeds) == 2  # of one example: the first run of its search, and the plain run
+
+
+def test_a_model_that_returns_no_pair_is_wrong_input():
+    kind = type("Wrong", (Greets,), {"model": staticmethod(lambda _state, _operation: None)})
+
+    with pytest.raises(InputError, match="expected a pair, got None"):
+        simulate(GREETS.replace(protocol=kind))
 
 
 def test_a_module_of_the_user_may_have_the_name_of_one_of_python():

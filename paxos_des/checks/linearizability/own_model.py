@@ -14,7 +14,7 @@ from contextvars import ContextVar
 from inspect import isfunction, isgeneratorfunction, unwrap
 from typing import Any
 
-from paxos_des.errors import ScenarioError, describe_exception, refuse, short_repr
+from paxos_des.errors import ScenarioError, describe_exception, refuse, refuse_failed, short_repr
 from paxos_des.node.values import copy_of, recorded, value_key
 from paxos_des.node.values.restoring import restored
 from paxos_des.support.deferred_code import signature_of
@@ -92,7 +92,11 @@ def sees_result(model: Callable[..., Any]) -> bool:
 def state_and_result(model: Callable[..., Any], state: Any, operation: Any) -> tuple[Any, Any]:
     """Call a model of the first form."""
     try:
-        after, result = model(copy_of(state), operation)
+        found = model(copy_of(state), operation)
+        try:
+            after, result = found
+        except (TypeError, ValueError) as error:
+            refuse_failed(error, "", "a pair", found)
         after = copy_of(after)
         value_key(result)
     except Exception as error:
