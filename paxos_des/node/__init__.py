@@ -10,7 +10,7 @@ from random import Random
 from typing import Any, ClassVar, NamedTuple, Self, cast
 
 from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
-from paxos_des.node.host import AnsweringHost, DrawingHost, EarlyHost, Host, ProcessHost, SearchHost
+from paxos_des.node.host import DrawingHost, FullHost, Host
 from paxos_des.node.newer_members import default_of, gives_way
 from paxos_des.node.params import has_params, params_of_new_node
 from paxos_des.node.storage import Change, Storage, StoredLog, StoredMap, Write
@@ -188,21 +188,21 @@ class Node:
         if waits is True:
             self.host.send(to, message)  # type: ignore[arg-type] # roles of Paxos pass tuples
         else:
-            cast("EarlyHost", self.host).send(to, message, waits=waits)
+            cast("FullHost", self.host).send(to, message, waits=waits)
 
     def reply(self, request: Request, result: Any = None, *, waits: bool = True) -> None:  # noqa: ANN401
         """Answer a request. Any node may do so that has it."""
         if waits is True:
-            cast("AnsweringHost", self.host).reply(request, result)
+            cast("FullHost", self.host).reply(request, result)
         else:
-            cast("EarlyHost", self.host).reply(request, result, waits=waits)
+            cast("FullHost", self.host).reply(request, result, waits=waits)
 
     def redirect(self, request: Request, node: str, *, waits: bool = True) -> None:
         """Tell the client to ask another node."""
         if waits is True:
-            cast("AnsweringHost", self.host).redirect(request, node)
+            cast("FullHost", self.host).redirect(request, node)
         else:
-            cast("EarlyHost", self.host).redirect(request, node, waits=waits)
+            cast("FullHost", self.host).redirect(request, node, waits=waits)
 
     def receive(self, *types: type, timeout: float | None = None) -> Receive:
         """Wait in `run` or a process for a message or request, perhaps only of some classes:
@@ -215,11 +215,11 @@ class Node:
         """Start a generator or a coroutine as a process of this node, and return its name. It runs
         at once, until it first waits.
         """
-        return cast("ProcessHost", self.host).start_process(steps, name)
+        return cast("FullHost", self.host).start_process(steps, name)
 
     def interrupt_process(self, name: str, cause: object = None) -> None:
         """Raise `simpy.Interrupt` in a process, if it still runs."""
-        cast("ProcessHost", self.host).interrupt_process(name, cause)
+        cast("FullHost", self.host).interrupt_process(name, cause)
 
     def sleep(self, after: float, up_to: float | None = None) -> Sleep:
         """Return what a process yields or awaits to wait for a time: see `set_timer`."""
@@ -294,24 +294,24 @@ class Node:
         """Report that this node runs, but cannot take part yet. It counts as down until
         `ends_recovery` or a crash.
         """
-        cast("SearchHost", self.host).set_recovering(is_recovering=True)
+        cast("FullHost", self.host).set_recovering(is_recovering=True)
 
     @gives_way
     def ends_recovery(self) -> None:
         """Report that this node takes part again."""
-        cast("SearchHost", self.host).set_recovering(is_recovering=False)
+        cast("FullHost", self.host).set_recovering(is_recovering=False)
 
     @gives_way
     def reached(self, name: str) -> None:
         """Mark that the run has come here. `fuzz` counts the schedules that do."""
-        cast("SearchHost", self.host).reached(name)
+        cast("FullHost", self.host).reached(name)
 
     @gives_way
     def chance(self, name: str, probability: float) -> bool:
         """Return whether to take a rare path: true with this probability in the run of a seed, and
         false by default.
         """
-        return cast("SearchHost", self.host).chance(name, probability)
+        return cast("FullHost", self.host).chance(name, probability)
 
     @property
     def now(self) -> float:

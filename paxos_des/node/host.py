@@ -38,38 +38,22 @@ class DrawingHost(Host, Protocol):
     def set_random_timer(self, timer: Any, delay: Any) -> None: ...  # noqa: ANN401
 
 
-class AnsweringHost(Host, Protocol):
-    """Also answers clients: for protocols of one's own."""
+class FullHost(Host, Protocol):
+    """Also has what only protocols of one's own call. A host gets the argument `waits` only if it
+    is not True, so that of a test need not know it.
+    """
 
-    def reply(self, request: "Request", result: Any) -> None: ...  # noqa: ANN401
+    def send(self, to: Any, message: Any, *, waits: bool = True) -> None: ...  # noqa: ANN401
 
-    def redirect(self, request: "Request", node: str) -> None: ...
+    def reply(self, request: "Request", result: Any, *, waits: bool = True) -> None: ...  # noqa: ANN401
 
-
-class EarlyHost(Protocol):
-    """Also sends without waiting for the disk. Other hosts never get the argument `waits`."""
-
-    def send(self, to: Any, message: Any, *, waits: bool) -> None: ...  # noqa: ANN401
-
-    def reply(self, request: "Request", result: Any, *, waits: bool) -> None: ...  # noqa: ANN401
-
-    def redirect(self, request: "Request", node: str, *, waits: bool) -> None: ...
-
-
-class SearchHost(Host, Protocol):
-    """Also takes what steers a search."""
+    def redirect(self, request: "Request", node: str, *, waits: bool = True) -> None: ...
 
     def reached(self, name: str) -> None: ...
 
     def set_recovering(self, *, is_recovering: bool) -> None: ...
 
     def chance(self, name: str, probability: float) -> bool: ...
-
-
-class ProcessHost(Host, Protocol):
-    """Also runs processes."""
-
-    def wake(self, timer: object) -> None: ...
 
     def start_process(self, steps: object, name: str | None) -> str: ...
 
