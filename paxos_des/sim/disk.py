@@ -124,7 +124,7 @@ class Disk:
         self._records: list[Write] = []  # what was acknowledged
         self._marked = 0  # how many of them the marker says that there are
         self._damage: dict[int, str] = {}  # what is wrong with a record, by its number from 0
-        self._survivors: list[Write] = []  # of the fsync that the last crash has interrupted
+        self.survivors: list[Write] = []  # the first `unsaved` records, which the last crash kept
         self._waiting: deque[WriteBatch] = deque()
         self._fsync: _Fsync | None = None
         self._is_telling = False
@@ -144,11 +144,6 @@ class Disk:
         """Return the appended records that are not durable yet, oldest first."""
         batches = (self.batch_in_flight, *self._waiting)
         return [record for one in batches if one and not one.is_rewrite for record in one.records]
-
-    @property
-    def survivors(self) -> Sequence[Write]:
-        """The first of the `unsaved` records, which the last crash has kept."""
-        return self._survivors
 
     def append(self, record: Write) -> None:
         """Make `record` durable, after all that was appended before."""
@@ -190,7 +185,7 @@ class Disk:
         if not is_marking:
             records = records[: sum(end <= kept for end in accumulate(fsync.sizes))]
         if not fsync.back:
-            self._survivors = records
+            self.survivors = records
         elif records:
             self._misdirect(fsync.back)
         elif kept:
@@ -203,15 +198,15 @@ class Disk:
         corrupt. The rest is cut off, and what is returned is acknowledged from now on.
         """
         assert self._fsync is None, f"{self.node} recovers in the middle of a life"
-        found = self._records + self._survivors
+        found = self._records + self.survivors
         self.damaged_reads += bool(self._damage)
         end = min(self._damage, default=len(found))
         if end < self._marked and not self.truncates_at_rot:
             where = f"record {end + 1} of the {self._marked} that were acknowledged"
             return CorruptDisk(f"{where} {self._damage[end]}")
         self.unacknowledged = max(0, end - len(self._records))  # a failed fsync has left a gap
-        self.size += sum(map(_size, self._survivors)) - sum(map(_size, found[end:]))
-        self._records, self._survivors, self._damage = found[:end], [], {}
+        self.size += sum(map(_size, self.survivors)) - sum(map(_size, found[end:]))
+        self._records, self.survivors, self._damage = found[:end], [], {}
         self._marked = end
         self._is_open = True
         return list(self._records)
@@ -219,7 +214,7 @@ class Disk:
     def wipe(self) -> None:
         """Lose all records, damaged ones too. The node is down."""
         assert not self._is_open, f"{self.node} is wiped in the middle of a life"
-        self._records, self._survivors, self._damage = [], [], {}
+        self._records, self.survivors, self._damage = [], [], {}
         self._marked = self.size = 0
 
     def slow_by(self, extra_us: int) -> None:

@@ -230,7 +230,7 @@ class Machine:
         self.processes.wake(timer)
 
     def start_process(self, steps: object, name: str | None) -> str:
-        return self.processes.start(self.node, steps, name, after_step=self.runtime.after_event)
+        return self.processes.start(steps, name)
 
     def interrupt_process(self, name: str, cause: object) -> None:
         self.processes.interrupt(name, cause)

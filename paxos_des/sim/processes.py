@@ -7,7 +7,7 @@
 A crash interrupts them all. Protocol code yields timers; this module turns them into SimPy events.
 """
 
-from collections.abc import Callable, Generator, Iterator, Mapping
+from collections.abc import Generator, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from types import CoroutineType, GeneratorType
@@ -142,12 +142,9 @@ class Processes:
 
     # Processes that the node starts.
 
-    def start(
-        self, node: Node, steps: object, name: str | None, after_step: Callable[[], object]
-    ) -> str:
-        """Carry out `Node.start_process`. `after_step` is called whenever the process has woken up
-        and done its work.
-        """
+    def start(self, steps: object, name: str | None) -> str:
+        """Carry out `Node.start_process`."""
+        node = self._machine.node
         if not isinstance(steps, GeneratorType | CoroutineType):
             expected = "a generator or a coroutine, such as self.tick()"
             refuse(TypeError(mismatch("start_process", expected, short_repr(steps))))
@@ -162,7 +159,7 @@ class Processes:
         # Messages may arrive before its first `receive`, which may be outside the class.
         if calls(type(node), "receive") or not hasattr(type(node), steps.__name__):
             self._machine.runtime.open_inbox()
-        self._add(name, self._run(node, steps, name, after_step))
+        self._add(name, self._run(node, steps, name))
         self.others[name].resume()
         return name
 
@@ -174,7 +171,7 @@ class Processes:
         if process is not None:
             process.interrupt_now(cause)
 
-    def _run(self, node: Node, steps: Any, name: str, after_step: Callable[[], object]) -> Steps:  # noqa: ANN401 - a generator or a coroutine
+    def _run(self, node: Node, steps: Any, name: str) -> Steps:  # noqa: ANN401 - a generator or a coroutine
         yield Event(self._machine.env)  # so that the first step has an active process, too
         timer = Timer(f"{name} (process)")
         self._sleeping[timer] = self.others[name]
@@ -196,7 +193,7 @@ class Processes:
                     is_timeout = runtime.inbox and runtime.inbox.waiting.pop(timer, None)
                     is_alive, result = step((None, None) if is_timeout else received)
                     if received is None:  # after a message, the runtime does that
-                        after_step()
+                        runtime.after_event()
             return result
         finally:
             del self._sleeping[timer], self.others[name]
