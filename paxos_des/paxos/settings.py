@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import groupby
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -128,10 +128,7 @@ def sets_of(found: Iterable[Change], members: tuple[NodeId, ...]) -> list[tuple[
     return [members, *(change.of(before) for _, change, before in asked_for(found, members))]
 
 
-if TYPE_CHECKING:
-    AnyQuorums = QuorumConfig
-else:
-    AnyQuorums = parse.written_as("text or table", quorums, QuorumConfig)
+AnyQuorums = parse.WrittenAs[QuorumConfig, "text or table", quorums]
 
 
 @dataclass(frozen=True)

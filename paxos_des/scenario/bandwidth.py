@@ -2,7 +2,6 @@
 
 import re
 from fractions import Fraction
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -42,7 +41,4 @@ def parse_bandwidth(found: object, where: str) -> Bandwidth:
     return Bandwidth(bits_per_s, "".join(matched.groups()))
 
 
-if TYPE_CHECKING:
-    AnyBandwidth = Bandwidth
-else:
-    AnyBandwidth = parse.written_as("rate", parse_bandwidth, Bandwidth)
+AnyBandwidth = parse.WrittenAs[Bandwidth, "rate", parse_bandwidth]

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING, get_args
 
 import msgspec
 
@@ -52,7 +51,4 @@ def _generality(pattern: str) -> tuple[bool, int, str]:
     return any(mark in pattern for mark in "*?["), -len(pattern.replace("*", "")), pattern
 
 
-if TYPE_CHECKING:
-    AnyCosts = Delay | CostTable
-else:
-    AnyCosts = parse.written_as("delay or table", _parse_costs, CostTable, *get_args(Delay))
+AnyCosts = parse.WrittenAs[Delay | CostTable, "delay or table", _parse_costs]

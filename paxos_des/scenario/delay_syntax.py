@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, fields
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, get_args
+from typing import Any
 
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
@@ -42,13 +42,9 @@ def parse_delay(found: object, where: str, *, is_link: bool = True) -> Delay:
     return parse.reject(where, found, _ALLOWED)
 
 
-if TYPE_CHECKING:
-    AnyDelay = Delay
-    LinkDelay = Delay
-else:
-    AnyDelay = parse.written_as("delay", partial(parse_delay, is_link=False), *get_args(Delay))
-    LinkDelay = parse.written_as("delay", parse_delay, *get_args(Delay))
-    """The time of a message, of which a file may have the round trips."""
+AnyDelay = parse.WrittenAs[Delay, "delay", partial(parse_delay, is_link=False)]
+LinkDelay = parse.WrittenAs[Delay, "delay", parse_delay]
+"""The time of a message, of which a file may have the round trips."""
 
 
 @lru_cache(maxsize=1024)

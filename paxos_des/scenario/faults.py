@@ -11,7 +11,7 @@ In a *script*, a fault may begin or end at a step of a node: see `triggers`.
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -278,7 +278,4 @@ def _kind_and_target(action: str, target: object, where: str) -> tuple[FaultKind
     return kind, {"groups" if kind == "partition" else "nodes": names}
 
 
-if TYPE_CHECKING:
-    AnyFault = Fault
-else:
-    AnyFault = parse.written_as("fault", fault, Fault)
+AnyFault = parse.WrittenAs[Fault, "fault", fault]

@@ -11,7 +11,7 @@ from fnmatch import fnmatchcase
 from fractions import Fraction
 from itertools import permutations, product
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from paxos_des.errors import ScenarioError, describe_input, mismatch
 from paxos_des.names import NodeId, did_you_mean, fold_name
@@ -134,12 +134,8 @@ def regions(found: object, where: str) -> tuple[Way, ...]:
     return tuple(parse.convert(pairs, tuple[tuple[Text, Text], ...], where))
 
 
-if TYPE_CHECKING:
-    AnyMatrix = RoundTrips
-    Regions = tuple[Way, ...]
-else:
-    AnyMatrix = parse.written_as("text or table", latency_matrix, RoundTrips)
-    Regions = parse.written_as("table", regions, tuple)
+AnyMatrix = parse.WrittenAs[RoundTrips, "text or table", latency_matrix]
+Regions = parse.WrittenAs[tuple[Way, ...], "table", regions]
 
 
 def nodes_by_region(

@@ -2,11 +2,11 @@
 
 import json
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from paxos_des.names import did_you_mean
 from paxos_des.node.params import default_params
-from paxos_des.scenario.parse import reject, written_as
+from paxos_des.scenario.parse import WrittenAs, reject
 
 _KINDS: tuple[tuple[Any, str], ...] = (
     (bool, "true or false"),
@@ -63,10 +63,7 @@ def _is_json(value: object) -> bool:
     return value is None or type(value) is str
 
 
-if TYPE_CHECKING:
-    AnyParams = Params
-else:
-    AnyParams = written_as("table", _parse, Params)
+AnyParams = WrittenAs[Params, "table", _parse]
 
 
 def check_params(given: Params, classes: Iterable[type]) -> None:

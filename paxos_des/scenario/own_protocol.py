@@ -17,7 +17,7 @@ from inspect import getattr_static, isfunction
 from pathlib import Path
 from textwrap import shorten
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from paxos_des.errors import (
     ScenarioError,
@@ -35,7 +35,7 @@ from paxos_des.node.runtime.own_methods import (
     uses_name,
 )
 from paxos_des.node.runtime.roster import further_arguments
-from paxos_des.scenario.parse import read_text, reject, text, written_as
+from paxos_des.scenario.parse import WrittenAs, read_text, reject, text
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.lazy_imports import without_bytecode
 from paxos_des.support.shell_words import with_slashes
@@ -118,10 +118,7 @@ def protocol_in(folder: Path, protocol: object) -> object:
     return str(folder / protocol) if is_one else protocol
 
 
-if TYPE_CHECKING:
-    AnyProtocol = str
-else:
-    AnyProtocol = written_as("text", protocol_name, str)
+AnyProtocol = WrittenAs[str, "text", protocol_name]
 
 
 def kinds_of(protocol: str) -> Kinds:

@@ -1,7 +1,7 @@
 """Reading values: types with constraints, which msgspec checks, and errors in one sentence.
 
 `convert` makes a value of a declared type from what a TOML file or a caller gives. Types with a
-syntax of their own, such as durations, are made by `written_as`, and parsed by their function.
+syntax of their own, such as durations, are made by `WrittenAs`, and parsed by their function.
 """
 
 import re
@@ -14,7 +14,8 @@ from fractions import Fraction
 from functools import lru_cache
 from numbers import Integral, Real
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, NoReturn
+from types import UnionType
+from typing import TYPE_CHECKING, Annotated, Any, NoReturn, get_args, get_origin
 
 import msgspec
 from msgspec import Meta, inspect
@@ -23,6 +24,8 @@ from paxos_des.errors import FailureError, ScenarioError, describe_input, mismat
 from paxos_des.names import did_you_mean
 from paxos_des.support.files import read_bytes, short_path
 from paxos_des.support.text import NESTING_MAX, TOO_DEEP, decode_text
+
+__all__ = ["WrittenAs"]  # mypy sees an import, and would take it for private
 
 UNITS_US = {"us": 1, "ms": 1_000, "s": 1_000_000, "m": 60_000_000, "h": 3_600_000_000}
 DURATION_US_MAX = 10 * 365 * 86_400 * 1_000_000
@@ -52,12 +55,21 @@ def located(where: str, message: str) -> str:
     return f"{where}{', ' if starts_with_place else ': '}{message}" if where else message
 
 
-def written_as(noun: str, parse: Callable[[object, str], Any], *kinds: type) -> Any:  # noqa: ANN401 - a type made at run time
-    """Return a type for annotations whose values `parse` reads; they are instances of `kinds`."""
-    kind = ABCMeta(noun, (), {"parse": staticmethod(parse)})
-    for one in kinds:
-        kind.register(one)
-    return kind
+if TYPE_CHECKING:
+    from typing import Annotated as WrittenAs
+else:
+
+    class WrittenAs:
+        """`WrittenAs[int, "duration", parse]` is a type for annotations: an `int` that `parse`
+        reads. Messages and the reference call it a duration.
+        """
+
+        def __class_getitem__(cls, parts: tuple[Any, str, Callable[[object, str], Any]]) -> type:
+            result, noun, parse = parts
+            kind = ABCMeta(noun, (), {"parse": staticmethod(parse)})
+            for one in get_args(result) if isinstance(result, UnionType) else [result]:
+                kind.register(get_origin(one) or one)
+            return kind
 
 
 def convert(found: object, kind: Any, where: str) -> Any:  # noqa: ANN401 - an instance of `kind`
@@ -72,7 +84,7 @@ def convert(found: object, kind: Any, where: str) -> Any:  # noqa: ANN401 - an i
         reject(where, found, "a smaller number, or lists and tables that are nested less deeply")
 
 
-def _parse_custom(kind: Any, found: object) -> object:  # noqa: ANN401 - made by `written_as`
+def _parse_custom(kind: Any, found: object) -> object:  # noqa: ANN401 - made by `WrittenAs`
     is_parsed = type(found) not in _PLAIN and isinstance(found, kind)
     return found if is_parsed else kind.parse(found, "")
 
@@ -236,18 +248,11 @@ def clock_rate(found: object, where: str) -> int:
     return int(rate_ppm)
 
 
-if TYPE_CHECKING:
-    Text = str
-    Duration = int
-    DurationOrZero = int
-    SignedDuration = int
-    ClockRate = int
-else:
-    Text = written_as("text", text, str)
-    Duration = written_as("duration", positive_duration_us, int)
-    DurationOrZero = written_as("duration", duration_us, int)
-    SignedDuration = written_as("duration", signed_duration, int)
-    ClockRate = written_as("number", clock_rate, int)
+Text = WrittenAs[str, "text", text]
+Duration = WrittenAs[int, "duration", positive_duration_us]
+DurationOrZero = WrittenAs[int, "duration", duration_us]
+SignedDuration = WrittenAs[int, "duration", signed_duration]
+ClockRate = WrittenAs[int, "number", clock_rate]
 Probability = Annotated[float, Meta(ge=0, le=1)]
 
 

@@ -1,7 +1,7 @@
 """Parts of a scenario that are tables: links, clocks, disks, operations and so on."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -196,11 +196,6 @@ class DiskFaults(Table, frozen=True):
         return {name: share for name, share in super().to_dict().items() if share}
 
 
-if TYPE_CHECKING:
-    AnyOperations = OperationMix
-    AnyNodes = NodeCounts
-    AnyFailedNodes = int | NodeCounts
-else:
-    AnyOperations = parse.written_as("text or table", operation_mix, OperationMix)
-    AnyNodes = parse.written_as("number or table", node_counts, NodeCounts)
-    AnyFailedNodes = parse.written_as("number or table", failed_counts, int, NodeCounts)
+AnyOperations = parse.WrittenAs[OperationMix, "text or table", operation_mix]
+AnyNodes = parse.WrittenAs[NodeCounts, "number or table", node_counts]
+AnyFailedNodes = parse.WrittenAs[int | NodeCounts, "number or table", failed_counts]

@@ -1,6 +1,6 @@
 """The keys of a delay with `kind = "samples"`: a file of measured times, and how to read it."""
 
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 import msgspec
 
@@ -25,12 +25,8 @@ def _parse_unit(found: object, where: str) -> str:
     return fold_name(found)
 
 
-if TYPE_CHECKING:
-    _Column = str | int
-    _Unit = str
-else:
-    _Column = parse.written_as("column", _parse_column, str, int)
-    _Unit = parse.written_as("unit", _parse_unit, str)
+_Column = parse.WrittenAs[str | int, "column", _parse_column]
+_Unit = parse.WrittenAs[str, "unit", _parse_unit]
 
 
 class SampleKeys(msgspec.Struct, forbid_unknown_fields=True, frozen=True):

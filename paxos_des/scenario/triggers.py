@@ -3,7 +3,7 @@
 { node = "node-1", handles = "PreAcceptOk", sends = "Accept" }
 """
 
-from typing import TYPE_CHECKING, Annotated, Any, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec import Meta
@@ -35,10 +35,7 @@ def plain_value(found: object, where: str) -> PlainValue:
         parse.reject(where, found, "a text, an integer, true, false, or a list of these")
 
 
-if TYPE_CHECKING:
-    AnyValue = PlainValue
-else:
-    AnyValue = parse.written_as("value", plain_value, PlainValue)
+AnyValue = parse.WrittenAs[PlainValue, "value", plain_value]
 
 
 class Trigger(Table, frozen=True):
