@@ -15,7 +15,7 @@ from typing import Any
 from paxos_des.cli.calls import INTERRUPTED, WRONG_INPUT, call_command, takes_scenario
 from paxos_des.cli.console import EXIT_CODES, print_json, print_text
 from paxos_des.errors import InputError, mismatch, printable
-from paxos_des.scenario.scenario import Scenario, built_in_bug
+from paxos_des.scenario.scenario import names_file
 from paxos_des.search.failures.lookup import only_failure
 from paxos_des.support.child_processes import process_pool
 from paxos_des.support.file_kinds import JUDGED, files_in
@@ -33,8 +33,7 @@ def call_for_each(
     wanted = "scenario" if has_scenarios else JUDGED if command == "check" else "failure"
     names = []
     for one in given:
-        is_built_in = has_scenarios and (one in Scenario.names() or built_in_bug(one))
-        names += [one] if is_built_in else files_in(one, wanted)
+        names += [one] if has_scenarios and not names_file(one) else files_in(one, wanted)
     option = next(filter(params.get, _FOR_ONE), None)
     if command in ("show", "shrink") or (not names[1:] and (option or names == list(given))):
         return call_command(command, only_failure(names), params)

@@ -1,7 +1,6 @@
 """`paxos-des sweep`: run every combination of some scenario keys, and draw what clients see."""
 
 import itertools
-import os
 import shutil
 import sys
 import warnings
@@ -26,7 +25,7 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import simulate
 from paxos_des.errors import FailureError, InputError, ScenarioError
 from paxos_des.scenario.parse import read_toml, reject
-from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
+from paxos_des.scenario.scenario import as_scenario, names_file, pluralize
 from paxos_des.search.failures import check_size
 from paxos_des.search.failures.shell_commands import file_command, scenario_words, shell_command
 from paxos_des.sim.describe import format_duration
@@ -191,7 +190,7 @@ def _arguments(
     if plan is not None and scenario:
         message = "sweep: expected a PLAN or --scenario, got both"
         raise InputError(message)
-    if plan is not None and not _is_scenario(plan, has_vary=bool(vary)):
+    if plan and names_file(str(plan)) and (not vary or is_plan(read_toml(plan))):
         wanted = read_plan(plan, further=values)
         make = partial(as_scenario, wanted["scenario"], settings=settings)
         base = common_scenario(wanted["vary"], lambda one: make(protocol=one), protocol)
@@ -208,19 +207,8 @@ def _arguments(
         return {"vary": values, "scenario": common_scenario(values, make, protocol)}
 
 
-def _is_file(path: Path) -> bool:
-    return path.suffix == ".toml" or len(path.parts) > 1 or os.path.lexists(path)
-
-
-def _is_scenario(path: Path, *, has_vary: bool) -> bool:
-    """Whether the argument names a scenario, and no plan."""
-    if str(path) in Scenario.names() or not _is_file(path):
-        return True
-    return has_vary and not is_plan(keys := read_toml(path)) and not is_old_plan(keys)
-
-
 def _is_old_plan(path: Path) -> bool:
-    return not _is_scenario(path, has_vary=False) and is_old_plan(read_toml(path))
+    return names_file(str(path)) and is_old_plan(read_toml(path))
 
 
 def _first_violated(table: "pd.DataFrame", wanted: dict[str, Any], out: Path | None) -> str:

@@ -679,13 +679,13 @@ def as_scenario(
         scenario = name
     elif isinstance(name, str) and name in Scenario.names():
         scenario = Scenario.named(name)
+    elif isinstance(name, str) and names_file(name):
+        with expecting("scenario", Path(name)):
+            return Scenario.load(name, protocol=protocol, settings=settings)
     elif bug := built_in_bug(name):
         scenario = bug.scenario
     elif not isinstance(name, str):
         parse.reject("scenario", given, "a Scenario, or the name of one")
-    elif name.endswith(".toml") or "/" in with_slashes(name) or os.path.lexists(name):
-        with expecting("scenario", Path(name)):
-            return Scenario.load(name, protocol=protocol, settings=settings)
     else:
         hint = did_you_mean(name, (*Scenario.names(), *built_in_bugs().MUTANTS))
         message = (
@@ -696,6 +696,14 @@ def as_scenario(
     if protocol is not None:
         scenario = scenario.replace(protocol=protocol)
     return scenario.with_settings(settings)
+
+
+def names_file(name: str, folder: Path = Path()) -> bool:
+    """Whether a name is that of a file in a folder. A preset or a built-in bug wins over a file."""
+    if name.endswith(".toml") or "/" in with_slashes(name):
+        return True
+    exists = bool(name) and os.path.lexists(folder / name)
+    return exists and name not in Scenario.names() and not built_in_bug(name)
 
 
 def with_keywords(

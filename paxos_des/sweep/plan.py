@@ -23,7 +23,7 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.keys import parse_setting, resolve_paths
 from paxos_des.scenario.parse import Duration, DurationOrZero
 from paxos_des.scenario.rules import Table
-from paxos_des.scenario.scenario import Scenario, as_scenario
+from paxos_des.scenario.scenario import Scenario, as_scenario, names_file
 from paxos_des.support.files import short_path
 from paxos_des.support.first_release import OLD_PLAN_KEYS, compat
 from paxos_des.sweep.metrics import COLUMNS
@@ -176,7 +176,7 @@ def read_plan(path: str | Path, *, further: Vary | None = None) -> dict[str, Any
         parse.reject(f"{where}, vary", plan.vary, "one key or more, with their values")
     changes = {"from": plan.scenario} if isinstance(plan.scenario, str) else {**plan.scenario}
     base = parse.text(changes.pop("from", DEFAULT), f"{where}, scenario, from")
-    scenario = Scenario.load(folder / base) if base.endswith(".toml") else Scenario.named(base)
+    scenario = as_scenario(folder / base if names_file(base, folder) else base)
     name = folder.resolve().name if path.stem == "plan" else path.stem
     keys = {"name": name, **resolve_paths(changes, folder)}
     vary: dict[str, Any] = {}
@@ -196,7 +196,7 @@ def read_plan(path: str | Path, *, further: Vary | None = None) -> dict[str, Any
 
 def is_plan(keys: Mapping[str, object]) -> bool:
     """Return whether a file with these keys is a plan, and not a scenario."""
-    return not keys.keys().isdisjoint(PlanFile.__struct_encode_fields__)
+    return is_old_plan(keys) or not keys.keys().isdisjoint(PlanFile.__struct_encode_fields__)
 
 
 def is_old_plan(keys: Mapping[str, object]) -> bool:

@@ -197,3 +197,14 @@ def test_a_key_with_dots_reaches_into_lists_and_tables(keys, key, value, expecte
 def test_of_several_tables_it_has_to_name_one(key):
     with pytest.raises(ScenarioError, match=r"one of its 2 tables, as in random_failures\.0\.node"):
         points_of({key: ["leader-0"]}, STEADY.replace(random_failures=[RULE, RULE]))
+
+
+@pytest.mark.parametrize("name", ["base", "parts/base.txt", "base.toml"])
+def test_a_plan_finds_its_scenario_in_its_own_folder(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for folder, clients in ((tmp_path, 2), (tmp_path / "study", 3)):
+        (folder / "parts").mkdir(parents=True)
+        (folder / name).write_text(f"clients = {clients}")
+    (tmp_path / "study/plan.toml").write_text(f'scenario = "{name}"\nvary.drop = [0, 0.1]')
+
+    assert read_plan("study/plan.toml")["scenario"].clients == 3
