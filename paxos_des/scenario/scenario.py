@@ -113,12 +113,12 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     """The values of the keys that the protocol adds."""
 
     def __init__(self, **keys: object) -> None:
-        values = {name: one.default for name, one in FIELDS.items()} | {
-            "settings": ProtocolSettings()
-        }
+        values = vars(self)
+        values |= {name: one.default for name, one in FIELDS.items()}
+        values |= {"settings": ProtocolSettings(), "given_keys": frozenset()}
         if isinstance(keys.get("settings"), ProtocolSettings):  # `dataclasses.replace` passes them
             values["settings"] = keys.pop("settings")
-        self._set(values | {"given_keys": frozenset()}, ("", keys))
+        self._set(("", keys))
 
     def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - of any key
         """Return a setting of the protocol. If it has none of that name, a user's program gets the
@@ -188,9 +188,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     def with_given_keys(self, keys: Iterable[str]) -> "Scenario":
         """Return an equal scenario with other `given_keys`."""
-        scenario = self.__class__.__new__(self.__class__)
-        vars(scenario).update(self.__getstate__(), given_keys=frozenset(keys))
-        return scenario
+        return self._draft(given_keys=frozenset(keys))
 
     @classmethod
     def names(cls) -> tuple[str, ...]:
@@ -233,14 +231,14 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """Return the scenario with these keys. Error messages start with `where`."""
         if not isinstance(keys, Mapping):
             parse.reject(where, keys, "a table of keys")
-        return cls()._but((f"{where}: ", keys))
+        return cls()._draft()._set((f"{where}: ", keys))
 
     def replace(self, **keys: object) -> "Scenario":
         """Return this scenario with some keys changed.
 
         `replace(**{"nemesis.bounded": "no"})` changes one key of a table.
         """
-        return self._but(("", keys))
+        return self._draft()._set(("", keys))
 
     def with_settings(self, settings: Iterable[str]) -> "Scenario":
         """Return this scenario with a list of `KEY=VALUE` applied."""
@@ -537,20 +535,21 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         rows = () if self.latency_matrix is None else self.latency_matrix.delays
         return {(source, target): delay_us for source, target, delay_us in rows}
 
-    def _but(self, *changes: KeyChanges) -> "Scenario":
+    def _draft(self, **values: object) -> "Scenario":
+        """Return a copy that may still be changed: it has computed nothing from its keys."""
         scenario = self.__class__.__new__(self.__class__)
-        scenario._set(self.__getstate__(), *changes)
+        vars(scenario).update(self.__getstate__(), **values)
         return scenario
 
     def with_users_keys(self, *changes: KeyChanges) -> "Scenario":
         """Return this scenario with some keys changed. If its preset contradicts them, that gives
         way as far as it can, and a warning says how.
         """
-        start, said = self.__getstate__(), list[str]()
+        start, said = self._draft(), list[str]()
         while True:
-            scenario = self.__class__.__new__(self.__class__)
+            scenario = start.with_given_keys(self.given_keys)
             try:
-                scenario._set(start, *changes)
+                scenario._set(*changes)
                 break
             except ScenarioError as error:
                 if error.key is None:
@@ -559,10 +558,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
                 if not (found := concession(scenario, error.key, has_other_nodes=has_other_nodes)):
                     raise
             key, value, words = found
-            draft = self.__class__.__new__(self.__class__)
-            vars(draft).update(start)
-            draft._change({key: value}, "")
-            start = draft.__getstate__() | {"given_keys": self.given_keys}
+            start._change({key: value}, "")
             said.append(words)
         if said:
             warn_about_input(f"the preset gives way to your keys: {'; '.join(said)}")
@@ -575,12 +571,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         for key, value in keys.items():
             name, dot, inner = key.partition(".")
             if dot and (attribute := attribute_of(name, known)) in known:
-                table = found.get(
-                    name,
-                    format_keys({attribute: getattr(self, attribute)})[
-                        attribute.removesuffix("_us")
-                    ],
-                )
+                (present,) = format_keys({attribute: getattr(self, attribute)}).values()
+                table = found.get(name, present)
                 if name in ("receive_cost", "send_cost") and isinstance(table, str):
                     table = {"*": table}  # the other nodes keep their cost
                 if known[attribute].default == () and attribute != "regions" and not table:
@@ -594,9 +586,8 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         field = self.fields.get(name := attribute_of(key, self.fields))
         return bool(field and key not in self.given_keys and getattr(self, name) != field.default)
 
-    def _set(self, values: dict[str, Any], *changes: KeyChanges) -> None:
-        """Set all attributes to these values, change some keys, and validate the result."""
-        vars(self).update(values)
+    def _set(self, *changes: KeyChanges) -> "Scenario":
+        """Change some keys of a draft, validate it, and return it."""
         changes = tuple(one for one in changes if one[1]) or changes
         for where, keys in changes:
             self._change(keys, where)
@@ -625,6 +616,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             # Also cities of rules that later rules override: a saved scenario has those rules too.
             used = matrix.between(frozenset(city for _, city in self.regions))
             vars(self)["latency_matrix"] = used
+        return self
 
     def parse(self, keys: Mapping[str, object], where: str) -> dict[str, Any]:
         """Return the values of some keys by attribute, without checking them against each other."""
