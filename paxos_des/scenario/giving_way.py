@@ -28,21 +28,14 @@ def concession(
     `draft` is refused because of `key`.
     """
     if key in ("horizon", "pump") and draft.is_set_by_preset("liveness_deadline"):
-        return (
-            "liveness_deadline",
-            None,
-            "its liveness_deadline is left out",
-        )  # a shorter one may be unfair
+        # A shorter one may be unfair.
+        return "liveness_deadline", None, "its liveness_deadline is left out"
     if not draft.is_set_by_preset(key):
         return None
     value = getattr(draft, attribute := attribute_of(key, draft.fields))
     if key == "nemesis" and value.until_us >= draft.horizon_us > 2 * value.from_us + 2:
-        until_us = draft.horizon_us // 2
-        return (
-            key,
-            replace(value, until_us=until_us),
-            f"its nemesis ends at {unparse_duration(until_us)}",
-        )
+        shorter = replace(value, until_us=draft.horizon_us // 2)
+        return key, shorter, f"its nemesis ends at {unparse_duration(shorter.until_us)}"
     if key in _LISTS and (missing := dict.fromkeys(_missing(draft, value))):
         kept = tuple(one for one in value if not any(_missing(draft, one)))
         return key, kept, f"its {key} for {', '.join(missing)} are left out"

@@ -36,7 +36,6 @@ TEXT_MAX = 200
 MILLION = 1_000_000
 
 _DURATION = re.compile(r" *(-?\d{1,18}(?:\.\d{1,18})?) *(us|µs|ms|s|m|h) *", re.ASCII)
-_DURATION_ALLOWED = "a duration with a unit (us, ms, s, m, h), such as 2ms or 1.5s"
 
 
 def reject(where: str, found: object, allowed: str, hint: str = "") -> NoReturn:
@@ -209,11 +208,9 @@ def text(found: object, where: str) -> str:
 
 def duration_us(found: object, where: str) -> int:
     """Return a duration, such as `2ms` or `1.5s`, in whole microseconds."""
-    if not isinstance(found, str):
-        reject(where, found, _DURATION_ALLOWED)
-    time_us = _time_us(found)
+    time_us = _time_us(found) if isinstance(found, str) else None
     if time_us is None:
-        reject(where, found, _DURATION_ALLOWED)
+        reject(where, found, "a duration with a unit (us, ms, s, m, h), such as 2ms or 1.5s")
     if not 0 <= time_us <= DURATION_US_MAX:
         reject(where, found, "a duration from 0us to ten years")
     if time_us.denominator != 1:

@@ -4,7 +4,6 @@ from typing import TYPE_CHECKING
 
 from paxos_des.checks.linearizability.models import parse_operation
 from paxos_des.errors import ScenarioError
-from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Operation
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.faults import IT, STEP_KEYS, Fault
@@ -45,9 +44,8 @@ def operation_meant(it: "Scenario", fault: Fault) -> tuple[Operation, ...]:
     """
     if fault.operation is None:
         return ()
-    listed = (
-        () if callable(it.definition.declared.operations) else it.definition.declared.operations
-    )
+    declared = it.definition.declared.operations
+    listed = () if callable(declared) else declared
     equal = (one for one in listed if canonical_json(one) == fault.operation.json)
     return (next(equal, fault.operation.value),)
 
@@ -73,7 +71,8 @@ def check_scripted_fault(it: "Scenario", fault: Fault) -> None:
 
 def _check_trigger(it: "Scenario", trigger: Trigger, where: str, *, has_it: bool) -> None:
     for key, name in (("node", trigger.node), ("to", trigger.target)):
-        if name and not (has_it and name == IT) and not _means_any(it, name, it.node_names):
+        is_free = not name or (has_it and name == IT)
+        if not is_free and not it.roles.targets(name, it.node_names, PRIMARY):
             require_known(f"{where}, {key}", name, it.node_names)
     check_type_names(trigger.types, it.definition, where)
 
@@ -82,7 +81,7 @@ def _check_targets(it: "Scenario", fault: Fault) -> None:
     check_fault_target(fault, it.roles, "faults")
     if fault.kind == "request":
         usual = it.client_names[: it.clients]  # not one that the protocol adds
-        if not _means_any(it, fault.nodes[0], usual) or fault.nodes[0] == PRIMARY:
+        if fault.nodes[0] == PRIMARY or not it.roles.targets(fault.nodes[0], usual, ""):
             require_known("faults", fault.nodes[0], usual)
     if fault.asks and len(it.roles.targets(fault.asks, it.names_asked, PRIMARY)) != 1:
         require_known("faults, asks", fault.asks, it.names_asked)
@@ -93,10 +92,6 @@ def _check_targets(it: "Scenario", fault: Fault) -> None:
         if hosted.issuperset(it.roles.nodes(fault, it.leader_names[-1])):
             allowed = "a node that is no Program: its library reads the clock (use clock-rate)"
             reject(f"faults, {fault.kind}", fault.nodes[0], allowed)
-
-
-def _means_any(it: "Scenario", name: str, known: tuple[NodeId, ...]) -> bool:
-    return bool(it.roles.targets(name, known, PRIMARY))
 
 
 def _check_operation(it: "Scenario", operation: Operation) -> None:

@@ -4,7 +4,7 @@ A scenario with `liveness_deadline` is refused if it is certain that no run keep
 that depends on the run, the check `liveness` observes it.
 """
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 from fnmatch import fnmatchcase
 from itertools import chain
 from typing import TYPE_CHECKING, NoReturn
@@ -56,7 +56,7 @@ def _check_contradictions(it: "Scenario") -> None:
          "pump", "plain with transport = 'ordered': the other one reorders messages"),
         (it.arrivals != "poisson" and it.arrival_rate != CommonKeys.arrival_rate,
          "arrival_rate", "no rate without arrivals = 'poisson'"),
-        (it.transport != "ordered" and _may_reset(it),
+        (it.transport != "ordered" and "reset" in it.fault_kinds,
          "transport", "ordered for the fault reset: other links have no connections"),
         (it.requests and not it.clients, "clients", f"1 or more, to send {it.requests} requests"),
         (it.key_count > 1 and (it.state_machine != "kv" or not it.operations.weights),
@@ -69,11 +69,6 @@ def _check_contradictions(it: "Scenario") -> None:
          f"0us, or from request_timeout, which is {unparse_duration(it.request_timeout_us)}"),
     ]  # fmt: skip
     check_rules(it, rules, ranges=("think", "interarrival"))
-
-
-def _may_reset(it: "Scenario") -> bool:
-    drawn = () if it.nemesis is None else it.nemesis.may_draw
-    return "reset" in (*drawn, *(fault.kind for fault in it.faults))
 
 
 def check_value(key: str, make: Callable[[], object]) -> None:
@@ -268,14 +263,10 @@ def _refuse_without_quorum(it: "Scenario", lasting: _Lasting) -> NoReturn:
         why += " (a class that needs fewer nodes says so with nodes_needed)"
     if last in it.faults:
         reject("faults", str(last), f"a duration, or healing: {why}")
-    has_leader = _has_leader(it, {place for _, place in lasting})
-    group = group_of(it.roles.voters[0] if has_leader else it.leader_names[0])
+    leaders_up = {(name,) for name in it.leader_names} - {place for _, place in lasting}
+    group = group_of(it.roles.voters[0] if leaders_up else it.leader_names[0])
     key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
     reject(key, unparse(key, getattr(it, key)), f"fewer: {why}")
-
-
-def _has_leader(it: "Scenario", down: Collection[tuple[NodeId, ...]]) -> bool:
-    return any((name,) not in down for name in it.leader_names)
 
 
 def _check_horizon(it: "Scenario", deadline_us: int) -> None:

@@ -33,7 +33,5 @@ def is_message_type(name: str) -> bool:
     return False
 
 
-def _can_be_sent(kind: object) -> bool:
-    return isinstance(kind, type) and (
-        issubclass(kind, tuple | msgspec.Struct) or is_dataclass(kind)
-    )
+def _can_be_sent(kind: type) -> bool:
+    return issubclass(kind, tuple | msgspec.Struct) or is_dataclass(kind)

@@ -67,7 +67,11 @@ class Topology:
 
     def targets(self, name: str, known: Names, primary: NodeId) -> Names:
         """Return those of the known nodes that a name, a pattern, `primary` or a region means."""
-        found = matching(name, known, primary)
+        if name == PRIMARY:
+            return (primary,)
+        if name in known:
+            return (name,)
+        found = tuple(node for node in known if fnmatchcase(node, name))
         if found or name in self.all:
             return found
         regions = dict(self.regions)
@@ -105,12 +109,3 @@ class Topology:
         """Return the nodes that a fault may name. Some faults cannot affect clients."""
         hits = fault.rule.hits
         return self.all if hits == "all" else self.servers if hits == "servers" else self.clients
-
-
-def matching(name: str, known: tuple[NodeId, ...], primary: NodeId) -> tuple[NodeId, ...]:
-    """Return the nodes that a name, a pattern or `primary` means."""
-    if name == PRIMARY:
-        return (primary,)
-    if name in known:
-        return (name,)
-    return tuple(node for node in known if fnmatchcase(node, name))
