@@ -158,26 +158,19 @@ class NodeCounts(msgspec.Struct, frozen=True):
 
 def node_counts(found: object, where: str) -> NodeCounts:
     """Return the nodes that a number says, or a table such as `{ coordinator = 1, worker = 3 }`."""
-    table = found if isinstance(found, Mapping) else {ONLY_GROUP: found}
-    groups = {convert(group, _GroupName, where): count for group, count in table.items()}
-    return NodeCounts(
-        tuple((group, convert(count, Size, where)) for group, count in groups.items())
-    )
+    return NodeCounts(tuple(_by_group(found, Size, where).items()))
 
 
 def failed_counts(found: object, where: str) -> int | NodeCounts:
     """Return the failed nodes that a number says, or a table such as `{ worker = 1 }`."""
-    count = Annotated[int, Meta(ge=0, le=1000)]
-    if not isinstance(found, Mapping):
-        return int(convert(found, count, where))
-    table = {
-        convert(key, _GroupName, where): convert(one, count, where) for key, one in found.items()
-    }
-    return (
-        table[ONLY_GROUP]
-        if table.keys() == {ONLY_GROUP}
-        else NodeCounts(tuple(sorted(table.items())))
-    )
+    table = _by_group(found, Annotated[int, Meta(ge=0, le=1000)], where)
+    is_number = table.keys() == {ONLY_GROUP}
+    return table[ONLY_GROUP] if is_number else NodeCounts(tuple(sorted(table.items())))
+
+
+def _by_group(found: object, kind: object, where: str) -> dict[str, int]:
+    pairs = found.items() if isinstance(found, Mapping) else [(ONLY_GROUP, found)]
+    return {convert(key, _GroupName, where): convert(one, kind, where) for key, one in pairs}
 
 
 class DiskFaults(Table, frozen=True):
