@@ -212,13 +212,16 @@ class Progress:
 
     def show(self, done: int, total: int | None, words: str) -> None:
         """Show how much is done, how much there is to do if that is known, and what else to say."""
-        now_s = time.monotonic()
         if self._done_before is None:  # what was done before counts for no rate
             self._done_before = done
-        if now_s - self._told_s >= TELL_EVERY_S:
+        speed = rate(done - self._done_before, time.monotonic() - self._began_s)
+        self.tell_every(TELL_EVERY_S, f"{words}, {speed} {self._unit}/s, {_done_of(done, total)}")
+
+    def tell_every(self, seconds: float, text: str) -> None:
+        """Write a line, unless the last such line is more recent."""
+        if (now_s := time.monotonic()) - self._told_s >= seconds:
             self._told_s = now_s
-            speed = rate(done - self._done_before, now_s - self._began_s)
-            self.tell(f"{words}, {speed} {self._unit}/s, {_done_of(done, total)}")
+            self.tell(text)
 
     def tell(self, text: str) -> None:
         """Write a line that stays."""

@@ -1,6 +1,5 @@
 """`paxos-des explore`: try every schedule of a small scope."""
 
-import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -35,13 +34,10 @@ def explore(
 ) -> int:
     wanted = scenario_of(scenario, settings, protocol)
     is_set = any(one.partition("=")[0].strip() == "requests" for one in settings)
-    line, told_s = Progress("states"), time.monotonic()
+    line = Progress("states")
 
     def on_progress(states: int) -> None:
-        nonlocal told_s
-        if time.monotonic() - told_s >= TELL_EVERY_S:
-            told_s = time.monotonic()
-            line.tell(f"{states:,} states")
+        line.tell_every(TELL_EVERY_S, f"{states:,} states")
 
     if out is not None:
         out.mkdir(parents=True, exist_ok=True)  # refused before the search, not after it

@@ -1,8 +1,7 @@
 """`paxos-des shrink`: make a failure smaller."""
 
-import time
-from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from paxos_des import __version__
@@ -48,7 +47,7 @@ def shrink(
         out = file if _is_saved(file) else Path(f"{name}.json")
     with reject_os_errors(f"{short_path(out)}: cannot write file"):
         out.parent.mkdir(parents=True, exist_ok=True)
-    shrunk = shrink_failure(current, on_progress=_saver(file, out))
+    shrunk = shrink_failure(current, on_progress=partial(_save_best, file, out, Progress("runs")))
     small = _moved(shrunk.failure, file, out)
     test, page = save_with_test(small, out), out.with_suffix(".html")
     if shrunk.was_interrupted:
@@ -92,20 +91,12 @@ def shrink(
     return 0
 
 
-def _saver(file: Path, out: Path) -> Callable[[Failure], None]:
-    """Return a function that saves the best result so far, and now and then says so."""
-    told_s = time.monotonic()
-
-    def save(best: Failure) -> None:
-        nonlocal told_s
-        _moved(best, file, out).save(out)
-        if time.monotonic() - told_s >= TELL_EVERY_S:
-            told_s = time.monotonic()
-            overrides = pluralize(len(best.schedule), "override")
-            requests = pluralize(best.scenario.requests, "request")
-            Progress("runs").tell(f"{overrides} and {requests} so far, saved in {out}")
-
-    return save
+def _save_best(file: Path, out: Path, line: Progress, best: Failure) -> None:
+    """Save the best result so far, and now and then say so."""
+    _moved(best, file, out).save(out)
+    overrides = pluralize(len(best.schedule), "override")
+    requests = pluralize(best.scenario.requests, "request")
+    line.tell_every(TELL_EVERY_S, f"{overrides} and {requests} so far, saved in {out}")
 
 
 def _is_saved(file: Path) -> bool:
