@@ -236,7 +236,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from _histories(done)
     yield from _logs(done)
     yield "messages", messages
-    for number, sentence in enumerate(_script(done)):
+    for number, sentence in enumerate(done.words.faults if done.scenario.has_script else ()):
         yield "" if number else "script", sentence
     yield from _faults(done)
     if done.verdict == "unknown" and (groups := done.scenario.failed_groups):
@@ -258,13 +258,10 @@ def _reasons(done: Run) -> Iterator[Row]:
     """Yield why checks are undecided, or were skipped."""
     if done.gap is None:  # which is in the row "ended"
         yield from (("", f"{check}: {reason}") for check, reason in done.reasons.items())
-    is_skipped = "liveness" in done.checks and done.verdicts.get("liveness") == "not checked"
-    if done.scenario.liveness_deadline_us and is_skipped:
-        yield "", f"liveness: {why_skipped('liveness', done.scenario)}"
-    for check in done.scenario.definition.declared.eventually_names:
-        if done.verdicts[check] == "not checked" and (
-            done.checks == CHECKS or check in done.checks
-        ):
+    for check in deadline_checks(done.scenario):
+        is_selected = done.checks == CHECKS or check in done.checks
+        is_expected = check != "liveness" or done.scenario.liveness_deadline_us
+        if is_selected and is_expected and done.verdicts.get(check) == "not checked":
             yield "", f"{check}: {why_skipped(check, done.scenario)}"
 
 
@@ -301,10 +298,6 @@ def _logs(done: Run) -> Iterator[Row]:
         yield "log", f"{named}: {', '.join(counts)}"
     if len(done.logs) > _LOGS_MAX:
         yield "", f"and {pluralize(len(done.logs) - _LOGS_MAX, 'more log')}"
-
-
-def _script(done: Run) -> tuple[str, ...]:
-    return done.words.faults if done.scenario.has_script else ()
 
 
 def _faults(done: Run) -> Iterator[Row]:
@@ -371,7 +364,7 @@ def _document(done: Run, wall_s: float) -> dict[str, object]:
         "events": stats.events,
         "elections": stats.elections,
         "nemesis": done.nemesis,
-        **({"script": _script(done)} if done.scenario.has_script else {}),
+        **({"script": done.words.faults} if done.scenario.has_script else {}),
         "simulated_us": stats.simulated_us,
         "choose_us": quantiles(stats.choose_us),
         "reply_us": quantiles(stats.reply_us),
