@@ -13,7 +13,7 @@ from paxos_des.sweep.late_faults import FaultTimes
 from paxos_des.sweep.leadership import Nodes, reports_leaders
 from paxos_des.sweep.quorum_time import QuorumTime
 from paxos_des.sweep.service import ServiceMeter, Window
-from paxos_des.sweep.sweep_hooks import FurtherColumns, Row, sweep_hooks_of
+from paxos_des.sweep.sweep_hooks import FurtherColumns, Row, SweepHooks
 
 __all__ = ["COLUMNS", "FurtherColumns", "Meter", "Row", "Window"]
 # It was released under this path.
@@ -81,7 +81,8 @@ class Meter:
         self._utilisation_until_idle: Row = {}
         if self._processors:
             cluster.trace.observe(CompleteEvent, self._on_complete)
-        self._further = sweep_hooks_of(scenario.definition).meter(cluster, self._nodes)
+        hooks: SweepHooks = hooks_of(scenario.definition, "sweep")
+        self._further = hooks.meter(cluster, self._nodes)
 
     def row(self, run: Run) -> Row:
         """Return what was measured, by column.

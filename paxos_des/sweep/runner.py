@@ -190,9 +190,8 @@ def _code_of(points: list[Point], functions: UserFunctions) -> dict[str, Hashes]
     protocols = {point.scenario.protocol: point.scenario for point in points}
     for scenario in protocols.values():
         if homes_of(scenario.protocol):  # handlers may import further modules
-            simulate(
-                scenario.replace(), seed=0, schedule=(), record="nothing"
-            )  # a copy keeps objects
+            copy = scenario.replace()  # it keeps the objects of the run
+            simulate(copy, seed=0, schedule=(), record="nothing")
     return {
         protocol: hashes_in_memory(protocol, *functions) | hashes_of(protocol)
         for protocol in protocols
@@ -222,7 +221,7 @@ def _results(
         yield map(run_task, tasks)
         return
     scenarios = {task.scenario.protocol: task.scenario for task in reversed(tasks)}
-    function = partial(_run_sent, run_task, tasks[0].functions)
+    function = partial(_run_sent, tasks[0].functions)
     with worker_pool(function, scenarios.values(), min(jobs, len(tasks)), executor) as submit:
         # Not `Executor.map`: it cancels tasks when it is interrupted, and if their processes have
         # ended by then, Python 3.11 prints an error.
@@ -248,12 +247,9 @@ def _alone_at_first(tasks: list[Task]) -> Generator[list[Row]]:
     yield from map(run_task, tasks[done:])
 
 
-def _run_sent(
-    run: Callable[[Task], list[Row]], functions: UserFunctions, fields: dict[str, Any]
-) -> list[Row]:
+def _run_sent(functions: UserFunctions, fields: dict[str, Any]) -> list[Row]:
     scenario = Scenario.from_dict(fields["scenario"], where="scenario")
-    fields = {**fields, "scenario": scenario, "functions": functions}
-    return run(Task(**fields))
+    return run_task(Task(**fields)._replace(scenario=scenario, functions=functions))
 
 
 def run_task(task: Task) -> list[Row]:

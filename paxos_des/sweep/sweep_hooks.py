@@ -1,11 +1,10 @@
 """What a sweep asks of a protocol."""
 
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
-from paxos_des.scenario.protocol.definition import ProtocolDefinition, hooks_of
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.service import MeasuredRequest
 
@@ -21,7 +20,3 @@ class SweepHooks(NamedTuple):
 
 
 PLAIN_SWEEP = SweepHooks()
-
-
-def sweep_hooks_of(protocol: ProtocolDefinition) -> SweepHooks:
-    return cast("SweepHooks", hooks_of(protocol, "sweep"))

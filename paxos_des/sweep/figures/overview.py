@@ -223,14 +223,11 @@ def _title(panel: Panel, table: pd.DataFrame) -> str | None:
 
 
 def _name_facet(axes: Axes, keys: Sequence[str], values: Sequence[object]) -> None:
-    name = folded(line_name(keys, values), 36)
-    above: dict[str, Any] = {
-        "xycoords": "axes fraction",
-        "textcoords": "offset points",
-        "ha": "center",
-    }
+    name = as_typed(folded(line_name(keys, values), 36))
     offset = 0, 24 if axes.get_title("left") or axes.get_title("right") else 6
-    axes.annotate(as_typed(name), (0.5, 1), offset, weight="bold", **above)
+    axes.annotate(
+        name, (0.5, 1), offset, "axes fraction", "offset points", ha="center", weight="bold"
+    )
 
 
 def _add_legend(

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from textwrap import fill
 from typing import Any
 
@@ -283,15 +284,10 @@ class Panel:
         axes.plot(places[inner], known[inner], **{**look, **style})
         self._draw_intervals(axes, places[known.notna()], look["color"])
         axes.update_datalim([(place, 0) for place in places], updatey=False)
-        edges: dict[str, Any] = {
-            "xycoords": axes.get_xaxis_transform(),
-            "ha": "center",
-            "va": "bottom",
-        }
+        above = axes.get_xaxis_transform()
+        mark = partial(axes.annotate, xycoords=above, ha="center", va="bottom", color=look["color"])
         for place in places[self._is_at_edge]:
-            axes.annotate(
-                "▲", (place, 1), color=look["color"], size=1 + 1.5 * look["markersize"], **edges
-            )
+            mark("▲", (place, 1), size=1 + 1.5 * look["markersize"])
             self._notes.add(f"▲ over {format_duration(int(self._edge_us))}")
         if (some := is_bound & values.notna()).any():
             size = look["markersize"] + 2
@@ -299,9 +295,7 @@ class Panel:
             self._notes.add("△ at least")
         for index, place in places[self._is_violated].items():
             if np.isnan(values[index]):
-                axes.annotate(
-                    CROSS, (place, 1), color=look["color"], size=5 + look["markersize"], **edges
-                )
+                mark(CROSS, (place, 1), size=5 + look["markersize"])
             else:
                 axes.plot(
                     place, values[index], "x", color="black", ms=look["markersize"] + 4, mew=0.7
