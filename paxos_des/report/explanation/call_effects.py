@@ -110,7 +110,8 @@ class CallEffects:
             return next((one for one in later if one.is_test or one.words & names), None)
         acting = {line for line, what in self._by_line if what not in ("line", "return")}
         earlier = takewhile(lambda it: it not in acting, lines if is_decision(self.call) else ())
-        tests = [one for one in earlier if one.opens_block and not one.is_false_in(lines)]
+        holding = {one for one in set(lines) if any(one.outcomes_in(lines))}
+        tests = [one for one in earlier if one in holding]
         tests = [one for one in tests if one.words.isdisjoint((self.call.kind, "isinstance"))]
         return tests[-1] if tests else None
 

@@ -5,7 +5,7 @@ import re
 import sys
 from collections.abc import Callable, Sequence
 from functools import cache, lru_cache
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from pathlib import Path
 from types import FrameType
 from typing import Any, NamedTuple
@@ -47,14 +47,17 @@ class CodeLine(NamedTuple):
     def opens_block(self) -> bool:
         return self.is_test and self.source.partition("  #")[0].endswith(":")
 
-    def is_false_in(self, lines: Sequence["CodeLine"]) -> bool:
-        """Whether this is a condition, and no line of its block is among those that were run."""
+    def outcomes_in(self, lines: Sequence["CodeLine"]) -> list[bool]:
+        """Return whether the block of this condition follows it: each outcome once, in order."""
         if not self.opens_block:
-            return False
+            return []
         first, *rest = linecache.getlines(self.file)[self.number - 1 :]
         depth = len(first) - len(first.lstrip()) + 1
         size = len(list(takewhile(lambda one: not one[:depth].partition("#")[0].strip(), rest)))
-        return not any(it.file == self.file and 0 < it.number - self.number <= size for it in lines)
+        own = (it for it in lines if (it.file, it.function) == (self.file, self.function))
+        offsets = [*(it.number - self.number for it in own), -1]
+        following = (after for at, after in pairwise(offsets) if at == 0 != after)
+        return list(dict.fromkeys(0 < one <= size for one in following))
 
     @property
     def words(self) -> frozenset[str]:

@@ -4,6 +4,7 @@ from bisect import bisect
 from collections import defaultdict
 from contextlib import suppress
 from itertools import chain, islice
+from statistics import median
 
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import is_final_check
@@ -75,6 +76,18 @@ def _periods(run: Run, violation: Violation) -> list[range]:
     return [range(time_at(at - WATCHED_BEFORE), time_at(at + WATCHED_AFTER) + 1) for at in centres]
 
 
+def _delayed(story: Story, end_us: int) -> set[tuple[int, str]]:
+    """Return the messages that have been on their way for twice the median delay at some time."""
+    copies = [
+        (one["index"], to, end_us - one["time_us"], delay_us)
+        for one in story.entries
+        for to, delay_us in zip(one.get("to", ()), one.get("delays_us", ()), strict=False)
+        if delay_us is not None and to != one["node"]
+    ]
+    usual_us = median([one[-1] for one in copies] or [0])
+    return {(at, to) for at, to, age_us, delay_us in copies if 2 * usual_us < age_us < delay_us}
+
+
 class Findings:
     """`calls` explain the violation of a story, the most telling first."""
 
@@ -91,6 +104,7 @@ class Findings:
         )
         drops = (one for one in story.entries if one["event"] == "drop" and one["reason"] != "end")
         self.lost = {(one["message_id"], one["node"]) for one in drops}
+        self.delayed = _delayed(story, violation.time_us) - self.lost
         self.names: frozenset[str] = frozenset()  # in the code of a violated invariant
         self.progress: HandlerCall | None = None  # the last, if more is missing
         self.repeated: dict[HandlerCall, int] = {}  # since then

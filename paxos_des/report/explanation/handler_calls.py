@@ -17,6 +17,7 @@ from paxos_des.report.differences import Update, updates_between
 from paxos_des.report.explanation.code_lines import CodeLine, LineTracer
 from paxos_des.report.explanation.waits import InboxWatcher, ProcessWait
 from paxos_des.report.snapshots import Scopes, node_attributes, snapshot_of
+from paxos_des.report.value_text import describe_data
 from paxos_des.sim import events
 from paxos_des.sim.events import DurableEvent, SendEvent, TraceEvent
 from paxos_des.sim.machine import Machine
@@ -215,7 +216,8 @@ class CallRecorder:
             call.kind, call.envelope = type(item.message).__name__, item
             call.source = self._owners.get(getattr(item, "message_id", item.index))
         elif isinstance(item, Timer):
-            call.kind, call.event = f"timer {item.name}", index
+            name = describe_data(machine.runtime.timer_names.get(item, item.name))
+            call.kind, call.event = f"timer {name}", index
         elif isinstance(item, partial) and "is_restart" in item.keywords:
             call.kind = RESTART if item.keywords["is_restart"] else START
         elif isinstance(item, partial) and item.func != machine.runtime.call:

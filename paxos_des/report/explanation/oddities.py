@@ -102,7 +102,7 @@ def _held_twice(calls: Sequence[HandlerCall], subject: Subject) -> Iterator[Oddi
                 if places[1:]:
                     seen.add(token)
                     first = describe_path((*update.path, places[0]))
-                    remark = f"adds what {first} has already"
+                    remark = f"adds a request that {first} has already"
                     yield Oddity(call, 0.95 if token in subject.tokens else 0.8, update, remark)
 
 

@@ -127,8 +127,8 @@ class StepWriter:
         if line is None:
             return ""
         source, remark = line.source.partition("  #")[0], ""
-        if line.is_false_in(self._call.lines):
-            remark = "  # false"
+        if not all(outcomes := line.outcomes_in(self._call.lines)):
+            remark = f"  # {', then '.join(map(str, outcomes)).lower()}"
         elif source.startswith(("return", "pass")):
             remark = f"  # in {line.function}"
         if (resumed := self._effects.resumed) and resumed != line:
@@ -246,7 +246,7 @@ class StepWriter:
             text = f"all {group_of(nodes[0])}s"
         elif nodes[1:] and {self._call.node, *nodes} == set(story.overview.nodes):
             text = "all" if self._call.node in nodes else "all others"
-        lost = [to for one in sent for to in one.to if (one.index, to) in self._found.lost]
-        if lost:
-            text += " (lost)" if lost == nodes else f" (lost to {join_names(lost)})"
+        for word, copies in (("lost", self._found.lost), ("delayed", self._found.delayed)):
+            if some := [to for one in sent for to in one.to if (one.index, to) in copies]:
+                text += f" ({word})" if some == nodes else f" ({word} to {join_names(some)})"
         return text

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from paxos_des import Node, Scenario, simulate
 from paxos_des.report.differences import ABSENT, updates_between, value_at
 from paxos_des.report.explanation import findings, handler_calls
+from paxos_des.report.explanation.code_lines import CodeLine, LineTracer
 
 DIARY = {}
 
@@ -196,3 +197,49 @@ class LearnsLongValue(Node):
 
 def test_values_that_read_the_same_are_shown_where_they_differ():
     assert "value[99]: 0 → 1" in simulate(Scenario(protocol=LearnsLongValue, nodes=2)).explain()
+
+
+def counts(values):
+    for value in values:
+        if any(one for one in (False, value)):
+            yield value
+
+
+@given(st.lists(st.booleans(), max_size=4))
+def test_a_condition_has_the_outcomes_that_it_had(values):
+    lines, outer = [], sys.gettrace()
+    sys.settrace(
+        LineTracer(__file__.__eq__, lambda it, event: event == "line" and lines.append(it))
+    )
+    list(counts(values))
+    sys.settrace(outer)
+    condition = CodeLine(__file__, counts.__code__.co_firstlineno + 2, "counts")
+
+    assert condition.outcomes_in(lines) == list(dict.fromkeys(values))
+
+
+class Impatient(Node):
+    def on_request(self, request):
+        self.asked = request
+        self.send(self.peers, Ball(0))
+        self.set_timer(request, 0.05)
+
+    def on_message(self, sender, ball):
+        pass
+
+    def on_timer(self, timer):
+        assert self.asked != timer
+
+
+@pytest.mark.parametrize(("delay", "is_delayed"), [("1ms", False), ("40ms", False), ("1s", True)])
+def test_a_message_that_is_still_on_its_way_is_marked(delay, is_delayed):
+    links = [{"from": "node-0", "to": "node-2", "delay": delay}]
+    run = simulate(Scenario(protocol=Impatient, requests=1, delay="1ms", links=links))
+
+    assert ("(delayed to node-2)" in str(assert_explained(run))) == is_delayed
+
+
+def test_a_timer_is_named_as_its_value_is():
+    run = simulate(Scenario(protocol=Impatient, requests=1))
+
+    assert "on timer client-0 #0 put x 0" in str(assert_explained(run))
