@@ -247,7 +247,9 @@ class Liveness(Check):
         self._restarted_us: dict[NodeId, int] = {}  # unless the node has reported a recovery
         self._answered_us = -1
         self._longest_us = 0  # the longest wait for an answer since the last fault
-        self._given_up: InvokeEvent | None = None  # the first request since that answer
+        self._given_up: InvokeEvent | CompleteEvent | None = None  # the first since that answer
+        # Requests that timed out while they waited for their client's disk. Their `invoke` follows.
+        self._unsent: set[tuple[NodeId, int]] = set()
         self._learned = {name: LearnedPrefix() for name in leaders}
         self._target: Slot = 0
         self._caught_up_us: dict[NodeId, int] = dict.fromkeys(leaders, 0)
@@ -479,10 +481,14 @@ class Liveness(Check):
             self._learned[entry.node].restart()
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
-        self._open.setdefault(entry.command, entry)
+        if (entry.node, entry.command.sequence) not in self._unsent:
+            self._open.setdefault(entry.command, entry)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
-        request = self._open.pop(entry.command, None)
+        request: InvokeEvent | CompleteEvent | None = self._open.pop(entry.command, None)
+        if request is None and entry.outcome == "info":
+            self._unsent.add((entry.node, entry.command.sequence))
+            request = entry
         if request is None or self._late is not None:
             return
         if entry.outcome != "info":

@@ -3,6 +3,8 @@
 from collections import Counter
 from typing import Any
 
+import pytest
+
 from paxos_des import Scenario, simulate
 
 SCENARIO = Scenario(
@@ -37,3 +39,44 @@ def test_one_that_crashes_now_and_then_completes_all_once() -> None:
 
 def numbers(entries: list[dict[str, Any]], event: str) -> list[int]:
     return [entry["command"][1] for entry in entries if entry["event"] == event]
+
+
+IMPATIENT = Scenario(
+    requests=6,
+    max_in_flight=1,
+    think_min="90ms",
+    think_max="100ms",
+    state_machine="kv",
+    operations={"put": 1, "get": 1},
+    delay="1ms",
+    fsync="bimodal 1ms 40ms 0.2",
+    client_retries="off",
+    request_timeout="20ms",
+    liveness_deadline="1s",
+    stop_when="horizon",
+    horizon="2s",
+)
+"""With seed 0, the first request times out while it waits for the disk of its client."""
+
+
+@pytest.mark.parametrize(("requests", "verdict"), [(1, "unknown"), (6, "ok")])
+def test_a_request_that_is_given_up_before_it_is_sent_is_not_awaited(
+    requests: int, verdict: str
+) -> None:
+    run = simulate(IMPATIENT, requests=requests, record="trace")
+
+    events = [one["event"] for one in run.trace if one["event"] in ("invoke", "complete")]
+    assert events[:2] == ["complete", "invoke"]
+    assert run.verdicts["liveness"] == verdict
+
+
+def test_nor_is_a_request_that_gets_its_number_after_a_crash() -> None:
+    crash = {"at": "25ms", "crash": "client-0", "duration": "1ms"}
+    scenario = IMPATIENT.replace(faults=[crash], fsync="bimodal 1ms 80ms 0.2", key_count=50)
+
+    run = simulate(scenario, record="trace")
+
+    given_up, sent, *_ = (one for one in run.trace if one["event"] in ("invoke", "complete"))
+    assert numbers([given_up], "complete") == numbers([sent], "invoke") == [0]
+    assert given_up["command"] != sent["command"]
+    assert run.verdict == "ok"
