@@ -67,7 +67,7 @@ class ServiceMeter:
         self._queued: dict[RequestId, int] = {}  # when each arrived
         self._lost: list[tuple[RequestId, int]] = []  # the same, if a crash took it from the queue
         self._sent: dict[RequestId, tuple[int, int]] = {}  # when each arrived, and was sent
-        self._given_up = 0
+        self._given_up: set[RequestId] = set()
         self._answered: list[MeasuredRequest] = []
         cluster.trace.observe(TimerEvent, self._on_timer)
         cluster.trace.observe(CrashEvent, self._on_crash)
@@ -124,8 +124,8 @@ class ServiceMeter:
     @property
     def _is_finished(self) -> bool:
         """Whether the clients wait for nothing, and have nothing left to ask."""
-        is_waiting = self._queued or len(self._sent) > self._given_up
-        ended = len(self._answered) + self._given_up
+        is_waiting = self._queued or len(self._sent) > len(self._given_up)
+        ended = len(self._answered) + len(self._given_up)
         return not is_waiting and ended >= self._scenario.total_requests
 
     def _is_blocked(self, end_us: int) -> bool:
@@ -197,13 +197,14 @@ class ServiceMeter:
     def _on_invoke(self, entry: InvokeEvent) -> None:
         name = request_id(entry.command)
         self._sent[name] = self._queued.pop(name, entry.time_us), entry.time_us
-        self._outages.begin(*name, entry.time_us)
+        if name not in self._given_up:  # while it waited for the client's disk
+            self._outages.begin(*name, entry.time_us)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
         name = request_id(entry.command)
         self._outages.end(*name, entry.time_us, is_answered=entry.outcome == "ok")
         if entry.outcome != "ok":
-            self._given_up += 1
+            self._given_up.add(name)
             return
         at_us, sent_us = self._sent.pop(name)
         self._answered.append(

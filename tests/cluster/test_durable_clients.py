@@ -1,5 +1,6 @@
 """Clients that crash come back: every request is asked once, answered once, and none is lost."""
 
+import warnings
 from collections import Counter
 from typing import Any
 
@@ -80,3 +81,14 @@ def test_nor_is_a_request_that_gets_its_number_after_a_crash() -> None:
     assert numbers([given_up], "complete") == numbers([sent], "invoke") == [0]
     assert given_up["command"] != sent["command"]
     assert run.verdict == "ok"
+
+
+@pytest.mark.lengthy
+def test_a_sweep_counts_no_outage_after_a_request_is_given_up() -> None:
+    from paxos_des.sweep import sweep  # noqa: PLC0415 - it is slow to import
+
+    with warnings.catch_warnings(action="ignore"):
+        table = sweep({"requests": [6]}, IMPATIENT, replications=1, jobs=1)
+
+    assert table["no_answer_us"].item() < 100_000
+    assert not table["no_answer_is_open"].item()
