@@ -48,15 +48,7 @@ from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.scenario import Scenario, with_keywords
 from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
 from paxos_des.sim.describe import format_duration
-from paxos_des.sim.events import (
-    CrashEvent,
-    ErrorEvent,
-    FailEvent,
-    HealEvent,
-    PauseEvent,
-    RestartEvent,
-    ResumeEvent,
-)
+from paxos_des.sim.events import CONTINUES, STOPS, ErrorEvent
 from paxos_des.sim.trace import VERSION_WITH_LOGS, VERSION_WITH_RECOVERY, Recording, Trace
 from paxos_des.support.files import output_path, write_text
 from paxos_des.support.first_release import old_attributes
@@ -212,7 +204,7 @@ class _FaultChecksum:
     checksum = 0
 
     def observe(self, trace: Trace) -> None:
-        for kind in (CrashEvent, RestartEvent, FailEvent, HealEvent, PauseEvent, ResumeEvent):
+        for kind in (*STOPS, *CONTINUES):
             trace.observers[kind].append(self._add)
 
     def _add(self, event: object) -> None:
