@@ -332,9 +332,7 @@ class Cluster:
             )
         if scenario.nemesis is not None:
             assumptions = assumptions_of(scenario, scenario.nemesis, self.failed)
-            self.nemesis = Nemesis(
-                scenario.nemesis, self.protocol.fault_mix, assumptions, injector, choices, scenario
-            )
+            self.nemesis = Nemesis(scenario, assumptions, injector, choices)
             self.stop_condition.await_nemesis(scenario.nemesis.until_us)
         elif scenario.recovery_bound == "on":
             injector.bound = FaultBudget(assumptions_of(scenario, NemesisConfig(), self.failed))

@@ -123,11 +123,9 @@ class FaultInjector:
         """When the last of the faults that are scheduled, or have begun, begins or ends."""
         return max(self._last_start_us, self._last_end_us)
 
-    def schedule(
-        self, faults: Iterable[Fault], apply: Callable[[Fault], object] | None = None
-    ) -> None:
+    def schedule(self, faults: Iterable[Fault], apply: Callable[[Fault], object]) -> None:
         for fault in faults:
-            self.env.call_at(fault.at_us, apply or self.apply, fault)
+            self.env.call_at(fault.at_us, apply, fault)
             self._last_start_us = max(self._last_start_us, fault.at_us)
 
     def schedule_chosen(self, chooser: ChoiceSource) -> None:

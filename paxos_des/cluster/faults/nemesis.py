@@ -307,15 +307,14 @@ class Nemesis:
 
     def __init__(
         self,
-        model: NemesisConfig,
-        mix: FaultMix,
+        scenario: Scenario,
         assumptions: FaultTolerance,
         injector: FaultInjector,
         chooser: ChoiceSource,
-        scenario: Scenario | None = None,
     ) -> None:
-        self._model = model
-        self._mix = mix
+        assert scenario.nemesis is not None
+        model = self._model = scenario.nemesis
+        mix = self._mix = scenario.definition.fault_mix
         self._roles: Topology = assumptions.roles
         self._injector = injector
         self._chooser = chooser
@@ -360,11 +359,11 @@ class Nemesis:
             if self._answer({"kind": kind}, "on" if is_on else "off", "off") == "on"
         )
 
-    def _end(self, scenario: Scenario | None) -> None:
+    def _end(self, scenario: Scenario) -> None:
         """Undo all faults, and leave those that last. Each node has a choice of its own."""
         self._injector.effects.on_end_of_nemesis()
         self._injector.heal_all()
-        if scenario is None or self._model.leaves is None:
+        if self._model.leaves is None:
             return
         drawn: dict[NodeId, Fault] = {}
         if self._chooser.random is not None:

@@ -100,7 +100,7 @@ class Stage:
 
     def play(self, *tables: dict[str, Any], until_ms: int = 1_000) -> list[tuple[Any, ...]]:
         """Let faults happen; return what befell nodes, disks and clocks, but for disarming."""
-        self.injector.schedule(fault(table, "a test") for table in tables)
+        self.injector.schedule((fault(table, "a test") for table in tables), self.injector.apply)
         self.env.run(until=until_ms * 1_000)
         return [action for action in self.actions if action[1] != "disarm"]
 
