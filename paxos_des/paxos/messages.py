@@ -187,7 +187,6 @@ LeaderMessage = (
     Request | Heartbeat | Promise | Accepted | Nack
     | CatchUpRequest | CatchUp | Standing | Forget | Gone | Granted | QuorumAck | Relayed
 )  # fmt: skip
-AnyMessage = AcceptorMessage | LeaderMessage | ClientMessage
 
 OF_QUORUM_CHECKS = (QuorumCheck, QuorumAck, Relayed)
 """The types of messages that are sent only with `check_quorum`."""

@@ -123,11 +123,6 @@ def asked_for(
             now = change.of(now)
 
 
-def sets_of(found: Iterable[Change], members: tuple[NodeId, ...]) -> list[tuple[NodeId, ...]]:
-    """Return the sets of acceptors that are in force one after another, the first one first."""
-    return [members, *(change.of(before) for _, change, before in asked_for(found, members))]
-
-
 AnyQuorums = parse.WrittenAs[QuorumConfig, "text or table", quorums]
 
 
@@ -230,7 +225,9 @@ class PaxosSettings(ProtocolSettings):
 
     @property
     def member_sets(self) -> list[Names]:
-        return sets_of(self.reconfigurations, self.member_names)
+        """The sets of acceptors that are in force one after another, the first one first."""
+        changes = asked_for(self.reconfigurations, self.member_names)
+        return [self.member_names, *(change.of(before) for _, change, before in changes)]
 
     @property
     def operators(self) -> int:

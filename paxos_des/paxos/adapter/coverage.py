@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.search_hooks import OnState, SearchHooks
+from paxos_des.cluster.search_hooks import Note, OnState, SearchHooks
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.paxos.events import Phase1CompleteEvent
@@ -18,7 +18,6 @@ from paxos_des.paxos.settings import settings_of
 from paxos_des.paxos.types import NULL_BALLOT
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import DurableEvent, LearnEvent
-from paxos_des.sim.trace import Trace
 
 Row = list[Any]
 """For an acceptor: the promised ballot, the ballot of its vote, and the value. For a leader: the
@@ -42,9 +41,7 @@ class StateCoverage:
     keeps growing after all have agreed on a value. No state is reported while `is_known`.
     """
 
-    def __init__(
-        self, on_state: Callable[[int, int], object], is_known: Callable[[], bool] = bool
-    ) -> None:
+    def __init__(self, on_state: OnState, is_known: Callable[[], bool] = bool) -> None:
         self._on_state, self._is_known = on_state, is_known
         self._acceptors: dict[int | None, dict[NodeId, Row]] = {_ALL: {}}
         self._leaders: dict[int | None, dict[NodeId, Row]] = {_ALL: {}}
@@ -119,7 +116,7 @@ def _rows_of(rows: dict[int | None, dict[NodeId, Row]], slot: int | None) -> lis
     return found
 
 
-def observe_ballots(trace: Trace, note: Callable[[NodeId, Any], object]) -> None:
+def _observe_ballots(cluster: Cluster, note: Note) -> None:
     """Report each promise, vote and phase-1 quorum as a step of its node."""
 
     def on_durable(entry: DurableEvent) -> None:
@@ -129,9 +126,9 @@ def observe_ballots(trace: Trace, note: Callable[[NodeId, Any], object]) -> None
     def on_adopt(entry: Phase1CompleteEvent) -> None:
         note(entry.node, (entry.ballot, sorted(entry.promises)))
 
-    trace.observe(Promised, on_durable)
-    trace.observe(Voted, on_durable)
-    trace.observe(Phase1CompleteEvent, on_adopt)
+    cluster.trace.observe(Promised, on_durable)
+    cluster.trace.observe(Voted, on_durable)
+    cluster.trace.observe(Phase1CompleteEvent, on_adopt)
 
 
 def _observe_states(cluster: Cluster, on_state: OnState, is_known: Callable[[], bool]) -> None:
@@ -156,6 +153,6 @@ def _require_schedulable(scenario: Scenario) -> None:
 PAXOS_SEARCH = SearchHooks(
     require_schedulable=_require_schedulable,
     steps_per_request=_steps_per_request,
-    observe_steps=lambda cluster, note: observe_ballots(cluster.trace, note),
+    observe_steps=_observe_ballots,
     observe_states=_observe_states,
 )
