@@ -13,7 +13,6 @@ from paxos_des.checks.suite import CHECKS, FINAL_CHECKS, Selection, Suite
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.node.values.encoding import encodable, to_json
-from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import VERSION_WITH_CLASSES, Trace
@@ -50,7 +49,7 @@ def current_checks(scenario: Scenario, checks: Collection[str]) -> tuple[str, ..
 
 def checks_of(scenario: Scenario) -> tuple[str, ...]:
     """Return the names of the checks that are run by default."""
-    return _usual(scenario, scenario.definition, _protocol_checks(scenario))
+    return _usual(scenario, _protocol_checks(scenario))
 
 
 def with_something_chosen(scenario: Scenario, checks: tuple[str, ...]) -> tuple[str, ...]:
@@ -67,13 +66,12 @@ def make_check_suite(scenario: Scenario, checks: Collection[str], trace: Trace) 
 
     Violations have all their evidence only if the trace is kept, which needs more memory anyway.
     """
-    protocol = protocol_named(scenario.protocol)
-    further = _protocol_checks(scenario, protocol)
-    usual = _usual(scenario, protocol, further)
+    further = _protocol_checks(scenario)
+    usual = _usual(scenario, further)
     if tuple(checks) == CHECKS:  # compare with ==, as `checks` may come from another process
         checks = usual
     selection = Selection(checks, further, usual, keeps_evidence=trace.recording == "trace")
-    suite = protocol.make_suite(scenario, make_check_context(scenario), selection)
+    suite = scenario.definition.make_suite(scenario, make_check_context(scenario), selection)
     suite.observe(trace.observers)
     return suite
 
@@ -156,11 +154,9 @@ def deadline_checks(scenario: Scenario) -> tuple[str, ...]:
     return ("liveness", *scenario.definition.declared.eventually_names)
 
 
-def _protocol_checks(
-    scenario: Scenario, protocol: ProtocolDefinition | None = None
-) -> tuple[Check, ...]:
+def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:
     """Return new instances of the checks that the scenario's protocol brings."""
-    protocol = protocol or protocol_named(scenario.protocol)
+    protocol = protocol_named(scenario.protocol)
     return (
         *protocol.further_checks(scenario),
         *map(NoErrors, protocol.declared.invariant_names),
@@ -171,7 +167,5 @@ def _protocol_checks(
     )
 
 
-def _usual(
-    scenario: Scenario, protocol: ProtocolDefinition, further: tuple[Check, ...]
-) -> tuple[str, ...]:
-    return protocol.usual_checks(scenario) + tuple(check.name for check in further)
+def _usual(scenario: Scenario, further: tuple[Check, ...]) -> tuple[str, ...]:
+    return scenario.definition.usual_checks(scenario) + tuple(check.name for check in further)
