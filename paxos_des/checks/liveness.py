@@ -142,9 +142,11 @@ class WaitGraph:
     def hears(self, target: NodeId, source: NodeId) -> bool:
         return all((kind, source, target) not in self._blocked for kind in _BLOCKS)
 
+    def hear_each_other(self, one: NodeId, other: NodeId) -> bool:
+        return self.hears(one, other) and self.hears(other, one)
+
     def are_linked(self, one: NodeId, other: NodeId) -> bool:
-        is_down = one in self.down or other in self.down
-        return not is_down and self.hears(one, other) and self.hears(other, one)
+        return one not in self.down and other not in self.down and self.hear_each_other(one, other)
 
     def describe_missing(self) -> str:
         """Say which nodes are harmed, and which of the others lack a link."""
@@ -367,10 +369,8 @@ class Liveness(Check):
 
         def reaches(name: NodeId, voters: VoterSet) -> bool:
             left = set(voters.members) - (absent if voters.is_spared else harmed)
-            hears = self._waiting.hears
-            return voters.can_progress(
-                {one for one in left if hears(one, name) and hears(name, one)}
-            )
+            reached = {one for one in left if self._waiting.hear_each_other(one, name)}
+            return voters.can_progress(reached)
 
         names = self._leaders or [name for one in self._voters for name in one.members]
         running = [name for name in names if name not in stopped]
@@ -380,11 +380,8 @@ class Liveness(Check):
 
     def _is_allowed(self, subject: Command | NodeId, able: list[NodeId]) -> bool:
         """Whether the nodes and links that are left could serve a request, or a leader."""
-        name, hears = (
-            subject.client if isinstance(subject, Command) else subject,
-            self._waiting.hears,
-        )
-        return not self._voters or any(hears(one, name) and hears(name, one) for one in able)
+        name = subject.client if isinstance(subject, Command) else subject
+        return not self._voters or any(self._waiting.hear_each_other(one, name) for one in able)
 
     def _missed(self, end_us: int) -> Iterator[_Missed]:
         if self._late is not None:
@@ -403,8 +400,7 @@ class Liveness(Check):
                     f"{format_duration(self._fault_us)}, when a leader had already learned slot "
                     f"{self._target - 1}"
                 )
-                evidence = (self._fault_number,) if self._fault_number >= 0 else ()
-                yield _Missed(due_us, message, evidence, name)
+                yield _Missed(due_us, message, (self._fault_number,), name)
 
     def _unanswered(self, command: Command, due_us: int, *evidence: int) -> _Missed:
         start_us = due_us - self._deadline_us
