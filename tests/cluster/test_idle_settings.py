@@ -12,7 +12,7 @@ from shell import in_process
 from paxos_des import Node, Program, Scenario, simulate
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.errors import InputError
-from paxos_des.paxos import MUTANTS
+from paxos_des.paxos import MUTANTS, Acceptor
 from paxos_des.search.exploring import explore
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.testing import UntestedWarning, assert_safe, runs, scenarios
@@ -515,3 +515,41 @@ def test_an_open_connection_feels_more_than_a_crash(kind):
 
     assert any("beyond a crash" in one for one in said_by(simulate, own(Hosts, **keys)))
     assert said_by(simulate, own(Connects, **keys)) == []
+
+
+ASKS = {"request": "client-0", "operation": ["put", "x", 1]}
+STALLED = {"failed_acceptors": 2, "horizon": "1s"}
+CITIES = {"leader-0": "a", "acceptor-0": "b", "client-0": "c"}
+ROUND_TRIPS = {one: {other: "2ms" for other in "abc" if other != one} for one in "abc"}
+
+
+@pytest.mark.parametrize(
+    ("make", "keys", "why"),
+    [
+        (own, {"clients": 2}, "clients has no effect: no client sends"),
+        (own, {"program_rules": "v1"}, "it needs a Program"),
+        (own, nemesis(kinds=["clock-jump"], lasts=["1ms", "2ms"]), "nemesis.lasts has no"),
+        (own, nemesis(kinds=["clock-rate"], drift=0), "nemesis.drift is 0"),
+        (own, nemesis(kinds=["cut"]) | {"nodes": 1}, "no such link"),
+        (paxos, {"client_retries": "off", "timed_out": "ended"}, "no state_machine"),
+        (paxos, faults(ASKS) | STALLED | {"max_in_flight": 1}, "waited for earlier answers"),
+        (paxos, nemesis(leaves=["crash"]) | faults({"at": "90ms", "heal": "all"})
+         | {"liveness_deadline": "9s"}, "on the deadline"),
+        (paxos, faults({"misdirected-write": "acceptor-0", "duration": "1ms"})
+         | {"grace_period": "1s"}, "beyond a crash: nothing was written to storage after it"),
+        (paxos, {"leaders": 1, "acceptors": 1, "regions": CITIES, "latency_matrix": ROUND_TRIPS,
+                 "intra_region_delay": "5ms"}, "no link is within a region"),
+    ],
+)  # fmt: skip
+def test_a_setting_that_other_keys_leave_without_work_is_named(make, keys, why):
+    assert why in " ".join(said_by(simulate, make(**keys)))
+
+
+@pytest.mark.parametrize(
+    ("base", "name", "value"),
+    [(Talks, "must_reach", "elected"), (Talks, "drop", 0.5), (Acceptor, "nodes_needed", 2)],
+)
+def test_an_attribute_that_nothing_reads_is_named(base, name, value):
+    (sentence,) = said_by(simulate, own(type("Mine", (base,), {name: value})))
+
+    assert sentence.startswith(f"Mine.{name} has no effect")
