@@ -1,5 +1,6 @@
 """Find, fix, green: a shrunk failure needs its bug, and passes with the correct twin."""
 
+from dataclasses import replace
 from typing import NamedTuple
 
 import pytest
@@ -227,3 +228,7 @@ def test_a_stall_that_an_earlier_version_has_shrunk_is_judged_by_the_run_that_wa
     assert replay_failure(failure).has_same_digest
     assert_needs_its_bug(failure, stalls.Election)
     assert faults_of(shrink(failure, runs_max=50).failure)
+    keys = {"horizon": "4900ms", "stop_when": "horizon", "nemesis.until": "900ms"}
+    short = scenario.replace(protocol=stalls.Election, **keys)
+    cut = replace(failure, scenario=short, original=replace(failure.original, scenario=short))
+    assert replay_failure(cut, keeps_horizon=True).verdict == "unknown"  # the stall was at 5 s

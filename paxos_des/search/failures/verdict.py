@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import chain, islice
 from pathlib import Path
 
@@ -41,6 +42,7 @@ from paxos_des.search.failures.similar_runs import (
     with_other_names,
 )
 from paxos_des.sim.describe import format_duration
+from paxos_des.support.first_release import compat
 from paxos_des.support.own_errors import own_error
 from paxos_des.workers.made_with import changes_since
 
@@ -111,8 +113,11 @@ def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool =
     try:
         if failure.is_edited:
             replayed = _replay_exactly(failure, keeps_horizon=keeps_horizon)
+        elif failure.scenario.default_seed is None and _has_deadline(failure):
+            replay = partial(_replay, keeps_horizon=keeps_horizon)
+            replayed = compat("old_replays").replay_stall(failure, replay)
         else:
-            replayed = _replay_old_stall(failure) or _replay(failure, keeps_horizon=keeps_horizon)
+            replayed = _replay(failure, keeps_horizon=keeps_horizon)
         return replace(replayed, reason=replayed.reason + _by_new_rules(replayed))
     except NotSimulatedError as error:
         return Replayed(failure, "unknown", str(error), None)
@@ -163,35 +168,11 @@ def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
     return Replayed(failure, "ok" if has_passed else "unknown", reason, run)
 
 
-def _may_be_edited(failure: Failure) -> bool:
-    """Return whether an old file, whose own run passes, shows no sign of a change of the code."""
-    if failure.is_edited is not None or (found := failure.original) is None:
-        return False
-    violation = found.exactly().replay("nothing").first_violation
-    return violation is not None and violation.time_us == found.time_us
-
-
-def _replay_old_stall(failure: Failure) -> Replayed | None:
-    """Judge a missed deadline that was shrunk without a `default_seed` by the run that was found:
-    the small one may fail without the bug. Return None if the usual replay tells the same.
-    """
-    found, scenario = failure.original, failure.scenario
-    if found is None or scenario.default_seed is not None or not _has_deadline(failure):
-        return None
-    run = found.replay()
-    if run.digest == found.digest:
-        return None
-    replayed = _replay(replace(found, scenario=found.scenario.replace(default_seed=0)))
-    if replayed.verdict == "violated" and is_same_bug(failure.replay().first_violation, failure):
-        return None
-    return replace(replayed, failure=failure)
-
-
 def _has_deadline(failure: Failure) -> bool:
     return is_final_check(failure.scenario, failure.check)
 
 
-def _replay(failure: Failure, *, keeps_horizon: bool = False) -> Replayed:
+def _replay(failure: Failure, *, keeps_horizon: bool) -> Replayed:
     found, scenario = failure.original, failure.scenario
     if found and scenario.nemesis is None and declares_recovery(scenario):  # that may be the fix
         keys = keys_without_nemesis(found.scenario)
@@ -203,12 +184,8 @@ def _replay(failure: Failure, *, keeps_horizon: bool = False) -> Replayed:
     violation = run.first_violation
     if violation is not None and is_same_bug(violation, failure):
         return Replayed(failure, "violated", f"{failure.check} is again {_what(violation)}", run)
-    if _may_be_edited(failure):
-        reason = (
-            "this run does not have the bug, but the one before shrinking fails as it did. Either "
-            "the file was edited (add --exact), or that is a second bug (add --as-found)"
-        )
-        return Replayed(failure, "unknown", reason, run)
+    if failure.is_edited is None and (why := compat("old_replays").doubt_about_edits(failure)):
+        return Replayed(failure, "unknown", why, run)
     others = OtherBugs(failure)
     for where, similar in _other_failures(failure, run, others):
         if similar is not None and is_possible(similar):
