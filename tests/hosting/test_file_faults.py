@@ -19,10 +19,11 @@ from programs import outcome, results_of, scenario_of
 from paxos_des import Program, Scenario, simulate
 from paxos_des.errors import NotSimulatedError
 from paxos_des.hosting.files import inodes
+from paxos_des.program_hooks import program_hooks
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
-from paxos_des.search.fuzzing.untried import untried_faults, untried_of_programs
+from paxos_des.search.fuzzing.untried import untried_faults
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
 from paxos_des.testing import UntestedWarning
@@ -94,7 +95,7 @@ def test_a_search_names_what_is_off_and_how_to_switch_it_on(key):
 def test_the_advice_to_add_a_loss_of_power_keeps_the_other_kinds(kinds):
     scenario = with_faults(logs.Appends, kinds)
     attempt = RandomDelays(scenario, ("no-exceptions",)).attempt(0)
-    (sentence,) = untried_of_programs(attempt, scenario)
+    (sentence,) = program_hooks().untried_in_run(attempt.usage, scenario)
     advised = scenario.with_settings([shlex.split(sentence.partition("--set")[2])[0]])
     assert advised.fault_kinds == {*scenario.fault_kinds, "power-loss"}
 

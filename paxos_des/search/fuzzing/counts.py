@@ -1,6 +1,6 @@
 """Adds up the results of a search when it has ended, so that no interrupt leaves them half done."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 import numpy as np
@@ -12,7 +12,7 @@ from paxos_des.search.fuzzing.worker import BYTES_PER_BEHAVIOUR, Chunk, Finding
 def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Counter[str]:
     """Add the results of the seeds before `stop` to a report. Return the violations by check."""
     violated: Counter[str] = Counter()
-    no_contact: Counter[str] = Counter()
+    flags: dict[str, Counter[str]] = defaultdict(Counter)
     behaviours = bytearray()
     for chunk in chunks:
         size = min(chunk.stop, stop) - chunk.start
@@ -23,33 +23,26 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
                 violated[finding.check] += 1
         behaviours += chunk.behaviours[: BYTES_PER_BEHAVIOUR * size]
         report.steps = max(report.steps, chunk.steps)
-        report.unanswered += chunk.unanswered.count("1", 0, size)
-        _count_exceptions(report, chunk, stop)
-        no_contact += _count_ones(chunk.no_contact, size)
-        report.untried_sends.update(_count_ones(chunk.untried, size))
-        report.skipped += _count_ones(chunk.skipped, size)
-        report.reached += _count_ones(chunk.reached, size)
+        for seed, (tolerated, logged) in chunk.exceptions.items():
+            if seed < stop:
+                report.tolerated.update(tolerated)
+                report.logged.update(logged)
+        for subject, digits in chunk.flags.items():
+            flags[subject] += Counter({name: digits[name].count("1", 0, size) for name in digits})
         earlier = report.never_ran if report.schedules else chunk.never_ran
         report.never_ran = tuple(one for one in earlier if one in chunk.never_ran)
         report.schedules += size
     report.violated = violated.total()
+    report.unanswered = flags["unanswered"].total()
+    report.skipped, report.reached = flags["skipped"], flags["reached"]
+    report.untried_sends = set(flags["untried"])
+    no_contact = flags["no contact"]
     if 0 < no_contact.total() == report.schedules - len(report.errors):
         report.no_contact = max(sorted(no_contact), key=no_contact.__getitem__)
     _, counts_of_each = np.unique(np.frombuffer(behaviours, np.uint64), return_counts=True)
     report.behaviours = len(counts_of_each)
     report.once = int(np.count_nonzero(counts_of_each == 1))
     return violated
-
-
-def _count_ones(digits: dict[str, str], size: int) -> Counter[str]:
-    """Return for each name how many of the first seeds of a chunk have it, if any has."""
-    return +Counter({name: one.count("1", 0, size) for name, one in digits.items()})
-
-
-def _count_exceptions(report: FuzzReport, chunk: Chunk, stop: int) -> None:
-    for total, by_seed in ((report.tolerated, chunk.tolerated), (report.logged, chunk.logged)):
-        for counts in (counts for seed, counts in by_seed.items() if seed < stop):
-            total.update(counts)
 
 
 def _count_unknown(report: FuzzReport, finding: Finding) -> None:

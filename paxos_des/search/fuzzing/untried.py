@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 
-from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.parse import unparse_duration
@@ -59,11 +58,6 @@ def _untried_long_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
             f"long faults: none that the nemesis ended took over {unparse_duration(longest_us)}. "
             f"Search again with --set nemesis.every={every} --set {lasts}"
         )
-
-
-def untried_of_programs(attempt: Attempt, scenario: Scenario) -> Iterator[str]:
-    """Yield a sentence for each fault that is off, although a `Program` has used its subject."""
-    yield from program_hooks().untried_in_run(attempt.usage, scenario)
 
 
 def lacks_lasting_faults(scenario: Scenario) -> bool:

@@ -2,7 +2,7 @@
 
 import sys
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, fields
@@ -19,6 +19,7 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.overrides import read_schedule
 from paxos_des.errors import NotSimulatedError
+from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of
 from paxos_des.search.failures import Failure
@@ -27,7 +28,6 @@ from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
 from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, runaway_schedule
 from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
-from paxos_des.search.fuzzing.untried import untried_of_programs
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
 from paxos_des.sim.choices import Choice
@@ -87,17 +87,14 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     steps: int  # events in the longest run
     behaviours: bytes  # that of each seed, in 8 bytes, little-endian
     findings: list[Finding] = []
-    unanswered: str = ""  # a digit for each seed: 1 if some request had no answer at the end
     files: Hashes = {}
     """The hashes of the user's files on which the results depend, without those of earlier chunks
     of the same worker."""
-    skipped: dict[str, str] = {}
-    """By check: a digit for each seed, which is 1 if the check was selected, but not checked."""
-    reached: dict[str, str] = {}  # likewise by mark, without the last zeros
-    tolerated: dict[int, dict[str, int]] = {}  # by seed: see `Run`
-    logged: dict[int, dict[str, int]] = {}  # likewise
-    no_contact: dict[str, str] = {}  # as `reached`, by the sentence of `Run.no_contact`
-    untried: dict[str, str] = {}  # likewise, by a sentence of `untried_of_programs`
+    flags: dict[str, dict[str, str]] = {}
+    """By subject and name, as in `Worker._flags`: a digit for each seed, which is 1 if its run has
+    that flag. The last zeros are left out."""
+    exceptions: dict[int, tuple[dict[str, int], dict[str, int]]] = {}
+    """By seed: `Run.tolerated` and `Run.logged`."""
     never_ran: list[str] = []  # functions of the user, in all chunks of the same worker so far
     doubts: list[str] = []  # likewise: see `SettingsWatch`
     is_late: bool = False  # the time of the search was up, so it may end before its last seed
@@ -227,13 +224,9 @@ class Worker:
         began_s = time.perf_counter()
         behaviours = bytearray()
         findings: list[Finding] = []
-        steps, unanswered = 0, set[int]()
-        skipped: dict[str, set[int]] = {}
-        reached: dict[str, set[int]] = {}
-        no_contact: dict[str, set[int]] = {}
-        untried: dict[str, set[int]] = {}
-        tolerated: dict[int, dict[str, int]] = {}
-        logged: dict[int, dict[str, int]] = {}
+        steps = 0
+        flags: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
+        exceptions = {}
         for seed in self._begin_each(seeds, ends_at):
             try:
                 attempt = self._strategy.attempt(seed)
@@ -248,15 +241,11 @@ class Worker:
                 break
             behaviours += attempt.behaviour.to_bytes(BYTES_PER_BEHAVIOUR, "little")
             steps = max(steps, attempt.steps)
-            if attempt.unanswered:
-                unanswered.add(seed)
-            for by_seed, counts in ((tolerated, attempt.tolerated), (logged, attempt.logged)):
-                if counts:
-                    by_seed[seed] = dict(counts)
-            _add_seed(seed, no_contact, filter(None, [attempt.no_contact]))
-            _add_seed(seed, untried, untried_of_programs(attempt, self._config.scenario))
-            _add_seed(seed, skipped, self._skipped(attempt))
-            _add_seed(seed, reached, attempt.reached)
+            if attempt.tolerated or attempt.logged:
+                exceptions[seed] = dict(attempt.tolerated), dict(attempt.logged)
+            for subject, names in self._flags(attempt).items():
+                for name in names:
+                    flags[subject][name].add(seed)
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
                 if findings[-1].is_runaway:
@@ -269,15 +258,20 @@ class Worker:
             steps=steps,
             behaviours=bytes(behaviours),
             findings=findings,
-            tolerated=tolerated,
-            logged=logged,
-            no_contact={why: _digits(found, seeds) for why, found in no_contact.items()},
-            untried={what: _digits(found, seeds) for what, found in untried.items()},
-            reached={name: _digits(found, seeds).rstrip("0") for name, found in reached.items()},
+            flags={subject: _digits(found, seeds) for subject, found in flags.items()},
+            exceptions=exceptions,
             is_late=time.time() >= ends_at,
-            unanswered=_digits(unanswered, seeds).rstrip("0"),
-            skipped={check: _digits(found, seeds) for check, found in skipped.items()},
         )
+
+    def _flags(self, attempt: Attempt) -> dict[str, Iterable[str]]:
+        """Return what a report counts once for each run, by subject."""
+        return {
+            "unanswered": ["requests"] if attempt.unanswered else [],
+            "skipped": self._skipped(attempt),
+            "reached": attempt.reached,
+            "no contact": [attempt.no_contact] if attempt.no_contact else [],
+            "untried": program_hooks().untried_in_run(attempt.usage, self._config.scenario),
+        }
 
     def _skipped(self, attempt: Attempt) -> list[str]:
         checks, verdicts = self._config.checks, attempt.verdicts
@@ -347,13 +341,11 @@ class Worker:
         return RunRequest.of(self._config.scenario, seed=seed, checks=self._config.checks)
 
 
-def _add_seed(seed: int, seeds_by_name: dict[str, set[int]], names: Iterable[str]) -> None:
-    for name in names:
-        seeds_by_name.setdefault(name, set()).add(seed)
-
-
-def _digits(found: set[int], seeds: range) -> str:
-    return "".join("01"[seed in found] for seed in seeds)
+def _digits(seeds_by_name: dict[str, set[int]], seeds: range) -> dict[str, str]:
+    return {
+        name: "".join("01"[seed in found] for seed in seeds).rstrip("0")
+        for name, found in seeds_by_name.items()
+    }
 
 
 def _with_replay(finding: Finding, attempt: Attempt) -> Finding:
