@@ -15,7 +15,7 @@ from paxos_des.cluster.scheduled_run import limit_requests
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import NotSimulatedError
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.fuzzing.runaways import runaway_schedule
+from paxos_des.search.fuzzing.runaways import schedule_to_save
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable
 from paxos_des.sim.choices import Choice
@@ -64,8 +64,7 @@ def _search(scenario: Scenario, _: frozenset[str], seed: int) -> Example | None:
             return None
         # A scheduler does without the pump. Unless an override says so, a pump delays nothing.
         variant = found.scenario.replace(pump=scenario.pump).with_given_keys(scenario.given_keys)
-        has_run_away = found.violation is not None and found.violation.runaway
-        return Example(variant, None, runaway_schedule(found) if has_run_away else found.schedule())
+        return Example(variant, None, schedule_to_save(found))
 
 
 def _first_failure(

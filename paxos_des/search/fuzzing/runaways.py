@@ -9,18 +9,18 @@ RUNAWAY_SHRINK_S = 1.5
 _PREFIXES = (300, 3_000)
 
 
-def runaway_schedule(attempt: Attempt) -> tuple[Choice, ...]:
-    """Return a short start of the schedule that also runs away, or else all of it. The whole one
-    has an override for each message of a storm.
+def schedule_to_save(attempt: Attempt) -> tuple[Choice, ...]:
+    """Return the schedule of a run. If that has run away, return a short start that does so too, if
+    there is one: the whole schedule has an override for each message of a storm.
     """
 
     def runs_away(schedule: tuple[Choice, ...]) -> bool:
         violation = replay(attempt.scenario, schedule, NoErrors.name, "nothing").first_violation
         return violation is not None and violation.runaway is not None
 
-    if attempt.violation is not None and attempt.violation.runaway == "handler_cpu_limit":
-        return tuple(attempt.schedule())  # any other run would take the whole limit again
+    if attempt.violation is None or attempt.violation.runaway in (None, "handler_cpu_limit"):
+        return attempt.schedule()  # any other run would take that whole limit again
     if runs_away(()):
         return ()
-    whole = tuple(attempt.schedule())
+    whole = attempt.schedule()
     return next(filter(runs_away, (whole[:size] for size in _PREFIXES if size < len(whole))), whole)

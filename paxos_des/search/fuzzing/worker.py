@@ -26,7 +26,7 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import BEFORE_VARYING
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
-from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, runaway_schedule
+from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, schedule_to_save
 from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
@@ -184,8 +184,7 @@ class Worker:
             if done := self.place_in_round(seed):
                 self._try(range(seed - done, seed))
             attempt = self._strategy.attempt(seed)
-            has_run_away = attempt.violation is not None and attempt.violation.runaway
-            return attempt, runaway_schedule(attempt) if has_run_away else attempt.schedule()
+            return attempt, schedule_to_save(attempt)
 
     def is_run_of_seed(self, failure: Failure, seed: int) -> bool:
         """Return whether a seed gives the run of a failure without the strategy."""
@@ -349,8 +348,7 @@ def _digits(seeds_by_name: dict[str, set[int]], seeds: range) -> dict[str, str]:
 
 
 def _with_replay(finding: Finding, attempt: Attempt) -> Finding:
-    schedule = runaway_schedule(attempt) if finding.is_runaway else attempt.schedule()
-    replay = attempt.scenario.to_dict(), [override.to_dict() for override in schedule]
+    replay = attempt.scenario.to_dict(), [one.to_dict() for one in schedule_to_save(attempt)]
     return msgspec.structs.replace(finding, replay=replay)
 
 
