@@ -150,7 +150,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         journal, before = None, 0
         if folder is not None:
             check_size(scenario, "scenario")  # else a failure would be found that cannot be saved
-            journal = stack.enter_context(closing(Journal(folder, config, seeds.start)))
+            journal = stack.enter_context(closing(Journal(folder, config)))
             if journal.has_other_code:
                 changed = "Python or the code has changed since the last run with this folder"
                 tell(f"{changed}, or a data file beside it: starting again from the first seed")
@@ -166,7 +166,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             starts_alone=starts_alone, max_failures=max_failures, tell=tell,
         )  # fmt: skip
         fuzzer = _Fuzzer(
-            worker=worker, dispatcher=dispatcher, journal=journal, folder=folder, save=save,
+            worker=worker, dispatcher=dispatcher, journal=journal, save=save,
             on_progress=on_progress, tell=tell, report=report, shrinks=shrink,
             max_failures=max_failures, deadline_s=began_s + (max_seconds or inf),
         )  # fmt: skip
@@ -262,7 +262,6 @@ class _Fuzzer:
     worker: Worker
     dispatcher: Dispatcher
     journal: Journal | None
-    folder: Path | None
     save: Callable[[Failure, Path], object]
     on_progress: Callable[[FuzzProgress], object]
     tell: Callable[[str], object]
@@ -428,13 +427,12 @@ class _Fuzzer:
             self._note(ShrinkReport(seed, check, found.signature, is_unfinished=not self.shrinks))
             return
         at = ""
-        if self.folder is not None:
-            file = self.folder / NOT_SHRUNK / f"{check}-seed-{seed}.json"
+        if self.journal is not None:
+            file = self.journal.folder / NOT_SHRUNK / f"{check}-seed-{seed}.json"
             file.parent.mkdir(exist_ok=True)
             remove_partial_files(file.parent, file.name)
             failure.save(file)
             at = f" ({file})"
-        if self.journal is not None:
             self.journal.remove_draft(seed)
         try:
             self.tell(f"seed {seed}: {check} is violated{at}")
@@ -444,10 +442,7 @@ class _Fuzzer:
             if self._is_new(found) and not (
                 needs_shrinking and self._has_bug(check, finding.cause)
             ):
-                if self.folder is not None:
-                    found = with_free_file(found, self.folder)
-                    self._save(found, failure, self.folder, Failure.save)
-                self._add(found, failure)
+                self._add(self._save(found, failure, Failure.save), failure)
             raise
         if shrunk.was_interrupted:
             raise KeyboardInterrupt
@@ -457,14 +452,13 @@ class _Fuzzer:
         """Yield a function that saves the best result so far. Its file stays only if the block
         does not reach its end.
         """
-        folder, journal = self.folder, self.journal
-        if folder is None or journal is None:
+        if (journal := self.journal) is None:
             yield None
             return
         mark = f"{found.check}-seed-{found.seed}-unfinished"
-        files = (folder / f"{mark}{f'-{n}' if n > 1 else ''}.json" for n in count(1))
+        files = (journal.folder / f"{mark}{f'-{n}' if n > 1 else ''}.json" for n in count(1))
         file = next(one for one in files if not one.exists())
-        remove_partial_files(folder, mark)
+        remove_partial_files(journal.folder, mark)
 
         def keep(best: Failure) -> None:
             with journal.drafting(found.seed, mark):
@@ -488,51 +482,47 @@ class _Fuzzer:
         is_doubtful = self.shrinks and report.is_unfinished and is_named_when_shrunk(failure)
         if is_doubtful and self._has_bug(report.check, failure.violation.cause):
             self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
+        elif self._is_new(report):
+            small = shrunk.failure
+            report = self._save(report, small, self.save)
+            is_as_found = not self.shrinks or (report.is_unfinished and small.original is None)
+            done = "not shrunk, with" if is_as_found else "shrunk to"
+            overrides = pluralize(len(small.schedule), "override")
+            at = "" if self.journal is None else f" ({self.journal.folder / report.file})"
+            self.tell(f"seed {report.seed}: {done} {overrides}{at}")
+            self._note(report, small)
         else:
-            if self.folder is not None and self._is_new(report):
-                report = with_free_file(report, self.folder)
-            self._save_and_tell(report, shrunk.failure)
-            self._note(report, shrunk.failure)
+            self.tell(f"seed {report.seed}: the same bug as before, {report.signature}")
+            self._note(report)
         return shrunk
 
-    def _save_and_tell(self, report: ShrinkReport, failure: Failure) -> None:
-        after = f"the same bug as before, {report.signature}"
-        if self._is_new(report):
-            is_as_found = not self.shrinks or (report.is_unfinished and failure.original is None)
-            done = "not shrunk, with" if is_as_found else "shrunk to"
-            after = f"{done} {pluralize(len(failure.schedule), 'override')}"
-            if self.folder is not None:
-                self._save(report, failure, self.folder, self.save)
-                after += f" ({self.folder / report.file})"
-        self.tell(f"seed {report.seed}: {after}")
-
     def _save(
-        self,
-        report: ShrinkReport,
-        failure: Failure,
-        folder: Path,
-        save: Callable[[Failure, Path], object],
-    ) -> None:
-        """Save the failure of a new bug; as a draft, if shrinking was cut short."""
+        self, report: ShrinkReport, failure: Failure, save: Callable[[Failure, Path], object]
+    ) -> ShrinkReport:
+        """Save a new bug, as a draft if shrinking was cut short. The result names its file."""
+        if (journal := self.journal) is None:
+            return report
+        report = with_free_file(report, journal.folder)
         mark = str(report.signature).rpartition("-")[2]  # the page and the test have it, too
-        remove_partial_files(folder, mark)
-        if self.journal is None or not (self.shrinks and report.is_unfinished):
-            save(failure, folder / report.file)
-            return
+        remove_partial_files(journal.folder, mark)
+        if not (self.shrinks and report.is_unfinished):
+            save(failure, journal.folder / report.file)
+            return report
         # The failure first: who has pressed Ctrl-C may kill the process while it draws the page.
         for write in dict.fromkeys((Failure.save, save)):
-            with self.journal.drafting(report.seed, mark):
-                write(failure, folder / report.file)
+            with journal.drafting(report.seed, mark):
+                write(failure, journal.folder / report.file)
+        return report
 
     def _is_new(self, report: ShrinkReport) -> bool:
         return report.signature is not None and report.signature not in self.bugs
 
     def _load(self, report: ShrinkReport) -> Failure | None:
         """Return a failure that an earlier run saved; None if its file is gone or damaged."""
-        if self.folder is None or not self._is_new(report):
+        if self.journal is None or not self._is_new(report):
             return None
         try:
-            return Failure.load(self.folder / report.file)
+            return Failure.load(self.journal.folder / report.file)
         except InputError:
             return None
 

@@ -44,7 +44,7 @@ class Draft(msgspec.Struct, frozen=True, tag_field="line", tag="draft"):
 Line = Chunk | ShrinkReport | Draft
 
 
-def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
+def _header_of(config: FuzzConfig) -> dict[str, Any]:
     """Return the first line: what is fuzzed. The last seed is not in it, because it may change."""
     return {
         "format": "paxos-des-fuzz",
@@ -52,7 +52,7 @@ def _header_of(config: FuzzConfig, first_seed: int) -> dict[str, Any]:
         **config.scenario.to_dict(),
         "strategy": config.strategy,
         "checks": list(config.checks),
-        "first seed": first_seed,
+        "first seed": config.first_seed,
         "varied": varied_keys(config.scenario, config.strategy),
         "python": python_version(),
         "code": _hash_of_code(config.scenario.protocol),
@@ -78,9 +78,9 @@ class Journal:
         Whether the file had results of other code, which were removed.
     """
 
-    def __init__(self, folder: Path, config: FuzzConfig, first_seed: int) -> None:
-        self._path = folder / JOURNAL
-        self._header = _header_of(config, first_seed)
+    def __init__(self, folder: Path, config: FuzzConfig) -> None:
+        self.folder, self._path = folder, folder / JOURNAL
+        self._header = _header_of(config)
         self._fields = config.scenario.fields
         self.chunks: list[Chunk] = []
         self.shrunk: dict[int, ShrinkReport] = {}
@@ -135,9 +135,8 @@ class Journal:
         self.add(Draft(seed, {}))
 
     def _hashes(self, is_wanted: Callable[[str], bool]) -> dict[str, str]:
-        folder = self._path.parent
-        with reject_os_errors(f"cannot read {short_path(folder)}"):
-            files = (one for one in folder.iterdir() if is_wanted(one.name) and one.is_file())
+        with reject_os_errors(f"cannot read {short_path(self.folder)}"):
+            files = (one for one in self.folder.iterdir() if is_wanted(one.name) and one.is_file())
             return {one.name: sha256(one.read_bytes()).hexdigest() for one in files}
 
     def sync(self) -> None:
@@ -208,7 +207,7 @@ class Journal:
             written, wanted = (one.get(name, defaults.get(name)) for one in (header, self._header))
             if name in ("python", "code"):
                 self.has_other_code |= written != wanted or wanted is None
-            elif written in {"version": (4, 5, 6, 7, 8), "varied": (None,)}.get(name, ()):
+            elif name == "version" and written in range(4, self._header["version"]):
                 continue  # other code wrote it, so its results are computed again
             elif name == "varied" and header.get("code") != self._header["code"]:
                 continue  # likewise: another release may vary other keys
