@@ -11,9 +11,10 @@ import sys
 from collections.abc import Iterator
 from importlib.machinery import PathFinder
 from importlib.util import find_spec
+from os.path import isfile
 from pathlib import Path
 
-from paxos_des.errors import FailureError, describe_input, raise_if_from_outside
+from paxos_des.errors import FailureError, describe_input
 from paxos_des.scenario.own_protocol import class_names, file_named, is_loaded, search_in
 from paxos_des.support.files import read_bytes, short_path
 
@@ -65,10 +66,10 @@ def _locate(name: str, folder: Path | None) -> tuple[Path | None, Path | None]:
     if not place.endswith(".py"):
         return _source_of_module(place), None
     for start in (Path.cwd(), *(() if folder is None else (folder, *folder.parents))):
-        if _is_file(start / place):
+        if isfile(start / place):  # noqa: PTH113 - it takes a name of any length
             return start / place, start
     file = file_named(place)
-    return file if _is_file(file) else None, Path.cwd()
+    return file if isfile(file) else None, Path.cwd()  # noqa: PTH113 - likewise
 
 
 def _objection(name: str, file: Path | None, start: Path | None, folder: Path | None) -> str | None:
@@ -146,14 +147,6 @@ def _at_top_level(node: ast.AST) -> Iterator[ast.AST]:
         yield child
         if isinstance(child, ast.If | ast.Try | ast.ExceptHandler | ast.With):
             yield from _at_top_level(child)
-
-
-def _is_file(path: Path) -> bool:
-    try:
-        return path.is_file()
-    except OSError as error:  # the name is too long
-        raise_if_from_outside(error)
-        return False
 
 
 def _shown(file: Path) -> str:
