@@ -28,8 +28,6 @@ from paxos_des.testing.tally import current_tally
 
 HISTORY_CHECKS = ("agreement", "no-exceptions")
 """What `assert_histories_agree` reports. Only these end a run that Hypothesis draws."""
-NOT_SAFETY = FINAL_CHECKS
-"""Checks of progress: a run that violates them can still be safe."""
 REPORTED = "reported violation"
 """What a drawn run notes among its used attributes if an error has reported a violation of it."""
 
@@ -108,7 +106,7 @@ def assert_safe(run: Run) -> None:
         add_to_tally(run)
         scenario = run.scenario
     for violation in run._violations:
-        if violation.check not in (*NOT_SAFETY, *scenario.definition.declared.eventually_names):
+        if violation.check not in (*FINAL_CHECKS, *scenario.definition.declared.eventually_names):
             raise SafetyViolation(run, violation)
     refuse_gap(run)
     if not is_in_test():
@@ -159,10 +157,6 @@ def add_to_tally(run: Run) -> None:
         )  # fmt: skip
 
 
-def _is_drawn(run: Run) -> bool:
-    return "_used" in vars(run)
-
-
 def _has_learned(run: Run) -> bool:
     found = vars(run)  # not a use by the test: see `DrawnRun`
     return any(found["leader_histories"].values()) or bool(found["logs"])
@@ -201,7 +195,7 @@ def failure_of_run(run: Run, check: str) -> Failure | None:
     known: Failure | None = vars(run).get("_failure")
     if known is not None and known.check == check:
         return known
-    is_drawn = _is_drawn(run)
+    is_drawn = "_used" in vars(run)
     if run.seed is None and not is_drawn:
         return _failure(run.scenario, run.overrides, check, is_kept=True)
     with recognising_loops("same moment"):
