@@ -211,10 +211,12 @@ class Failure:
         """
         if allows_any_timing(self.scenario) or _ANY_TIMES.items() <= self.found.items():
             return True
+        if self.found.get("strategy") == "explore":
+            return True
+        if MADE_WITH in self.found:  # it would have the note; a narrower range may keep the digest
+            return False
         run = replay_schedule(self.scenario, self.schedule, self.check)
-        return self.found.get("strategy") == "explore" or (
-            run._is_mistimed and run.digest == self.digest
-        )
+        return run._is_mistimed and run.digest == self.digest
 
     @property
     def scenario_changes(self) -> dict[str, tuple[Any, Any]]:

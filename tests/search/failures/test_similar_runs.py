@@ -19,6 +19,7 @@ FAILS = {
     "just after 1 s": lambda node: 1 < node.now < 1.1,
     "just after 5 s": lambda node: 5 < node.now < 5.5,
     "at 1 s by chance": lambda node: node.now == 1 and node.random.random() > 0.6,
+    "at 1 s": lambda node: node.now == 1,
     "at 11 s": lambda node: node.now == 11,
     "late after a restart": lambda node: node.has_restarted and 1.5 < node.now < 2,
     "on a second node": lambda node: node.name == "node-1",
@@ -90,6 +91,13 @@ def test_a_bug_in_the_scenario_that_was_searched_is_no_fix():
 )
 def test_a_fix_has_to_be_reproducible(fails, verdict):
     assert replay_failure(changed(failure_at(1, horizon="2s"), fails=fails)).verdict == verdict
+
+
+@pytest.mark.lengthy
+def test_no_override_moves_a_timer_out_of_the_range_of_a_fix():
+    fixed = changed(failure_at(1, horizon="2s"), fails="at 1 s", latest=0.9)
+
+    assert replay_failure(fixed).verdict == "ok"
 
 
 @dataclass(frozen=True)
