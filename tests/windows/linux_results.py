@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.pages import DOCS, ROOT, blocks
+from pages import DOCS, ROOT, blocks
 
 FOLDER = ROOT / "of-linux"
 """It is in the copy of the project that `wine.sh` makes."""

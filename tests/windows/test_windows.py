@@ -11,6 +11,7 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
+from excerpts import is_shown
 from pages import README, ROOT, blocks, commands
 from programs import results_of
 from windows.linux_results import FOLDER, RUNS, SEARCHES, digest_of
@@ -82,17 +83,19 @@ def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
 
     printed = " ".join(" ".join(outputs).split())
     assert codes == (1, 1, 1, 0, 0, 0, 1), printed
-    for line in "".join(blocks("text", README)).splitlines():
-        assert " ".join(line.split()) in printed
+    assert is_shown("".join(blocks("text", README)), printed), printed
     assert SAME in outputs[-1]
     assert "not the same" not in printed
+    sweep = next(line for line in lines if line.startswith("paxos-des sweep"))
+    assert typed(f"{sweep} --out measured --plot", tmp_path)[0] == 0
     assert list(tmp_path.glob("measured/**/*.png")) + list(tmp_path.glob("measured/**/*.svg"))
 
 
 def test_what_a_search_with_two_jobs_prints_and_saves_can_be_used(tmp_path):
-    folder = "it's & found (é)"
+    folder = "it's & found (é→)"
     code, output = typed(
-        f'paxos-des fuzz {SEARCHES["paxos"]} --max-failures 1 --jobs 2 --out "{folder}"', tmp_path
+        f'paxos-des fuzz {SEARCHES["paxos"]} --max-failures 1 --jobs 2 --token --out "{folder}"',
+        tmp_path,
     )
     assert code == 1, output
     assert "→" in output
@@ -102,7 +105,7 @@ def test_what_a_search_with_two_jobs_prints_and_saves_can_be_used(tmp_path):
     code, of_test = typed(f'python -X utf8 -m pytest -q "{folder}"', tmp_path)
     assert (code, "1 failed" in of_test) == (1, True), of_test
     in_test = re.findall(r"replay +(paxos-des replay .*)", of_test)
-    show, share = printed_commands(output)[-2:]
+    [show], [share] = printed_commands(output), re.findall(r"token +(paxos-des .*)", output)
     assert typed(show, tmp_path)[0] == 0
     for line in (share, unescape(in_page[0]), in_test[0]):
         assert_repeats(line, tmp_path)

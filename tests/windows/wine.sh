@@ -79,7 +79,7 @@ fi
 
 if [ $# -eq 0 ]; then
   echo "windows: runs on Linux, to compare with"
-  "$linux" -m tests.windows.linux_results
+  PYTHONPATH=tests "$linux" -m windows.linux_results
   echo "windows: pytest, under Wine"
   set -- -m pytest -q -p no:cacheprovider tests/windows
 fi
