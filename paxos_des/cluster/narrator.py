@@ -46,7 +46,7 @@ from paxos_des.sim.events import (
     TimerEvent,
     TraceEvent,
 )
-from paxos_des.sim.fault_kinds import RULES
+from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES
 from paxos_des.sim.link_words import describe_links, join_names
 from paxos_des.sim.storage import RESTART_US, LostWrite
 from paxos_des.sim.trace import observe_all_data
@@ -58,7 +58,7 @@ _STATE_AFTER: dict[str, str] = {
 }
 _ENDED_BY = {"restart": "down", "resume": "paused", "heal": "failed"}
 _ENDING = {state: event for event, state in _ENDED_BY.items()}
-_END_OF_LINK = {"cut": "heal", "partition": "heal", "hold": "release"}
+_END_OF_LINK = LINK_SWITCHES | {"partition": "heal"}
 _ADDED_BY = {"fsync": "disk-latency", "cost": "slow"}
 
 

@@ -12,6 +12,7 @@ from paxos_des.names import NodeId, group_of
 from paxos_des.report.wording import Entry
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
+from paxos_des.sim.fault_kinds import LINK_SWITCHES
 from paxos_des.sim.link_words import Link, describe_links, join_names, sides_of
 
 LISTED_MAX = 4
@@ -24,7 +25,7 @@ _LASTING = {
     "slow": "slow", "disk-latency": "slow disk", "cut": "cut", "hold": "held",
     "latency": "delayed", "filter": "filtered", "bandwidth": "throttled",
 }  # fmt: skip
-_UNDOES = {"heal": "cut", "release": "hold"}
+_UNDOES = {end: kind for kind, end in LINK_SWITCHES.items()}
 
 
 @dataclass(slots=True)

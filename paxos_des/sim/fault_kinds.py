@@ -163,6 +163,8 @@ RULES: dict[FaultKind, Rule] = {
 }  # fmt: skip
 assert set(RULES) == set(get_args(FaultKind)), "a kind without a rule"
 
+LINK_SWITCHES = {"cut": "heal", "hold": "release"}
+"""The faults of a link that have no amount, and what the trace says when each ends."""
 ACTIONS: dict[str, FaultKind] = {kind: kind for kind, rule in RULES.items() if rule.action == kind}
 
 

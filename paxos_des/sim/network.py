@@ -9,7 +9,7 @@ choice depend only on the seed, the link, and the number of the message on it.
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from typing import Any, Protocol
 
 import msgspec
@@ -492,9 +492,8 @@ class Network:
 
     def heal(self, source: NodeId, target: NodeId) -> None:
         if self.link(source, target).faults is not None:
-            self.set_faults(
-                source, target, is_cut=False, lost_types=(), latency_us=0, wire_us=0, is_held=False
-            )
+            healthy = {one.name: one.default for one in fields(LinkFaults) if one.compare}
+            self.set_faults(source, target, **healthy)
 
     def heal_all(self) -> None:
         for place in self.links:

@@ -17,6 +17,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, NemesisEvent, PrimaryEvent
+from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES, FaultKind
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.sim.scripted_timers import ScriptedTimers
@@ -64,8 +65,6 @@ _ON_LINKS = {
     "bandwidth": "wire_us",
 }  # fmt: skip
 """Faults of links, and the attribute of `LinkFaults` that each sets."""
-_OVER = {"cut": "heal", "hold": "release"}
-"""What the trace says when it is over."""
 _STATES = ("crash", "pause", "fail")
 """Faults of nodes that may be there without a hold: from the start, or by a user's process."""
 _BRIEF = object()
@@ -504,12 +503,12 @@ class FaultInjector:
         """Let a link be as its holds say, and note what has changed."""
         source, target = link
         attribute, faults = _ON_LINKS[kind], self._network.link(source, target).faults
-        if kind in ("cut", "hold"):
+        if not RULES[cast("FaultKind", kind)].required:
             is_on = bool(amounts)
             was_on = faults is not None and getattr(faults, attribute)
             self._network.set_faults(source, target, **{attribute: is_on})
             if is_on != was_on:
-                self.note(source, target, kind if is_on else _OVER[kind])
+                self.note(source, target, kind if is_on else LINK_SWITCHES[kind])
             return
         found: Any = sum(amounts) if kind != "filter" else tuple(sorted({*chain(*amounts)}))
         self._network.set_faults(source, target, **{attribute: found})

@@ -67,7 +67,7 @@ def random_fault(
         said["interval_us"] = max(_EVERY_MIN_US, duration_us // said["count"])
     elif RULES[kind].has_duration:
         said["duration_us"] = duration_us
-    if kind in ("cut", "flap", "latency", "hold", "bandwidth"):
+    if "ways" in RULES[kind].optional and kind != "filter":
         said["ways"] = ("one", "both")[below("ways", 2)]
     return Fault(at_us, kind, nodes, **(said | _particulars(kind, nodes, roles, mix, model, below)))
 

@@ -24,12 +24,14 @@ from paxos_des.report.value_text import describe_data
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import DuplicateEvent
 
+REMARKABLE = 0.65
+"""A step shows its heaviest remark about its cause, if that has at least this weight."""
 _MOSTLY = 3
 """A value rises if it goes up so many times more often than down."""
 
 
 class Oddity(NamedTuple):
-    """`weight` is 0 to about 1. `remark` is a fact about the change, or else the message."""
+    """`weight` is mostly 0.75 to 0.95. `remark` is a fact about the change, or else the cause."""
 
     call: HandlerCall
     weight: float

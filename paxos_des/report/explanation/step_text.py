@@ -27,6 +27,7 @@ from paxos_des.report.explanation.dependencies import (
     used_updates,
 )
 from paxos_des.report.explanation.handler_calls import CHECK, OTHER, RESTART, START, HandlerCall
+from paxos_des.report.explanation.oddities import REMARKABLE
 from paxos_des.report.explanation.subject import RequestId
 from paxos_des.report.snapshots import opened
 from paxos_des.report.story.changes import whole_message
@@ -37,8 +38,6 @@ from paxos_des.sim.link_words import join_names
 
 _CAUSES = {START: "starts", RESTART: "restarts", OTHER: "goes on", CHECK: "is checked"}
 _RECOVERY = {RecoveringEvent: "begins to recover", RecoveredEvent: "has recovered"}
-_REMARKABLE = 0.65
-"""The least weight of an oddity whose remark is shown."""
 _HELD_SIZE, _TAKEN_MAX = 44, 5
 
 Weighted = Iterator[tuple[float, str]]
@@ -53,7 +52,7 @@ class StepWriter:
 
     def cause(self) -> str:
         call, found = self._call, self._found
-        odd = [one for one in found.oddities[call] if one.weight >= _REMARKABLE]
+        odd = [one for one in found.oddities[call] if one.weight >= REMARKABLE]
         remarks = [one.remark for one in odd if one.update is None and one.remark][:1]
         if call in found.repeated:
             remarks = [f"the last of {found.repeated[call]:,} without progress"]
