@@ -27,7 +27,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from paxos_des.cluster.cluster import keys_without_nemesis
+from paxos_des.cluster.cluster import keys_without_nemesis, once_per_scenario
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, injection
 from paxos_des.cluster.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.errors import InputError
@@ -195,6 +195,7 @@ def with_end(scenario: Scenario, at_us: int) -> Scenario:
     return scenario
 
 
+@once_per_scenario
 def size_of(scenario: Scenario) -> tuple[Any, ...]:
     """Return the size of a scenario, in numbers that can be compared."""
     differences = [
@@ -372,11 +373,11 @@ def numeric_keys(scenario: Scenario) -> tuple[str, ...]:
     return tuple(key for key in keys if type(getattr(scenario, key)) in (int, float))
 
 
+@once_per_scenario
 def changed_numbers(scenario: Scenario) -> int:
     """Return how many numbers of a scenario are not the default."""
-    return sum(
-        getattr(scenario, key) != scenario.fields[key].default for key in numeric_keys(scenario)
-    )
+    fields = scenario.fields
+    return sum(getattr(scenario, key) != fields[key].default for key in numeric_keys(scenario))
 
 
 def other_numbers(scenario: Scenario, key: str) -> Iterator[Scenario]:
