@@ -11,10 +11,9 @@ makes the script shorter.
 """
 
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice, permutations
 from math import inf
-from time import monotonic, process_time
 
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.scheduled_run import scheduled_choices, without_timed_faults
@@ -45,14 +44,7 @@ Core = tuple[EventName, ...]
 """The events that are enough for a violation, in order."""
 
 
-def causal_core(
-    failure: Failure,
-    *,
-    runs_max: int = RUNS_MAX,
-    events: Sequence[EventName] | None = None,
-    ends_at_s: float = inf,
-    deadline_s: float = inf,
-) -> Core:
+def causal_core(failure: Failure, *, runs_max: int = RUNS_MAX) -> Core:
     """Return the causal core of a failure; only the violated check is run.
 
     It is empty if the violation does not occur with controlled scheduling: because it needs a
@@ -61,39 +53,27 @@ def causal_core(
     The core is 1-minimal: no single event can be removed (Zeller and Hildebrandt, *Simplifying and
     Isolating Failure-Inducing Input*, IEEE TSE 2002). That is a local minimum. So the search is
     repeated from scripts without detours, and the smallest core is returned. After `runs_max` runs,
-    or when `process_time` reaches `ends_at_s` or `monotonic` reaches `deadline_s`, it is the best
-    one so far. The search starts with `events`, or with those of the failing run.
+    it is the best one so far.
     """
-    search = core_search(failure, runs_max, ends_at_s, deadline_s)
-    return () if search is None else search.find(events)
+    search = core_search(failure, runs_max)
+    return () if search is None else search.find()
 
 
-def core_search(
-    failure: Failure, runs_max: int, ends_at_s: float, deadline_s: float
-) -> "CausalCoreSearch | None":
+def core_search(failure: Failure, runs_max: int) -> "CausalCoreSearch | None":
     """Return the search for a failure's core; None if its protocol relies on clocks."""
     scenario = failure.scenario
     if scenario.definition.tolerated_drift(scenario) is not None:
         return None
-    return CausalCoreSearch(
-        without_timed_faults(scenario), failure, runs_max, ends_at_s, deadline_s
-    )
+    return CausalCoreSearch(without_timed_faults(scenario), failure, runs_max)
 
 
 class CausalCoreSearch:
     """Runs scripts, and removes events from them, in the result of `schedulable`. Clients send the
-    same requests as in the failure's schedule. The search is over after `runs_max` runs, or when
-    these have had `events_max` events.
+    same requests as in the failure's schedule. The search is over after `runs_max` runs, when these
+    have had `events_max` events, or when `is_late` says so.
     """
 
-    def __init__(
-        self,
-        scenario: Scenario,
-        failure: Failure,
-        runs_max: int,
-        ends_at_s: float = inf,
-        deadline_s: float = inf,
-    ) -> None:
+    def __init__(self, scenario: Scenario, failure: Failure, runs_max: int) -> None:
         self.scenario, self._failure = scenario, failure
         self._check, self._cause = failure.check, failure.violation.cause
         self._requests = tuple(
@@ -102,20 +82,19 @@ class CausalCoreSearch:
             if one.key.kind in ("operation", "random", "failed", "chance")
         )
         self.runs_max, self.events_max = runs_max, inf
-        self._ends_at_s, self._deadline_s = ends_at_s, deadline_s
+        self.is_late: Callable[[], bool] = lambda: False
         self.runs = self.events = 0
         self._passing: set[Core] = set()
 
     @property
     def is_over(self) -> bool:
-        is_late = process_time() >= self._ends_at_s or monotonic() >= self._deadline_s
-        return is_late or self.runs >= self.runs_max or self.events >= self.events_max
+        return self.is_late() or self.runs >= self.runs_max or self.events >= self.events_max
 
-    def find(self, events: Sequence[EventName] | None = None) -> Core:
+    def find(self) -> Core:
         """Return the smallest core that it finds: see `causal_core`."""
         if self.is_over:
             return ()
-        past = self.start(executed_events(self._failure) if events is None else events)
+        past = self.start(executed_events(self._failure))
         if past is None or (len(past) > PAST_MAX and self.events_max < inf):
             return ()
         best, before = self.shrink(past), None

@@ -307,7 +307,8 @@ class Oracle:
         runs_max = int(min(RUNS_MAX, self._runs_max - self.runs))
         search, core = None, Core()
         try:
-            if search := core_search(failure, runs_max, self.ends_at_s, self.deadline_s):
+            if search := core_search(failure, runs_max):
+                search.is_late = self._is_late
                 search.events_max = min(events_max, self._all_events_max - self.events)
                 core = search.find()
         except Exception as error:  # noqa: BLE001 - with events in a new order, a protocol may raise anything
@@ -320,9 +321,8 @@ class Oracle:
 
     @property
     def is_exhausted(self) -> bool:
-        return self.runs >= self._runs_max or self.events >= self._all_events_max or self._is_late
+        return self.runs >= self._runs_max or self.events >= self._all_events_max or self._is_late()
 
-    @property
     def _is_late(self) -> bool:
         return time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s
 
@@ -413,7 +413,7 @@ class Oracle:
         return (violation.time_us, events) if violation.cause == self._cause else None
 
     def _require_time(self) -> None:
-        if self._is_late:
+        if self._is_late():
             raise BudgetExhaustedError
 
     def _simulate(
