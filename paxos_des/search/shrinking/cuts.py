@@ -119,19 +119,6 @@ def cut_run(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     )
 
 
-def remove_late_overrides(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
-    """Remove the last half or quarter of the overrides as often as possible. The harm may be done
-    long before it shows.
-    """
-    while (count := len(failing.schedule)) > PATIENCE:
-        starts = (failing.schedule[:kept] for kept in (count // 2, count * 3 // 4))
-        found = oracle.first_failing((failing.scenario, one) for one in starts)
-        if found is None:
-            break
-        failing = found
-    return failing
-
-
 def remove_kinds(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
     """Remove all overrides of one kind, such as all pauses or all times of fsyncs."""
 

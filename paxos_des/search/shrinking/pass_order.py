@@ -25,7 +25,6 @@ from paxos_des.search.shrinking.cuts import (
     LONG,
     cut_run,
     remove_kinds,
-    remove_late_overrides,
     remove_types_and_links,
     replace_nemesis,
 )
@@ -291,9 +290,7 @@ class Shrinker:
         return remove_faults(self.oracle, failing) if failing.events > COSTLY else failing
 
     def _cut_events(self, failing: FailingSchedule) -> FailingSchedule:
-        if _is_sparse(failing):
-            return remove_late_overrides(self.oracle, failing)
-        return self._cutter.shrink(failing)
+        return failing if _is_sparse(failing) else self._cutter.shrink(failing)
 
 
 def _is_small(failing: FailingSchedule) -> bool:
