@@ -151,7 +151,6 @@ class Shrinker:
         self._progress = [
             Pass("times", stall.remove_times),
             nemesis,
-            Pass("other seeds", stall.draw_other_times),
             Pass("late faults", stall.remove_late_faults),
             Pass("faults", stall.remove_faults),
             Pass("workload", stall.remove_requests),

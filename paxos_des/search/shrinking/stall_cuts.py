@@ -11,8 +11,7 @@ from contextlib import suppress
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
-from paxos_des.search.failures.possible_runs import WatchedChoices
-from paxos_des.search.shrinking.cuts import PATIENCE, schedule_without_period
+from paxos_des.search.shrinking.cuts import schedule_without_period
 from paxos_des.search.shrinking.ddmin import remove_parts, without
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import Schedule
@@ -20,9 +19,6 @@ from paxos_des.sim.choices import Choice
 
 TRIES = 4
 """Values of `default_seed` with which a cut is tried."""
-SEEDS_MAX = 200
-"""Random runs with the same faults."""
-_LOSSES = ("drop", "duplicate")
 _DRAWN = ("delay", "duplicate-delay", "timer", "fsync", "cost", "random")
 """Kinds of choice that `default_seed` decides if they have no override."""
 
@@ -38,22 +34,6 @@ class StallCutter:
         kept = (one for one in failing.schedule if one.key.kind not in _DRAWN)
         left = tuple(one for one in kept if one.key.kind != "chance" or one.answer)
         return self._with_any_seed(failing.scenario, left, 2 * TRIES) or failing
-
-    def draw_other_times(self, failing: FailingSchedule) -> FailingSchedule:
-        """If many times are left, search for a random run with the same faults, and take its seed
-        as `default_seed`. Unlike the losses of the schedule, its own fit its messages.
-        """
-        oracle = self._oracle
-        times = sum(one.key.kind in _DRAWN for one in failing.schedule)
-        kept = tuple(one for one in failing.schedule if one.key.kind not in _DRAWN + _LOSSES)
-        for seed in range(min(times // TRIES, SEEDS_MAX) if times > PATIENCE else 0):
-            scenario = failing.scenario.replace(default_seed=seed)
-            if oracle.sample(scenario, WatchedChoices(seed, kept), 2 * failing.events):
-                choices = WatchedChoices(seed, kept, remember="schedule")
-                run = oracle.sample(scenario, choices, 2 * failing.events)
-                if found := run and oracle.still_fails(scenario, run.schedule):
-                    return min(failing, found, key=lambda one: len(one.schedule))
-        return failing
 
     def remove_late_faults(self, failing: FailingSchedule) -> FailingSchedule:
         """Keep only the first 0, 1, 2, 4 … faults."""
