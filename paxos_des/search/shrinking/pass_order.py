@@ -93,7 +93,6 @@ class Shrinker:
         overrides = Pass("overrides", self._remove_overrides)
         simpler = Pass("simpler overrides", partial(simplify_overrides, misses))
         scenario = Pass("scenario", partial(shrink_scenario, misses))
-        numbers = Pass("numbers", partial(change_numbers, misses))
         self._shorter_runs = [
             Pass("short runs", resampler.shorten).only(lambda _: any_timing),
             Pass("steps", at_steps.shorten).only(lambda it: it.events > 2 * LONG),
@@ -118,7 +117,6 @@ class Shrinker:
             overrides.only(lambda it: it.size <= 4 * READABLE),
             simpler.only(lambda it: it.size <= FEW and it.events < TINY),
             scenario.only(_is_small),
-            numbers.only(lambda it: any_timing and _is_small(it) and it.events > 2 * TINY),
             overrides.only(lambda it: any_timing and _is_small(it)),
         ]
         self._same_run = [
@@ -145,7 +143,9 @@ class Shrinker:
                 lambda _: not oracle.fairness
             ),
             scenario,
-            numbers.only(lambda _: any_timing and not oracle.fairness),
+            Pass("numbers", partial(change_numbers, misses)).only(
+                lambda _: any_timing and not oracle.fairness
+            ),
             overrides,
         ]
         self._progress = [
