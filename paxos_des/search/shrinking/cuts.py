@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from itertools import product
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -13,7 +12,12 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.search.shrinking.ddmin import without
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
-from paxos_des.search.shrinking.scenario_passes import Schedule, as_schedule_faults, with_end
+from paxos_des.search.shrinking.scenario_passes import (
+    Schedule,
+    as_schedule_faults,
+    devices_of,
+    with_end,
+)
 from paxos_des.sim.choices import Choice, category_of
 
 PATIENCE = 30
@@ -30,21 +34,14 @@ DAMAGING = frozenset(
 
 def without_nemesis(scenario: Scenario) -> Scenario:
     """Return a scenario without its nemesis, but with the disks and clocks that it needed."""
-    return scenario.replace(**keys_without_nemesis(scenario), **_devices_of(scenario))
+    return scenario.replace(**keys_without_nemesis(scenario), **devices_of(scenario))
 
 
 def with_faults(scenario: Scenario, faults: tuple[Fault, ...]) -> Scenario:
     """Return a scenario with other `faults`, but with the disks and clocks that it had."""
     other = scenario.replace(faults=faults)
     is_same = (other.has_disks, other.has_clocks) == (scenario.has_disks, scenario.has_clocks)
-    return other if is_same else other.replace(**_devices_of(scenario))
-
-
-def _devices_of(scenario: Scenario) -> dict[str, Any]:
-    devices: dict[str, Any] = {"disks": "on"} if scenario.has_disks else {}
-    if scenario.has_clocks and not scenario.clocks:
-        devices["clocks"] = ({"node": "*", "rate": 1},)
-    return devices
+    return other if is_same else other.replace(**devices_of(scenario))
 
 
 def may_come_closer(scenario: Scenario) -> bool:

@@ -138,6 +138,7 @@ class Shrinker:
         )
         self._polishes = [
             end,
+            nemesis,
             simpler,
             Pass("simpler faults", partial(simplify_faults, misses)).only(
                 lambda _: not oracle.fairness

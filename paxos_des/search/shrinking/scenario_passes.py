@@ -2,7 +2,7 @@
 
 The passes have a fixed order:
 
-1. No nemesis and no random failures. What these did is then done by faults in the schedule.
+1. No random failures. What these did is then done by faults in the schedule.
 2. Fewer nodes of each kind; without each single node; the `Reductions` of the protocol; fewer
    requests.
 3. Default settings for all features that consensus does not need; then for each of them.
@@ -27,12 +27,12 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from paxos_des.cluster.cluster import keys_without_nemesis, once_per_scenario
+from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, injection
 from paxos_des.cluster.scheduled_run import ROUND_NUMBERS, round_below
 from paxos_des.errors import InputError
 from paxos_des.names import NODE_NAME, NodeId, group_of, index_of
-from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, Fault
+from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.keys import FIELDS
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
@@ -165,7 +165,7 @@ SIMPLE: tuple[dict[str, Any], ...] = (
 def passes() -> tuple[Pass, ...]:
     """Return the scenario passes in order. Each yields the simplest scenario first."""
     return (
-        _without_random_faults,
+        _without_random_failures,
         fewer_nodes("clients", "client_names", 1),
         _fewer_of_a_group,
         _reductions,
@@ -224,25 +224,18 @@ def each_change(
                 yield smaller, schedule_within(schedule, smaller)
 
 
-def _without_random_faults(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
-    for key, of, none in (("nemesis", "step", None), ("random_failures", "life", ())):
-        if getattr(scenario, key):
-            converted = as_schedule_faults(schedule, of)
-            changes = {key: none, **_needed_devices(scenario, converted)}
-            changes |= keys_without_nemesis(scenario) if key == "nemesis" else {}
-            yield from each_change(scenario, converted, changes)
+def _without_random_failures(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
+    if scenario.random_failures:
+        changes = {"random_failures": (), **devices_of(scenario)}
+        yield from each_change(scenario, as_schedule_faults(schedule, "life"), changes)
 
 
-def _needed_devices(scenario: Scenario, schedule: Schedule) -> dict[str, Any]:
-    """Return the settings that keep the disks and clocks which the schedule's faults need."""
-    faults = (fault_of(override) for override in schedule if override.key.kind == "fault")
-    kinds = {fault.kind for fault in faults if fault is not None}
-    changes: dict[str, Any] = {}
-    if scenario.has_disks and not NEEDS_DISK.isdisjoint(kinds):
-        changes["disks"] = "on"
-    if scenario.has_clocks and not NEEDS_CLOCK.isdisjoint(kinds):
-        changes["clocks"] = scenario.clocks or ({"node": "*", "rate": 1},)
-    return changes
+def devices_of(scenario: Scenario) -> dict[str, Any]:
+    """Return the settings that keep the disks and clocks of a scenario if its faults go."""
+    devices: dict[str, Any] = {"disks": "on"} if scenario.has_disks else {}
+    if scenario.has_clocks and not scenario.clocks:
+        devices["clocks"] = ({"node": "*", "rate": 1},)
+    return devices
 
 
 def as_schedule_faults(schedule: Schedule, of: str) -> Schedule:

@@ -204,6 +204,18 @@ def test_a_deadline_does_not_keep_the_run_of_another_check_long():
     assert shrink(failure_of(scenario), runs_max=2).failure.scenario.horizon_us <= 500_000
 
 
+def test_faults_of_the_schedule_replace_random_failures():
+    outages = [{"node": "node-0", "time_to_failure": "exponential 50ms", "time_to_repair": "5ms"}]
+    scenario = COUNTING.replace(
+        protocol=VolatileCounter, requests=10, disks="as-needed", random_failures=outages
+    )
+
+    small = shrink(failure_of(scenario)).failure
+
+    assert small.scenario.random_failures == ()
+    assert [fault_of(one).kind for one in small.schedule] == ["crash"]
+
+
 class Sleeper(Node):
     """After a restart, it is deaf for a second."""
 
