@@ -28,7 +28,7 @@ from paxos_des.search.shrinking.cuts import (
     remove_types_and_links,
     replace_nemesis,
 )
-from paxos_des.search.shrinking.ddmin import ddmin, remove_faults
+from paxos_des.search.shrinking.ddmin import ddmin
 from paxos_des.search.shrinking.misses import TINY, Misses
 from paxos_des.search.shrinking.oracle import START_EVENTS, FailingSchedule, Oracle, ShrinkPass
 from paxos_des.search.shrinking.resampling import Resampler
@@ -101,7 +101,6 @@ class Shrinker:
         self._cut = [
             *self._trim,
             Pass("calm start", self._start_calmly),
-            Pass("faults", self._remove_faults, ALLOWANCE),
             # If timing matters, this makes a short run longer, and its result larger.
             Pass("kinds", partial(remove_kinds, oracle), ALLOWANCE).only(
                 lambda it: any_timing or it.events > COSTLY // 2
@@ -284,10 +283,6 @@ class Shrinker:
         is_large = failing.events > COSTLY and len(failing.schedule) > 4 * READABLE
         is_calm = self._starter.has_found and _is_sparse(failing)
         return self._starter.shrink(failing) if is_large and not is_calm else failing
-
-    def _remove_faults(self, failing: FailingSchedule) -> FailingSchedule:
-        """Only a long run loses faults so early: lost messages could take the place of one."""
-        return remove_faults(self.oracle, failing) if failing.events > COSTLY else failing
 
     def _cut_events(self, failing: FailingSchedule) -> FailingSchedule:
         return failing if _is_sparse(failing) else self._cutter.shrink(failing)
