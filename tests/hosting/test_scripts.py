@@ -17,9 +17,7 @@ from programs import outcome, results_of, scenario_of
 from paxos_des import Program, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.search.failures import Failure
-from paxos_des.search.shrinking.oracle import Oracle
 from paxos_des.search.shrinking.shrink import shrink
-from paxos_des.search.shrinking.single_stall import with_single_stall
 
 NUMBERS = count()
 CRASH = [{"at": "1s", "crash": "node-0", "duration": "1s"}]
@@ -250,11 +248,9 @@ def test_a_race_in_a_script_is_found_and_shrunk_and_its_twin_passes(monkeypatch)
     scenario = scenario_of(Masters, nodes=3, horizon="500ms")
     run = next(one for seed in range(300) if (one := simulate(scenario, seed=seed)).first_violation)
     failure = Failure.of(scenario, run.schedule, "agreement", {})
-    (oracle := Oracle(failure, None, None, None)).begin()
-    assert len(oracle.best.schedule) > 3
-    assert len(with_single_stall(oracle, oracle.best, oracle.best).schedule) == 1
+    assert len(failure.schedule) > 3
     small = shrink(failure).failure
-    assert len(small.schedule) <= 3
+    assert len(small.schedule) == 1
     assert small.replay().first_violation.check == "agreement"
     twin = scenario.replace(params={"fixed": True})
     assert simulate(twin, schedule=run.schedule).verdict == "ok"

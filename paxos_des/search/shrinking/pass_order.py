@@ -34,7 +34,6 @@ from paxos_des.search.shrinking.oracle import START_EVENTS, FailingSchedule, Ora
 from paxos_des.search.shrinking.resampling import Resampler
 from paxos_des.search.shrinking.scenario_passes import with_end
 from paxos_des.search.shrinking.script_cuts import ScriptCutter
-from paxos_des.search.shrinking.single_stall import with_single_stall
 from paxos_des.search.shrinking.small_steps import (
     change_numbers,
     shorten_run,
@@ -132,9 +131,6 @@ class Shrinker:
                 lambda _: may_be_cut and (any_timing or not at_steps.kinds)
             ),
         ]
-        self._one_stall = Pass(
-            "one stall", partial(with_single_stall, oracle, found), 4 * ALLOWANCE
-        )
         self._polishes = [
             end,
             nemesis,
@@ -172,7 +168,6 @@ class Shrinker:
             events_max = min(first.events**2 // EVENTS_PER_TRY, 2 * ALLOWANCE)
             first = self._run(self._shorter_runs, first, events_max)
         self._run([*self._cut, *self._reduce], first)
-        self._run([self._one_stall], oracle.best)
         self._restart()
         self._polish()
 
