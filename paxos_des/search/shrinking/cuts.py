@@ -20,10 +20,8 @@ from paxos_des.search.shrinking.scenario_passes import (
 )
 from paxos_des.sim.choices import Choice, category_of
 
-PATIENCE = 30
-"""A pass of random cuts ends when so many of them have together removed less than a tenth."""
 COSTLY = 1_000
-"""With more events, such a pass saves each gain, as the time may be up before it ends."""
+"""With more events, a pass of cuts saves each gain, as the time may be up before it ends."""
 LONG = 150
 """If the violation occurs after more events than this, it is worth searching for a shorter run."""
 DAMAGING = frozenset(

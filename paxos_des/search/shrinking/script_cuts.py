@@ -13,7 +13,7 @@ from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
-from paxos_des.search.shrinking.cuts import COSTLY, PATIENCE, may_come_closer, with_faults
+from paxos_des.search.shrinking.cuts import COSTLY, may_come_closer, with_faults
 from paxos_des.search.shrinking.ddmin import without
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import Schedule, with_end
@@ -25,6 +25,9 @@ from paxos_des.search.shrinking.timed_script import (
 )
 from paxos_des.sim.choices import Random
 
+PATIENCE = 30
+"""The pass ends when so many cuts have together removed less than a tenth. A short script has few
+different cuts, so it gets only one try for every three steps."""
 LOSS_COST = 4
 """A lost message counts as so many steps: it becomes an override, and most steps do not."""
 
@@ -55,7 +58,7 @@ class ScriptCutter:
         better: list[Script] = []
         least = mark = _cost(run)
         tries = 0
-        while tries < PATIENCE and len(run.steps) > 1:
+        while tries < min(PATIENCE, len(run.steps) // 3):
             tries += 1
             script = self._cut(run.steps)
             other = ScriptedRun(scenario, named, script)
