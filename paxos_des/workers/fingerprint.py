@@ -172,6 +172,8 @@ def _imported_by(
     code: CodeType, package: str | None, hosted: Collection[str]
 ) -> Iterator[ModuleType]:
     """Import the modules that a function imports when it is called, and yield them."""
+    if dis.opmap["IMPORT_NAME"] not in code.co_code[::2] and "import_module" not in code.co_names:
+        return  # `dis` is slow
     steps = [one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG"]
     names: list[str] = []
     for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
