@@ -7,7 +7,7 @@ import pytest
 from paxos_des.errors import ScenarioError
 from paxos_des.paxos.adapter.topology import RoleTopology
 from paxos_des.scenario.faults import Fault, fault
-from paxos_des.sim.fault_kinds import RULES
+from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES
 
 ROLES = RoleTopology(
     ("leader-0", "leader-1"), tuple(f"acceptor-{place}" for place in range(5)), ("client-0",)
@@ -125,3 +125,10 @@ def test_patterns_mean_all_links_that_there_are() -> None:
         ("leader-0", "acceptor-0"), ("leader-0", "client-0"),
         ("leader-1", "leader-0"), ("leader-1", "acceptor-0"), ("leader-1", "client-0"),
     )  # fmt: skip
+
+
+def test_each_lasting_fault_of_a_link_has_an_amount_or_is_a_switch():
+    lasting = [kind for kind, rule in RULES.items() if rule.aim == "link" and rule.lasts]
+
+    assert {kind for kind in lasting if not RULES[kind].required} == set(LINK_SWITCHES)
+    assert set(lasting) == set(RULES["heal-link"].ends)

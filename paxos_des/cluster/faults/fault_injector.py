@@ -17,7 +17,7 @@ from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.sim.choices import Choice, ChoiceKey, ChoiceSource, canonical_json
 from paxos_des.sim.events import OUTSIDE_CORE, CompleteEvent, NemesisEvent, PrimaryEvent
-from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES, FaultKind
+from paxos_des.sim.fault_kinds import LINK_SWITCHES
 from paxos_des.sim.machine import Machine
 from paxos_des.sim.network import Network
 from paxos_des.sim.scripted_timers import ScriptedTimers
@@ -503,7 +503,7 @@ class FaultInjector:
         """Let a link be as its holds say, and note what has changed."""
         source, target = link
         attribute, faults = _ON_LINKS[kind], self._network.link(source, target).faults
-        if not RULES[cast("FaultKind", kind)].required:
+        if kind in LINK_SWITCHES:
             is_on = bool(amounts)
             was_on = faults is not None and getattr(faults, attribute)
             self._network.set_faults(source, target, **{attribute: is_on})
