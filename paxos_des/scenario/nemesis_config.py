@@ -20,7 +20,7 @@ DrawnKind = Literal[
 DRAWN: tuple[DrawnKind, ...] = get_args(DrawnKind)
 """The kinds of fault that a nemesis chooses from. Each fault ends by itself or at the end."""
 ListedKind = Literal[DrawnKind, "reset", "wipe", "power-loss"]
-"""A nemesis draws the last three only if its `kinds` list them."""
+"""A nemesis draws the further ones only if its `kinds` list them."""
 FAULT_LABELS: tuple[str, ...] = (*get_args(ListedKind), *(f"partition {shape}" for shape in SHAPES))
 Bounded = Literal["yes", "no", "drawn"]
 

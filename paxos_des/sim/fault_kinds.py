@@ -164,7 +164,7 @@ RULES: dict[FaultKind, Rule] = {
 assert set(RULES) == set(get_args(FaultKind)), "a kind without a rule"
 
 LINK_SWITCHES = {"cut": "heal", "hold": "release"}
-"""The faults of a link that have no amount, and what the trace says when each ends."""
+"""The faults of a link that have no amount, each with a word of its own for its end in a trace."""
 ACTIONS: dict[str, FaultKind] = {kind: kind for kind, rule in RULES.items() if rule.action == kind}
 
 

@@ -31,7 +31,9 @@ _MOSTLY = 3
 
 
 class Oddity(NamedTuple):
-    """`weight` is mostly 0.75 to 0.95. `remark` is a fact about the change, or else the cause."""
+    """`weight` is mostly 0.75 to 0.95. `remark` is printed before the `update`, which is one of the
+    call's; without that, after the cause of the call.
+    """
 
     call: HandlerCall
     weight: float
