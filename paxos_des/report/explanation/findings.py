@@ -148,6 +148,7 @@ class Findings:
             yield from proof.calls_of_invariant(violation, names, calls, self.subject)
         if not is_final_check(story.run.scenario, violation.check, violation):
             yield from proof.calls_of_evidence(violation, story, recorder)
+            yield from proof.calls_of_missing_key(violation, calls)
             return
         every = proof.calls_concerned(violation, story, recorder)
         self.waits = waits_at(recorder.calls, violation.time_us)

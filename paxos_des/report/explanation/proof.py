@@ -7,6 +7,7 @@ from types import CodeType
 from paxos_des.checks.check import Violation
 from paxos_des.names import NODE_NAME, invariant_name
 from paxos_des.node.runtime.own_methods import eventually_of
+from paxos_des.report.differences import ABSENT
 from paxos_des.report.explanation.dependencies import used_updates
 from paxos_des.report.explanation.handler_calls import (
     CHECK,
@@ -37,6 +38,15 @@ def calls_of_evidence(violation: Violation, story: Story, recorder: CallRecorder
     second = 0.9 if violation.check == "linearizability" else 1.5
     for place, call in enumerate(calls):
         yield call, second * 0.7 ** (place - 1) if place else CERTAIN
+
+
+def calls_of_missing_key(violation: Violation, calls: Sequence[HandlerCall]) -> Weighted:
+    """Yield where the node of the last call has last deleted the key of its KeyError."""
+    for call in calls[-1].earlier() if calls and violation.exception == "KeyError" else ():
+        keys = (one.path[-1] for one in call.updates if one.new is ABSENT)
+        if any(f"KeyError: {key!r} (" in violation.message for key in keys):
+            yield call, 1
+            return
 
 
 def calls_concerned(

@@ -37,7 +37,7 @@ class Step:
     override: int | None = None
     """The number of the override in the schedule that it tells of."""
     at_us: int | None = None
-    """When the fault of an override begins: it may have no event of its own."""
+    """When an override takes effect: it may have no event of its own."""
     entry: int = -1
     """The index of the trace entry that it tells of."""
 

@@ -9,7 +9,7 @@ from failures import assert_explained
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Choice, Node, Scenario, simulate
 from paxos_des.report.differences import ABSENT, updates_between, value_at
 from paxos_des.report.explanation import findings, handler_calls
 from paxos_des.report.explanation.code_lines import CodeLine, LineTracer
@@ -243,3 +243,37 @@ def test_a_timer_is_named_as_its_value_is():
     run = simulate(Scenario(protocol=Impatient, requests=1))
 
     assert "on timer client-0 #0 put x 0" in str(assert_explained(run))
+
+
+class Sleepy(Node):
+    def on_start(self):
+        self.set_timer("nap", 0.1, 0.5)
+        self.set_timer("other", 0.01)
+        self.set_timer("end", 0.4)
+
+    def on_timer(self, timer):
+        assert timer != "end"
+
+
+@pytest.mark.parametrize(("after_us", "shown_us"), [(200_000, 200_000), (500_000, 0)])
+def test_a_changed_timer_stands_where_it_fires_or_was_set(after_us, shown_us):
+    scenario = Scenario(protocol=Sleepy, nodes=1, requests=0)
+    (drawn,) = simulate(scenario).schedule
+    told = assert_explained(simulate(scenario, schedule=[Choice(drawn.key, after_us)]))
+
+    assert [one.time_us for one in told.moments if one.is_override] == [shown_us]
+
+
+def test_a_key_error_has_the_step_that_deleted_its_key():
+    class Expires(Node):
+        def on_start(self):
+            self.open = dict.fromkeys(range(30), True)
+            for key in range(29):
+                self.set_timer(key, 0.001 * key)
+
+        def on_timer(self, key):
+            del self.open[key if key < 28 else 7]
+
+    told = assert_explained(simulate(Scenario(protocol=Expires, nodes=1, requests=0)))
+
+    assert "open[7]: True is deleted" in str(told)
