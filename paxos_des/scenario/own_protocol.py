@@ -229,6 +229,11 @@ def _check_settings(kind: type[Node]) -> None:
     if not isinstance(kind.invariants, list | tuple) or not all(map(isfunction, kind.invariants)):
         reject(f"{kind.__name__}.invariants", kind.invariants, "a list of functions")
     _check_eventually(kind)
+    for function in (*kind.invariants, *eventually_of(kind)):
+        names = [*signature_of(function).parameters]
+        if names[1:] and names[0] == "self":  # its nodes would be the empty `seen`, and all be fine
+            where = f"{kind.__name__}.{function.__name__}"
+            reject(where, ", ".join(names), "the parameters (nodes) or (nodes, seen), without self")
     marks = getattr(kind, "must_reach", ())
     is_own = callable(marks) or uses_name(kind, "must_reach") or not sets_marks(kind)
     if not (is_own or is_list_of_names(marks)):

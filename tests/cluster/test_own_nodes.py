@@ -627,6 +627,10 @@ def test_a_protocol_without_requests_runs_to_the_horizon() -> None:
         ({"protocol": Counter, "nodes": 0}, "nodes"),
         ({"protocol": {"client": Counter}}, "a group with a name such as 'worker'"),
         ({"protocol": type("NoList", (Node,), {"invariants": None})}, "a list of functions"),
+        *(
+            ({"protocol": type(key, (Node,), {key: [lambda self, _: self]})}, "without self")
+            for key in ("invariants", "eventually")
+        ),
         ({"protocol": Milliseconds, "requests": 4}, "Milliseconds has no on_request, got 4"),
     ],
 )
