@@ -344,7 +344,7 @@ def test_hypothesis_does_not_shrink_our_error(monkeypatch):
 def test_a_model_that_returns_no_pair_is_wrong_input():
     kind = type("Wrong", (Greets,), {"model": staticmethod(lambda _state, _operation: None)})
 
-    with pytest.raises(InputError, match="expected a pair, got None"):
+    with pytest.raises(InputError, match="expected a pair, got None;"):
         simulate(GREETS.replace(protocol=kind))
 
 

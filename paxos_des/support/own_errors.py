@@ -121,8 +121,8 @@ def _is_misfit(error: Exception) -> bool:
 
 def _is_member_replaced(error: Exception, frame: FrameType) -> bool:
     """Whether a node has data in place of its host or of a method, as by `self.tick = 0`."""
-    owner = frame.f_locals.get("self")
-    node = owner if _is_of_user(owner) else getattr(owner, "node", None)  # of a `Runtime`
+    owner = frame.f_locals.get("machine", frame.f_locals.get("self"))
+    node = owner if _is_of_user(owner) else getattr(owner, "node", None)
     if isinstance(error, AttributeError):
         is_host = error.obj is getattr_static(node, "host", frame)
         return is_host and not is_of_package(type(error.obj))

@@ -159,7 +159,8 @@ def _yielded(model: Callable[..., Any], state: Any, operation: Any, result: Any)
 
 def _describe(error: Exception) -> str:
     _, text, calls = describe_exception(error)
-    return f"{text} ({calls[-1]})" if calls else text
+    theirs = [one for one in calls if not one.startswith("own_model.py,")]
+    return f"{text} ({theirs[-1]})" if theirs else text
 
 
 def _wrong(model: object, expected: str, got: str) -> ScenarioError:
