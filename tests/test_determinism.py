@@ -159,7 +159,7 @@ GROWTH = (
         "class Gossip(Message, frozen=True, gc=False):\n    about: str\n\n\n",
         "AcceptorMessage = ",
     ),
-    ("paxos/messages.py", "Gossip | ", "AcceptorMessage | LeaderMessage"),
+    ("paxos/messages.py", "Gossip | ", "Prepare | Accept | Forget"),
     ("sim/choices.py", '"vane", ', '"drop", "duplicate", "delay"'),
     ("sim/fault_kinds.py", '"melt", ', '"fail", "heal", "crash", "restart"'),
     (
