@@ -18,6 +18,7 @@ from typing import NamedTuple
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import WatchedChoices, range_of
 from paxos_des.search.shrinking.cuts import (
     COSTLY,
@@ -226,7 +227,20 @@ class Aligner:
                 tries, mark = 0, len(schedule)
                 if latest.events > COSTLY or 2 * mark < len(failing.schedule):
                     failing = oracle.still_fails(scenario, schedule) or failing
-        return oracle.still_fails(latest.scenario, latest.schedule) or failing
+        found = oracle.still_fails(latest.scenario, latest.schedule)
+        return self._without_waits(found, run) if found and moves_faults else found or failing
+
+    def _without_waits(self, failing: FailingSchedule, run: AlignedChoices) -> FailingSchedule:
+        """Remove delays that only wait for a fault, and let the fault come that much sooner."""
+        if len(failing.schedule) > FEW_LEFT or not any(map(fault_of, failing.schedule)):
+            return failing
+        for occasion in reversed(run.occasions):
+            for override in occasion.overrides.values():
+                if override in failing.schedule and (wait_us := run.deviations_us.get(override)):
+                    rest = tuple(one for one in failing.schedule if one != override)
+                    sooner = schedule_without_period(rest, occasion.at_us, wait_us)
+                    failing = self._oracle.still_fails(failing.scenario, sooner) or failing
+        return failing
 
     def _period(self, failing: FailingSchedule) -> _Cut:
         random = self._random
