@@ -185,6 +185,18 @@ def test_a_plan_measures_what_it_measured(copy):
     assert new.columns == {name: pytest.approx(cells) for name, cells in old.columns.items()}
 
 
+@pytest.mark.lengthy
+@pytest.mark.usefixtures("copy")
+def test_each_point_of_a_plan_is_read_and_estimated():
+    results = import_module("paxos_des.study").read_results("sweep")
+    arguments = import_module("paxos_des.sweep").read_plan("plan.toml")
+
+    found = import_module("paxos_des.study.estimates").estimates(results, "reply_mean_us")
+
+    assert len(found) == len(arguments["vary"]["point"]) == len(results.points({})) == 4
+    assert sum(one.runs for one in found.values()) == len(results)
+
+
 def test_the_summary_of_a_plan_has_no_formulas(tmp_path):
     (tmp_path / "plan.toml").write_text(
         'replications = 1\nmetrics = ["end"]\nscenario = { values = 1 }\n'
