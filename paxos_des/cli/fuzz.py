@@ -31,6 +31,7 @@ from paxos_des.cli.files import (
     words_of_scenario,
 )
 from paxos_des.cluster.contact import NO_CONTACT
+from paxos_des.cluster.faults.lasting_faults import spare_nodes
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.untested import mark_hint, why_skipped
@@ -39,10 +40,11 @@ from paxos_des.node.runtime.roster import ENDS_RECOVERY
 from paxos_des.report.scenario_text import describe_scenario
 from paxos_des.report.story.changes import first_lines
 from paxos_des.scenario.own_protocol import short_name
-from paxos_des.scenario.scenario import pluralize
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
 from paxos_des.search.failures.shell_commands import file_command, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
+from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
 from paxos_des.search.fuzzing.fuzz import results_folder
 from paxos_des.search.fuzzing.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
@@ -50,8 +52,10 @@ from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.sim.describe import MOVED_TIMERS
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
-UNSEEN_MAX = 0.1
-"""If a new behaviour is more likely than this, more seeds are worth their time."""
+_MEANT_TO_WAIT = (
+    "If the protocol is meant to wait while a node is down, say so in its class: "
+    'nodes_needed = "all", or the number of nodes that it needs.'
+)
 _ENDS = {
     "max-seconds": "the time of --max-seconds is up",
     "interrupted": "it was interrupted",
@@ -79,9 +83,10 @@ def fuzz(  # noqa: PLR0913 - one for each option
     if seeds is None and max_seconds is None:
         message = "missing option --seeds. Try 'paxos-des fuzz --help', or add --max-seconds S"
         raise InputError(message)
-    wanted = scenario_of(scenario, settings, protocol)
+    wanted: Scenario | Unnamed = Unnamed.of_options(protocol, settings)
+    if scenario is not None:
+        wanted = scenario_of(scenario, settings, protocol)
     out = results_folder(out)
-    words = words_of_scenario(scenario, settings, protocol, wanted)
     reports: list[FuzzReport] = []  # one, also after Ctrl-C
     texts: dict[str, str] = {}
     warnings.filterwarnings("ignore", NO_CONTACT)  # it has a row
@@ -106,6 +111,7 @@ def fuzz(  # noqa: PLR0913 - one for each option
             reports.append(report)
     finally:
         for one in reports:
+            words = words_of_scenario(scenario, settings, protocol, one.scenario)
             if as_json:
                 print_json(_document(one, out, words))
             else:
@@ -129,7 +135,8 @@ def _write(
 ) -> None:
     scenario, seeds = report.scenario, f"seeds {report.seeds.start}:{report.seeds.stop}"
     tried = f"{short_name(scenario.protocol)} · {report.strategy}, {seeds}"
-    print_text(f"scenario {scenario.name} · {tried} · {report.verdict}", "")
+    searched = "drawn scenarios" if report.is_drawn else f"scenario {scenario.name}"
+    print_text(f"{searched} · {tried} · {report.outcome}", "")
     print_table(_counts(report))
     explained = set[object]()  # further failures of one check often have the same cause
     for bug in report.bugs:
@@ -147,8 +154,13 @@ def _write(
             print_page(f"token     {command or 'it would be too long: share the file'}")
     if report.no_contact:
         print_text("", f"This says nothing about a cluster, because {NO_CONTACT}.")
-    elif report.verdict == "ok":
+    elif report.verdict == "ok" and not report.stuck:
         print_text("", _confidence(report))
+    if command := report.stuck_command("--out", new_folder()):
+        print_text("")
+        print_command("To shrink and explain the first schedule that was stuck", command)
+        if spare_nodes(scenario):
+            print_text("", _MEANT_TO_WAIT)
 
 
 def _print_next_step(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> None:
@@ -177,6 +189,13 @@ def _command(bug: Bug, report: FuzzReport, words: Sequence[str]) -> str:
 
 
 def _counts(report: FuzzReport) -> Iterator[Row]:
+    yield from _verdicts(report)
+    yield from _coverage(report)
+    yield from _results(report)
+
+
+def _verdicts(report: FuzzReport) -> Iterator[Row]:
+    """Yield how the schedules have ended."""
     done, asked = report.schedules, len(report.seeds)
     ok = done - report.violated - report.unknown
     early = f" of {asked:,}" if done < asked else ""
@@ -185,12 +204,20 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
         if early and report.ended in ("max-failures", "runaway")
         else ""
     )
-    verdicts = f"{ok:,} ok, {report.violated:,} violated, {report.unknown:,} unknown"
+    passed = "safe" if report.stuck else "ok"
+    verdicts = f"{ok:,} {passed}, {report.violated:,} violated, {report.unknown:,} unknown"
     yield "schedules", f"{done:,}{early}: {verdicts}"
     if report.ended in _ENDS:
         yield "ended", _ENDS[report.ended].format(gap=report.gap)
+    if (stuck := report.first_stuck) is not None:
+        runs = pluralize(report.stuck, "schedule")
+        yield "stuck", f"{runs}, first with seed {stuck.seed}: {stuck.message}"
     for one in report.reasons.values():
         yield "unknown", f"{one}{report.about_seed(one.seed)}"
+
+
+def _coverage(report: FuzzReport) -> Iterator[Row]:
+    """Yield what the schedules have tested, and what not."""
     yield (
         "behaviours",
         f"{report.behaviours:,} distinct, {report.once:,} of them in only one schedule",
@@ -198,18 +225,25 @@ def _counts(report: FuzzReport) -> Iterator[Row]:
     scenario = report.scenario
     awaited = summary_of(scenario).awaited(scenario)
     expects_answers = scenario.definition.client_habits.gets_answers and awaited == "request"
-    if report.unanswered and expects_answers and scenario.liveness_deadline_us is None:
+    is_judged = scenario.liveness_deadline_us is not None or report.stuck or report.is_drawn
+    if report.unanswered and expects_answers and not is_judged:
         runs = pluralize(report.unanswered, "schedule")
         yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
     yield from caveat_rows(report.no_contact, report.tolerated, report.logged)
     yield from _marks(report)
-    if report.varied:
+    if report.is_drawn:
+        yield "varied", "the cluster, its features and its faults, except for keys that you set"
+    elif report.varied:
         yield "varied", ", ".join(report.varied)
     if report.never_ran:
         yield "never ran", ", ".join(report.never_ran)
     yield from _skipped(report)
     yield from (("not tried", one) for one in (() if report.bugs else report.not_tried))
-    now = max(0, done - report.before)  # before, more schedules may have been tried
+
+
+def _results(report: FuzzReport) -> Iterator[Row]:
+    """Yield how long the search took, and what became of its failures."""
+    now = max(0, report.schedules - report.before)  # before, more schedules may have been tried
     speed = f", {rate(now, report.seconds)} schedules/s" if now else ""
     earlier = "1 schedule was" if report.before == 1 else f"{report.before:,} schedules were"
     before = f"; {earlier} done before" if report.before else ""
@@ -299,7 +333,7 @@ def _causes(failure: Failure) -> Iterator[Row]:
 
 def _confidence(report: FuzzReport) -> str:
     """Return what a search without a failure proves. The bound needs independent schedules."""
-    advice = " Try more seeds." if report.unseen_chance > UNSEEN_MAX else ""
+    advice = " Try more seeds." if report.needs_more_seeds else ""
     if report.learns:
         return f"A rare bug may remain.{advice}"
     bound = Context(prec=2, rounding=ROUND_UP).create_decimal(f"{report.failure_bound:.9g}")
@@ -324,10 +358,13 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "ok": report.schedules - report.violated - report.unknown,
         "violated": report.violated,
         "unknown": report.unknown,
+        "stuck": report.stuck,
+        "first_stuck": _stuck_document(report),
         "undecided": {check: len(seeds) for check, seeds in report.undecided.items()},
         "reasons": list(report.reasons.values()),
         "unanswered": report.unanswered,
         "not_checked": report.skipped,
+        "situations": dict(sorted(report.situations.items())),
         "not_tried": report.not_tried,
         "tolerated": report.tolerated,
         "logged": report.logged,
@@ -359,6 +396,12 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "wall_s": round(report.seconds, 6),
         "version": __version__,
     }
+
+
+def _stuck_document(report: FuzzReport) -> dict[str, Any] | None:
+    if (stuck := report.first_stuck) is None:
+        return None
+    return {"seed": stuck.seed, "what": stuck.message, "command": report.stuck_command()}
 
 
 def _bug_document(bug: Bug, folder: Path | None, command: str) -> dict[str, Any]:

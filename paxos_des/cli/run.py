@@ -78,7 +78,7 @@ def run(  # noqa: PLR0913 - one for each option
     as_json: bool,
     default_schedule: bool = False,
 ) -> int:
-    given = scenario_of(scenario, settings, protocol)
+    given = _given(scenario, settings, protocol, strategy)
     if default_schedule and (seed is not None or strategy is not None):
         message = "--default-schedule: it cannot be combined with --seed or --strategy"
         raise InputError(message)
@@ -86,7 +86,7 @@ def run(  # noqa: PLR0913 - one for each option
     seeds = _seeds(seed, strategy, first_seed)
     wanted = _Wanted(given, seed, None, current_checks(given, checks) or checks_of(given))
     if strategy is not None:
-        wanted = _of_strategy(wanted, strategy, seeds)
+        wanted = _of_strategy(wanted, strategy, seeds, is_named=scenario is not None)
     elif default_schedule:
         wanted = wanted._replace(seed=None, schedule=())
     with (
@@ -113,7 +113,9 @@ def run(  # noqa: PLR0913 - one for each option
     else:
         which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
         which = "default schedule" if default_schedule else which
-        print_text(f"scenario {given.name} · {which} · {short_name(given.protocol)} · {verdict}")
+        print_text(
+            f"scenario {done.scenario.name} · {which} · {short_name(given.protocol)} · {verdict}"
+        )
         print_text(done.scenario.summary_of_run(has_seed=not default_schedule), "")
         print_table(_rows(done, wall_s))
         _print_findings(done, difference, twice=twice)
@@ -195,6 +197,17 @@ def _learns(strategy: str) -> bool:
     return strategy_class(strategy).learns
 
 
+def _given(
+    name: str | None, settings: Sequence[str], protocol: str | None, strategy: str | None
+) -> Scenario:
+    """Return the scenario of the arguments. With a strategy, it is the one that `fuzz` takes."""
+    if name is not None or strategy is None:
+        return scenario_of(name, settings, protocol)
+    from paxos_des.search.fuzzing.default_search import Unnamed  # noqa: PLC0415 - few runs need it
+
+    return Unnamed.of_options(protocol, settings).scenario(strategy)
+
+
 def _simulate(wanted: _Wanted, checks: tuple[str, ...], record: Recording) -> Run:
     done = simulate(
         wanted.scenario, seed=wanted.seed, schedule=wanted.schedule, record=record, checks=checks,
@@ -205,18 +218,22 @@ def _simulate(wanted: _Wanted, checks: tuple[str, ...], record: Recording) -> Ru
     return _simulate(wanted, more, record) if may_be_empty else done
 
 
-def _of_strategy(wanted: _Wanted, strategy: str, seeds: range) -> _Wanted:
+def _of_strategy(wanted: _Wanted, strategy: str, seeds: range, *, is_named: bool) -> _Wanted:
     """Return the run that a search tries for the last of its seeds."""
+    from paxos_des.search.fuzzing.strategies import DEFAULT  # noqa: PLC0415 - few runs need it
     from paxos_des.search.fuzzing.worker import FuzzConfig, Worker  # noqa: PLC0415 - few runs need it
 
     config = FuzzConfig(
-        scenario=wanted.scenario, strategy=strategy, checks=wanted.checks, first_seed=seeds.start
-    )
+        scenario=wanted.scenario, strategy=strategy, checks=wanted.checks, first_seed=seeds.start,
+        is_default=not is_named and strategy == DEFAULT,
+    )  # fmt: skip
     with closing(Worker(config)) as worker, worker.watch.watching():
         attempt, schedule = worker.attempt_again(seeds.stop - 1)
     IdleSettings([worker.watch]).warn()
     # A scheduler may delay a node for any time, so other checks could fail falsely.
-    checks = tuple(check for check, one in attempt.verdicts.items() if one != "not checked")
+    checks = tuple(
+        check for check, one in attempt.verdicts.items() if one in ("ok", attempt.verdict)
+    )
     if attempt.violation is not None:
         checks = (attempt.violation.check,)
     return _Wanted(attempt.scenario, None, schedule, checks or wanted.checks, attempt.verdict)

@@ -1,6 +1,6 @@
 """What a search keeps of one run, whether delays or a scheduler have ordered its events."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
 from paxos_des.checks.check import Verdict, Violation
@@ -26,3 +26,5 @@ class Attempt:
     no_contact: str | None = None  # likewise
     usage: object = None  # see `ProgramHooks`
     reasons: Mapping[str, str] = field(default_factory=dict)  # see `Run`
+    situations: Collection[str] = ()  # see `Situations`
+    stall: Violation | None = None  # of a deadline that the search has added, so it does not count

@@ -25,6 +25,7 @@ from paxos_des.cluster.run import simulate
 from paxos_des.cluster.search_hooks import search_hooks_of
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.cluster.simulation import Simulation
+from paxos_des.cluster.situations import Situations
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.faults import Fault
@@ -181,6 +182,7 @@ def run_scheduled(
     simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=env)
     signature, exceptions = TraceSignature(), ExceptionCounts(simulation.trace)
     signature.observe(simulation.cluster)
+    situations = Situations(simulation.cluster)
     if extend is not None:
         extend(simulation.cluster)
     with simulation:
@@ -201,6 +203,7 @@ def run_scheduled(
         scenario, verdict, violation, signature.digest(), operations, env, verdicts,
         ends_in_time=ends_in_time, reached=simulation.cluster.roster.reached, reasons=reasons,
         no_contact=simulation.no_contact, tolerated=exceptions.tolerated, logged=exceptions.logged,
+        situations=situations.at_end(is_progress_judged=False),
     )  # fmt: skip
 
 

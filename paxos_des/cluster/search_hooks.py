@@ -1,6 +1,6 @@
 """What fuzzing and scheduled runs ask of a protocol. Shrinking and exploring use such runs too."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, cast
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
@@ -45,6 +45,10 @@ class SearchHooks(NamedTuple):
     """Reports the hash of each abstract state that a run reaches, and how promising it is.
     Coverage-guided fuzzing continues from new states. While the last argument returns True, the run
     repeats an earlier one, and its states may be left out."""
+    observe_situations: Callable[[Cluster, Callable[[str], object]], None] = lambda *_: None
+    """Reports situations of its own that a search should try: see `Situations`."""
+    situations: Callable[[Scenario], Mapping[str, bool]] = lambda _: {}
+    """The names of these, each with whether a scenario allows it."""
 
 
 PLAIN_SEARCH = SearchHooks()

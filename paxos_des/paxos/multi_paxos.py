@@ -72,6 +72,7 @@ class Paxos(ProtocolDefinition):
     bug: str = field(default="", kw_only=True)  # the mutant from which it has its roles
 
     preset = "2009"
+    draws_scenarios = True
     is_asynchronous = True  # except with leases, which have a `tolerated_drift`
     settings_type = PaxosSettings
     failed_keys = ("failed_acceptors", "failed_leaders")

@@ -7,8 +7,8 @@ A scenario is made from keywords, from a TOML file with the same keys, or from a
 import os
 import re
 import sys
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -703,8 +703,15 @@ def with_keywords(
 ) -> Scenario:
     """Return the scenario of a call. Keywords that the function lacks are keys, as with `--set`."""
     scenario = as_scenario(given, protocol=keys.pop("protocol", None))
-    try:
+    with listing_arguments(function, *more):
         return scenario.with_users_keys((f"{function.__name__}: ", keys)) if keys else scenario
+
+
+@contextmanager
+def listing_arguments(function: Callable[..., Any], *more: str) -> Iterator[None]:
+    """Add the arguments of a function to an error about an unknown key."""
+    try:
+        yield
     except ScenarioError as error:
         own = f"; its arguments are {', '.join([*more, *signature(function).parameters][:-1])}"
         raise ScenarioError(str(error) + own * (": unknown key" in str(error))) from None

@@ -42,7 +42,7 @@ MOVED = {
     "plain_data": "node.values",
     "protocol": "scenario.protocol",
     "protocol.reductions": "search.shrinking.reductions",
-    "protocol.scenario_space": "testing.scenario_space",
+    "protocol.scenario_space": "search.drawing.scenario_space",
     "report.links": "sim.link_words",
     "report.page.node_state": "paxos.view.node_state",
     "report.page.reader": "report.story.reader",
@@ -59,6 +59,8 @@ MOVED = {
     "simulation": "cluster",
     "simulation.guard.unwinding": "support.unwinding",
     "sweep.dask_cluster": "workers.dask_cluster",
+    "testing.needed_keys": "search.drawing.needed_keys",
+    "testing.scenario_space": "search.drawing.scenario_space",
     "values": "node.values",
 }
 """Today's path of each released one, below `paxos_des`. The modules of a folder move with it,

@@ -17,7 +17,7 @@ from paxos_des.cli.options import wrap_command
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 from paxos_des.scenario.own_protocol import protocol_name
 from paxos_des.search.failures.shell_commands import file_command, shell_command
-from paxos_des.search.fuzzing.untried import untried_faults
+from paxos_des.search.fuzzing.untried import Untried
 
 FAILURE = SCHEDULES / "accept-below-promise.json"
 
@@ -96,7 +96,8 @@ def test_settings_do_without_inner_double_quotes_if_they_can(setting, quoted):
 
 @pytest.mark.usefixtures("windows")
 def test_advice_is_quoted_too():
-    [advice] = untried_faults(Scenario.named("everything"), "random-delays")
+    untried = Untried(Scenario.named("everything"), "random-delays", (), is_default=False)
+    advice = next(untried.sentences(1))
     assert "--set \"nemesis.leaves=['crash'," in advice
 
 

@@ -23,7 +23,7 @@ from paxos_des.program_hooks import program_hooks
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
-from paxos_des.search.fuzzing.untried import untried_faults
+from paxos_des.search.fuzzing.untried import Untried
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.describe import describe
 from paxos_des.testing import UntestedWarning
@@ -83,7 +83,8 @@ def test_correct_logs_survive_all_faults_of_files(right):
 @pytest.mark.parametrize("key", ["torn", "lost_names"])
 def test_a_search_names_what_is_off_and_how_to_switch_it_on(key):
     def is_named(kind, **disk_faults):
-        sentences = untried_faults(with_faults(logs.Appends, [kind], **disk_faults), "pct")
+        scenario = with_faults(logs.Appends, [kind], **disk_faults)
+        sentences = Untried(scenario, "pct", (), is_default=False).sentences(1)
         return any(f"--set disk_faults.{key}=" in one for one in sentences)
 
     assert is_named("power-loss")

@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import partial
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
 from paxos_des.cluster.idle_settings.idle_faults import doubts_about_faults
@@ -31,14 +32,32 @@ def _doubts(scenario: Scenario) -> tuple[Doubt, ...]:
     return (*doubts_about_keys(scenario, asked), *doubts_about_faults(scenario, asked), *used)
 
 
+def _is_used(subject: str, cluster: Cluster) -> bool:
+    """Return whether a run has a setting, and refutes all doubts of its own scenario about it."""
+    doubts = [one for one in _doubts(cluster.scenario) if one.subject == subject]
+    return bool(doubts) and all(
+        one.is_wrong(cluster) if callable(one.is_wrong) else one.is_wrong for one in doubts
+    )
+
+
 class SettingsWatch:
     """The doubts about a user's settings that no run has refuted yet.
 
-    If runs are `is_scheduled`, a scheduler picks the order of all events.
+    If runs are `is_scheduled`, a scheduler picks the order of all events. If the scenario
+    `is_drawn`, each run has other keys besides the user's, and so other doubts.
     """
 
-    def __init__(self, scenario: Scenario, *, is_scheduled: bool = False) -> None:
+    def __init__(
+        self, scenario: Scenario, *, is_scheduled: bool = False, is_drawn: bool = False
+    ) -> None:
         self.doubts = _doubts(scenario)
+        if is_drawn:
+            self.doubts = tuple(
+                one
+                if one.is_wrong is True
+                else one._replace(is_wrong=partial(_is_used, one.subject))
+                for one in self.doubts
+            )
         if is_scheduled:
             asked, why = Asked(scenario), "the strategy picks the order of events and crashes"
             left_out = (Doubt(key, why) for key in _TIMED if key in asked.keys)

@@ -10,6 +10,7 @@ import msgspec
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.search_hooks import Note, OnState, SearchHooks
+from paxos_des.cluster.situations import LEADER_CHANGES
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.paxos.events import Phase1CompleteEvent
@@ -25,6 +26,7 @@ ballot for which it has a phase-1 quorum, nothing, and the learned value."""
 _BALLOTS = itemgetter(0, 1)
 _ALL = None
 """The slot key of promises for all slots."""
+_STABLE, _PER_SLOT = "stable phase 1", "per-slot phase 1"
 
 
 class StateCoverage:
@@ -135,6 +137,22 @@ def _observe_states(cluster: Cluster, on_state: OnState, is_known: Callable[[], 
     StateCoverage(on_state, is_known).observe(cluster)
 
 
+def _observe_phase_1(cluster: Cluster, note: Callable[[str], object]) -> None:
+    def on_complete(entry: Phase1CompleteEvent) -> None:
+        note(_STABLE if entry.slot is None else _PER_SLOT)
+
+    cluster.trace.observe(Phase1CompleteEvent, on_complete)
+
+
+def _situations(scenario: Scenario) -> dict[str, bool]:
+    settings = settings_of(scenario)
+    allowed = {LEADER_CHANGES: settings.leaders > 1 and settings.heartbeats == "on"}
+    if "phase1" not in getattr(scenario.definition, "ignored_keys", ()):
+        allowed[_STABLE] = settings.phase1 == "stable"
+        allowed[_PER_SLOT] = settings.phase1 == "per-slot"
+    return allowed
+
+
 def _steps_per_request(scenario: Scenario) -> int:
     """Return enough for three ballots."""
     settings = settings_of(scenario)
@@ -155,4 +173,6 @@ PAXOS_SEARCH = SearchHooks(
     steps_per_request=_steps_per_request,
     observe_steps=_observe_ballots,
     observe_states=_observe_states,
+    observe_situations=_observe_phase_1,
+    situations=_situations,
 )

@@ -1,4 +1,4 @@
-"""The scenarios of Paxos that `testing.scenarios` draws from.
+"""The scenarios of Paxos that `testing.scenarios` and `fuzz` draw from.
 
 All times are multiples of the typical delay of a message. Timeouts are short, so that a run of a
 few thousand events has many ballots.
@@ -10,9 +10,7 @@ from paxos_des.names import acceptor_name
 from paxos_des.node.runtime.commands import NOOP, commands_in
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
-from paxos_des.sim.delays import median_us
-from paxos_des.testing.property_hooks import PropertyHooks
-from paxos_des.testing.scenario_space import (
+from paxos_des.search.drawing.scenario_space import (
     CONTENTION,
     FAULT_PERIOD,
     Aspect,
@@ -26,8 +24,18 @@ from paxos_des.testing.scenario_space import (
     time_range,
     values_of,
 )
+from paxos_des.sim.delays import median_us
+from paxos_des.testing.property_hooks import PropertyHooks
 
 _DELAY_US = 5_000
+_DEADLINE = 2_000
+"""In typical delays. Hundreds of ballots fit in, so only a cluster that is stuck misses it."""
+_KEYS_THAT_ALLOW_PROGRESS = frozenset((
+    "protocol", "name", "params", "acceptors", "leaders", "quorums", "failed_acceptors", "phase1",
+    "elections", "check_quorum", "state_machine", "operations", "key_count", "snapshot_interval",
+    "reads", "batch_size", "window", "duplicate", "transport", "disks",
+))  # fmt: skip
+"""With any other key of the user's, correct Paxos might miss a deadline, so none is drawn."""
 _STATE_MACHINES = (
     {"state_machine": "register", "operations": {"write": 1, "read": 2}},
     {"state_machine": "list", "operations": {"append": 3, "read": 1}},
@@ -69,7 +77,7 @@ def paxos_space(fixed: Keys) -> Space:
             "heartbeat_timeout": f"uniform {duration(5 * unit_us)} {duration(10 * unit_us)}",
             "stop_when": "learned",
         }]),
-        CONTENTION: _duels(fixed, unit_us),
+        CONTENTION: _duels(fixed, unit_us)._replace(further=_short_runs(fixed, unit_us)),
     }  # fmt: skip
 
 
@@ -138,6 +146,128 @@ def _takeovers(fixed: Keys, unit_us: int) -> list[Keys]:
             (2, ["crash", "pause", "partition"], [duration(6 * unit_us), duration(20 * unit_us)]),
         )
     ]
+
+
+def _short_runs(fixed: Keys, unit_us: int) -> list[Keys]:
+    """Return short runs, each of which is busy with one part of the protocol."""
+    if last_fault_us(fixed) or fixed.get("reconfigurations"):  # they would be over before
+        return []
+    found = _restarts(fixed, unit_us)
+    if not _needs_election(fixed):
+        found += _competing_reads(fixed, unit_us)
+    if fixed.keys().isdisjoint(("clocks", "faults", "nemesis")):
+        found += _leases(fixed, unit_us) + _takeovers(fixed, unit_us)
+    if fixed.keys() <= _KEYS_THAT_ALLOW_PROGRESS:
+        found += _deadlines(fixed, unit_us)
+    return found
+
+
+def _nemesis(kinds: list[str], unit_us: int, *, every: int, longest: int, until: int) -> Keys:
+    """Return a nemesis whose times are so many typical delays."""
+    return {
+        "kinds": kinds,
+        "every": duration(max(1_000, every * unit_us)),
+        "lasts": [duration(unit_us / 10), duration(longest * unit_us)],
+        "until": duration(until * unit_us),
+    }
+
+
+def _busy_clients(fixed: Keys, unit_us: int, *, requests: int, think: int) -> Keys:
+    """Return three clients that each ask their own leader, and soon another one."""
+    return {
+        "clients": 3, "requests": requests, "first_contact": "own", "arrivals": "closed",
+        "max_in_flight": 1, **time_range("think", 0, think * unit_us, fixed),
+        **request_timeouts(5 * unit_us, fixed), "pump": "plain", "transport": "datagram",
+    }  # fmt: skip
+
+
+def _restarts(fixed: Keys, unit_us: int) -> list[Keys]:
+    """Return nodes that restart in the middle of a ballot, after a failed write, and after they
+    have truncated their logs.
+    """
+    writing = {
+        **_busy_clients(fixed, unit_us, requests=12, think=2),
+        "fsync": f"uniform 1us {duration(unit_us / 2)}",
+    }
+    crashes = _nemesis(["crash"], unit_us, every=1, longest=1, until=30)
+    failed_writes = _nemesis(["crash", "fsync-fails"], unit_us, every=1, longest=4, until=30)
+    truncating = {
+        **writing, **_STATE_MACHINES[1], "requests": 24, "snapshot_interval": 2, "drop": 0.02,
+        "peer_timeout": duration(5 * unit_us), "initial_primaries": "highest", "heartbeats": "on",
+        "nemesis": _nemesis(["crash"], unit_us, every=3, longest=10, until=120),
+    }  # fmt: skip
+    return [
+        {**writing, "leaders": 1 + fixed.get("failed_leaders", 0), "drop": 0.2, "nemesis": crashes},
+        {**writing, "drop": 0.1, "nemesis": failed_writes},
+        truncating,
+    ]
+
+
+def _competing_reads(fixed: Keys, unit_us: int) -> list[Keys]:
+    """Return leaders that all propose, with clients beside them whose reads follow each other."""
+    beside = {"delay": "0us", "drop": 0}
+    reading = {
+        **_busy_clients(fixed, unit_us, requests=9, think=1), **_STATE_MACHINES[0],
+        **request_timeouts(100 * unit_us, fixed),
+        "leaders": 3 + fixed.get("failed_leaders", 0), "initial_primaries": "all",
+        "heartbeats": "off", "check_quorum": "off", "reads": "log", "batch_size": 1, "drop": 0.3,
+        "nemesis": "none", "horizon": duration(100 * unit_us),
+        "links": [
+            {"from": "client-*", "to": "*", **beside}, {"from": "*", "to": "client-*", **beside},
+        ],
+    }  # fmt: skip
+    return [reading]
+
+
+def _leases(fixed: Keys, unit_us: int) -> list[Keys]:
+    """Return a primary that is cut off with one client, while the others elect a new one and write.
+
+    Its lease must end before the acceptors' does: also if its clock is slow, if their grants are
+    late, or if they restart.
+    """
+    reading = {
+        **_busy_clients(fixed, unit_us, requests=24, think=30),
+        "state_machine": "register", "operations": {"write": 1, "read": 2},
+        "phase1": "stable", "reads": "lease", "lease_duration": duration(60 * unit_us),
+        "leaders": 2 + fixed.get("failed_leaders", 0), "initial_primaries": "highest",
+        "heartbeats": "on", "backoff_max": duration(unit_us / 5), "batch_size": 1,
+        "delay": f"uniform {duration(unit_us / 5)} {duration(unit_us)}", "drop": 0,
+        "nemesis": "none", "stop_when": "answered", "horizon": duration(150 * unit_us),
+    }  # fmt: skip
+    cut_us = 45 * unit_us
+    cut_off = [
+        {"at": duration(cut_us), "partition": "primary-alone"},
+        {"at": duration(cut_us), "cut": ["primary", "client-[!0]"], "ways": "both"},
+    ]
+    drift = min(0.5, fixed.get("max_clock_drift", 0.4))
+    clocks = [{"node": "leader-*", "rate": 1 - drift}, {"node": "acceptor-*", "rate": 1 + drift}]
+    late_grants = {
+        "at": duration(cut_us - 20 * unit_us), "latency": ["acceptor-*", "primary"],
+        "amount": duration(50 * unit_us),
+    }  # fmt: skip
+    restarts = {"at": duration(cut_us + unit_us), "crash": "acceptor-*", "duration": "1us"}
+    return [
+        {**reading, "faults": cut_off, "max_clock_drift": drift, "clocks": clocks},
+        {**reading, "faults": [late_grants, *cut_off]},
+        {**reading, "faults": [*cut_off, restarts]},
+    ]
+
+
+def _deadlines(fixed: Keys, unit_us: int) -> list[Keys]:
+    """Return runs in which only a quorum and one leader are left in the end, and have to answer."""
+    judged = {
+        **_busy_clients(fixed, unit_us, requests=12, think=10),
+        **request_timeouts(20 * unit_us, fixed),
+        "heartbeats": "on", "drop": 0.02, "peer_timeout": duration(_DEADLINE * unit_us),
+        "liveness_deadline": duration(_DEADLINE * unit_us),
+        "horizon": duration((_DEADLINE + 2 * FAULT_PERIOD) * unit_us),
+    }  # fmt: skip
+    leaves = {"bounded": "yes", "leaves": ["crash", "isolated", "mute"]}
+    nemeses = (
+        _nemesis(["crash"], unit_us, every=4, longest=4, until=20),
+        _nemesis(["crash", "pause", "partition"], unit_us, every=8, longest=19, until=50),
+    )
+    return [{**judged, "nemesis": {**one, **leaves}} for one in nemeses]
 
 
 def _may_lease(fixed: Keys) -> bool:
@@ -221,7 +351,39 @@ def _faults(fixed: Keys, unit_us: int) -> list[Keys]:
     ]
 
 
+def _space_of_2009(fixed: Keys) -> Space:
+    """Return scenarios for the program of 2009. It has no disks and no state machines, and repairs
+    its log only every 15 s.
+    """
+    space, unit_us = paxos_space(fixed), _delay_us(fixed)
+    for name in ("state machine", "snapshots", "reads", "fsync", "batches", "window"):
+        space[name] = Aspect([{}], space[name].spares)
+    sizes = [one for one in space["acceptors"].options if "reconfigurations" not in one]
+    space["acceptors"] = space["acceptors"]._replace(options=sizes)
+    kinds = ["pause", "cut", "partition"]
+    faults = _nemesis(kinds, unit_us, every=8, longest=19, until=FAULT_PERIOD // 2)
+    space["nemesis"] = values_of("nemesis", ("none", faults))
+    duels = space[CONTENTION].options
+    stragglers = {
+        "leaders": 1 + fixed.get("failed_leaders", 0), "clients": 1, "requests": 3, "drop": 0,
+        "nemesis": "none", "pump": "plain", "heartbeats": "off", "initial_primaries": "all",
+        "delay": f"bimodal {duration(unit_us)} 20s 0.1", "horizon": "130s",
+    }  # fmt: skip
+    competing = {
+        **stragglers, "leaders": 2 + fixed.get("failed_leaders", 0), "clients": 2, "requests": 2,
+        "first_contact": "own",
+        "delay": f"bimodal {duration(unit_us)} {duration(20 * unit_us)} 0.3",
+    }  # fmt: skip
+    plain = [one for one in duels if one.get("nemesis", "none") == "none"]
+    space[CONTENTION] = Aspect(
+        [one for one in plain if "state_machine" not in one], further=[stragglers, competing]
+    )
+    return space
+
+
 def _space_of_variant(protocol: ProtocolDefinition, fixed: Keys) -> Space:
+    if getattr(protocol, "bug", "") == "paxos-2009":
+        return _space_of_2009(fixed)
     # The roles of a variant may not know the messages of a quorum check.
     checks = {"quorum checks": values_of("check_quorum", ("off", "off", "on"))}
     return paxos_space(fixed) | (checks if protocol.name == DEFAULT_PROTOCOL else {})

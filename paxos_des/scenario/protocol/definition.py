@@ -96,6 +96,8 @@ class ProtocolDefinition(OldHooks):
 
     preset: ClassVar[str] = "own"
     """The scenario of a command that names none."""
+    draws_scenarios: ClassVar[bool] = False
+    """Whether `fuzz` draws many scenarios in place of that one. It is known to be right in all."""
     is_asynchronous: ClassVar[bool] = False
     """Whether it is known to be safe with any timeouts, delays and losses. If not, shrinking keeps
     them within what the scenario allows."""

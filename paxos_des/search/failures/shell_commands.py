@@ -89,9 +89,22 @@ def scenario_words(scenario: Scenario, kept: Iterable[str] = ()) -> list[str]:
     usual, kept = preset.replace(protocol=protocol).to_dict(), set(kept) - {"protocol"}
     for key, value in scenario.to_dict().items():
         if value != usual.get(key) or key in kept:
-            is_plain = isinstance(value, str) and parse_setting(f"{key}={value}")[1] == value
-            words += ["--set", f"{key}={value if is_plain else _toml(value)}"]
+            words += _setting_words(key, value)
     return [*words, *plugin_options(protocol)]
+
+
+def given_words(scenario: Scenario) -> list[str]:
+    """Return the arguments that name no scenario, and set the keys that the user has set."""
+    words = ["--protocol", scenario.protocol]
+    for key, value in scenario.to_full_dict().items():
+        if key in scenario.given_keys and key not in ("protocol", "name"):
+            words += _setting_words(key, value)
+    return [*words, *plugin_options(scenario.protocol)]
+
+
+def _setting_words(key: str, value: object) -> list[str]:
+    is_plain = isinstance(value, str) and parse_setting(f"{key}={value}")[1] == value
+    return ["--set", f"{key}={value if is_plain else _toml(value)}"]
 
 
 def _toml(value: object) -> str:

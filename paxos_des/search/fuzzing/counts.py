@@ -21,6 +21,10 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
                 _count_unknown(report, finding)
             else:
                 violated[finding.check] += 1
+        for one in chunk.stuck:
+            if one.seed < stop:
+                report.stuck += 1
+                report.first_stuck = report.first_stuck or one
         behaviours += chunk.behaviours[: BYTES_PER_BEHAVIOUR * size]
         report.steps = max(report.steps, chunk.steps)
         for seed, (tolerated, logged) in chunk.exceptions.items():
@@ -35,6 +39,7 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
     report.violated = violated.total()
     report.unanswered = flags["unanswered"].total()
     report.skipped, report.reached = flags["skipped"], flags["reached"]
+    report.situations = flags["situations"]
     report.untried_sends = set(flags["untried"])
     no_contact = flags["no contact"]
     if 0 < no_contact.total() == report.schedules - len(report.errors):

@@ -29,9 +29,10 @@ from paxos_des.cluster.idle_settings.watch import IdleSettings
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact, warn_of_unused_classes
 from paxos_des.errors import InputError, NotSimulatedError, describe_input, mismatch
 from paxos_des.scenario.own_protocol import stop_import
-from paxos_des.scenario.scenario import Scenario, pluralize, with_keywords
+from paxos_des.scenario.scenario import Scenario, listing_arguments, pluralize, with_keywords
 from paxos_des.search.failures import Failure, check_size
 from paxos_des.search.fuzzing.counts import count_chunks
+from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.dispatcher import Dispatcher
 from paxos_des.search.fuzzing.journal import Journal
 from paxos_des.search.fuzzing.report import Bug, FuzzProgress, FuzzReport
@@ -62,7 +63,7 @@ ALL_SEEDS = range(sys.maxsize)
 
 
 def fuzz(  # noqa: PLR0913 - each is an option of its own
-    scenario: Scenario | str | Path,
+    scenario: Scenario | str | Path | Unnamed | None = None,
     seeds: range | int | None = None,
     *,
     strategy: str = DEFAULT,
@@ -83,6 +84,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
 
     Parameters
     ----------
+    scenario
+        Leave it out for the [default search](fuzzing.md#without-a-scenario), which tries many.
     seeds
         A range; 100 is `range(100)`. None: from 0 on, until `max_seconds` have passed.
     strategy
@@ -125,12 +128,19 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         If a hosted library uses something that is not simulated, before any bug is found.
     """
     stop_import()
-    scenario = with_keywords(scenario, keys, fuzz)
+    strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
+    if scenario is None:
+        scenario = Unnamed(keys.pop("protocol", None), keys, "fuzz: ")
+    is_default = isinstance(scenario, Unnamed) and strategy == DEFAULT
+    if isinstance(scenario, Unnamed):
+        with listing_arguments(fuzz):
+            scenario = scenario.scenario(strategy)
+    else:
+        scenario = with_keywords(scenario, keys, fuzz)
     began_s, seeds = time.monotonic(), _seeds_to_try(seeds, max_seconds)
     starts_alone = jobs is None and executor is None
     jobs = usable_cores() if jobs is None else jobs
     checks, folder = current_checks(scenario, checks), results_folder(folder)
-    strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
     _check_arguments(scenario, seeds, checks, jobs)
     if max_failures is not None and max_failures < 1:
         message = f"max_failures={max_failures} has no effect: it needs to be 1 or more"
@@ -141,6 +151,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         strategy=strategy,
         checks=checks_of(scenario) if tuple(checks) == CHECKS else tuple(checks),
         first_seed=seeds.start,
+        is_default=is_default,
     )
     with ExitStack() as stack:
         stack.enter_context(quiet_nodes())
@@ -160,6 +171,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
             scenario=scenario, strategy=strategy, checks=config.checks, seeds=seeds,
             jobs=min(jobs, len(seeds)), before=min(before, len(seeds)),
             named_checks=() if tuple(checks) in (CHECKS, checks_of(scenario)) else config.checks,
+            is_default=is_default,
         )  # fmt: skip
         dispatcher = Dispatcher(
             config=config, worker=worker, report=report, executor=executor,
@@ -348,7 +360,7 @@ class _Fuzzer:
 
     def _process(self, chunk: Chunk) -> None:
         """Keep the results of a chunk, and process its failures, until one ends the search."""
-        plain = [msgspec.structs.replace(one, replay=None) for one in chunk.findings]
+        plain = [msgspec.structs.replace(one, replay=None, drawn=None) for one in chunk.findings]
         self.chunks.append(msgspec.structs.replace(chunk, findings=plain))
         for finding in chunk.findings:
             if finding.seed >= self._stop:

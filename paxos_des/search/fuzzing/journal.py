@@ -46,10 +46,14 @@ Line = Chunk | ShrinkReport | Draft
 
 def _header_of(config: FuzzConfig) -> dict[str, Any]:
     """Return the first line: what is fuzzed. The last seed is not in it, because it may change."""
+    keys = config.scenario.to_dict()
+    if config.is_drawn:
+        keys = {key: keys[key] for key in keys if key in ("protocol", *config.scenario.given_keys)}
     return {
         "format": "paxos-des-fuzz",
-        "version": 9,
-        **config.scenario.to_dict(),
+        "version": 10,
+        "default search": config.is_default,
+        **keys,
         "strategy": config.strategy,
         "checks": list(config.checks),
         "first seed": config.first_seed,
@@ -81,7 +85,7 @@ class Journal:
     def __init__(self, folder: Path, config: FuzzConfig) -> None:
         self.folder, self._path = folder, folder / JOURNAL
         self._header = _header_of(config)
-        self._fields = config.scenario.fields
+        self._fields, self._is_drawn = config.scenario.fields, config.is_drawn
         self.chunks: list[Chunk] = []
         self.shrunk: dict[int, ShrinkReport] = {}
         self._drafts: dict[int, dict[str, str]] = {}
@@ -203,7 +207,12 @@ class Journal:
             raise msgspec.ValidationError(message)
         # A key that is left out has its default value.
         defaults = format_keys({name: field.default for name, field in self._fields.items()})
-        for name in {**header, **self._header}:
+        names = {**header, **self._header}
+        if "default search" not in header:  # before version 10, this command searched a preset
+            names = dict(self._header) if self._is_drawn else names
+            for name in ("default search", *(["name"] if self._is_drawn else [])):
+                names.pop(name)
+        for name in names:
             written, wanted = (one.get(name, defaults.get(name)) for one in (header, self._header))
             if name in ("python", "code"):
                 self.has_other_code |= written != wanted or wanted is None

@@ -9,27 +9,33 @@ it show a behaviour that no schedule has shown? See Good, *The Population Freque
 
 from collections import Counter
 from dataclasses import dataclass, field
+from functools import cached_property
 from math import exp, expm1, log, log1p
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from paxos_des.checks.check import Verdict
+from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.errors import missing_attribute
 from paxos_des.node.runtime.roster import BEGINS_RECOVERY, ENDS_RECOVERY
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import (
     file_command,
+    given_words,
     is_importable,
     scenario_words,
     shell_command,
 )
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.strategies import strategy_class, varied_keys
+from paxos_des.search.fuzzing.strategies.drawn_scenarios import drawn_keys
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable, pct_bound
-from paxos_des.search.fuzzing.untried import untried_faults
-from paxos_des.search.fuzzing.worker import ShrinkReport
+from paxos_des.search.fuzzing.untried import Untried
+from paxos_des.search.fuzzing.worker import ShrinkReport, StuckRun
 
 CONFIDENCE = 0.95
+UNSEEN_MAX = 0.1
+"""If a new behaviour is more likely than this, more seeds are worth their time."""
 
 
 class FuzzProgress(NamedTuple):
@@ -93,15 +99,23 @@ class FuzzReport:
     `bug.as_found.replay()` or `command`.
     """
 
-    scenario: Scenario  # the scenario that was searched
+    scenario: Scenario  # that was searched; if scenarios were drawn, the simplest of them
     strategy: str  # the name of the strategy
     checks: tuple[str, ...]  # the names of the checks that judged the runs
     seeds: range  # the seeds that were requested; without a request, those that were tried
     jobs: int  # number of processes
     before: int  # number of schedules that an earlier search with the same folder had tried
+    is_default: bool = False  # whether it was the search for which no scenario is named
     schedules: int = 0  # number of schedules tried, those of `before` included
     violated: int = 0  # number of schedules that violated a check
     unknown: int = 0  # number of schedules with the verdict "unknown"
+    stuck: int = 0
+    """Number of schedules in which the cluster stopped for good, although it had the nodes that it
+    needs. They are no violations: the default search has added their deadline."""
+    first_stuck: StuckRun | None = None
+    """The `seed` of the first of these, and a `message` that says what was down and what waited."""
+    situations: Counter[str] = field(default_factory=Counter)
+    """By situation, such as "restarts": number of schedules that had it."""
     undecided: dict[str, list[int]] = field(default_factory=dict)
     """By check: the seeds under which its verdict was "unknown"."""
     reasons: dict[tuple[str, str], Undecided] = field(default_factory=dict)
@@ -143,8 +157,13 @@ class FuzzReport:
 
     def __str__(self) -> str:
         counts = f"{self.violated:,} violated, {self.unknown:,} unknown"
-        head = f"{self.verdict}: {pluralize(self.schedules, 'schedule')} of {self.scenario.name}"
+        searched = "drawn scenarios" if self.is_drawn else self.scenario.name
+        head = f"{self.outcome}: {pluralize(self.schedules, 'schedule')} of {searched}"
         lines = [f"{head}, {counts}", *map(str, self.bugs), self.difference, self.no_contact]
+        if self.first_stuck is not None:
+            lines.append(
+                f"stuck, first with seed {self.first_stuck.seed}: {self.first_stuck.message}"
+            )
         lines += (f"undecided: {one}" for one in self.reasons.values())
         if self.never_reached:
             lines.append(f"never reached: {', '.join(self.never_reached)}")
@@ -154,8 +173,22 @@ class FuzzReport:
         __getattr__ = missing_attribute
 
     @property
+    def is_drawn(self) -> bool:
+        """Whether the search has drawn its scenarios."""
+        return self.is_default and self.scenario.definition.draws_scenarios
+
+    @property
+    def outcome(self) -> str:
+        """The verdict; or if that is "ok", that the cluster got stuck."""
+        if self.verdict == "ok" and self.stuck:
+            return f"safe, but stuck in {self.stuck:,} of {pluralize(self.schedules, 'schedule')}"
+        return self.verdict
+
+    @property
     def varied(self) -> list[str]:
         """The keys of the scenario that differ between schedules."""
+        if self.is_drawn:
+            return drawn_keys(self.scenario)
         return varied_keys(self.scenario, self.strategy)
 
     @property
@@ -167,8 +200,31 @@ class FuzzReport:
 
     @property
     def not_tried(self) -> list[str]:
-        """Sentences about faults that no schedule had, and how to try them."""
-        return [*untried_faults(self.scenario, self.strategy), *sorted(self.untried_sends)]
+        """Sentences about faults and situations that no schedule had, and how to try them."""
+        return [*self._untried.sentences(self.schedules), *sorted(self.untried_sends)]
+
+    @cached_property
+    def _untried(self) -> Untried:
+        return Untried(self.scenario, self.strategy, +self.situations, is_default=self.is_default)
+
+    @property
+    def needs_more_seeds(self) -> bool:
+        """Whether more seeds are the next thing to try: many schedules still show a new behaviour,
+        and the scenario rules out nothing that the default search would try.
+        """
+        return self.unseen_chance > UNSEEN_MAX and not (
+            self.stuck or self._untried.has_better_search
+        )
+
+    def stuck_command(self, *options: str) -> str | None:
+        """Return a shell command that shrinks and explains the first schedule that was stuck; None
+        if there is none, or if a command could not import the protocol.
+        """
+        if (first := self.first_stuck) is None or not is_importable(self.scenario.protocol):
+            return None
+        words = scenario_words(Scenario.from_dict(first.scenario, where="scenario"))
+        words += ["--strategy", "random-delays", "--seeds", f"{first.seed}:{first.seed + 1}"]
+        return shell_command("fuzz", *words, *options)
 
     def command(self, bug: Bug) -> str | None:
         """Return a shell command that repeats a bug as it was found; None if it would be too long,
@@ -180,7 +236,10 @@ class FuzzReport:
         # A command varies the keys that it does not set.
         fixed = set(varied_keys(self.scenario.with_given_keys(()), self.strategy)) - varied
         words = scenario_words(self.scenario, fixed)
-        if bug.is_run_of_seed or varied.isdisjoint(word.partition("=")[0] for word in words):
+        has_same_variants = varied.isdisjoint(word.partition("=")[0] for word in words)
+        if self.is_default and not bug.is_run_of_seed:
+            words, has_same_variants = given_words(self.scenario), True
+        if bug.is_run_of_seed or has_same_variants:
             return shell_command("run", *words, *self.run_options(bug))
         token = None if bug.as_found is None else token_of(bug.as_found, ARGUMENT_MAX)
         return token and file_command("replay", token, protocol)
@@ -207,12 +266,13 @@ class FuzzReport:
     def verdict(self) -> Verdict:
         """It is "violated" if a failure could be replayed. It is "unknown" if there were failures
         but none could, a schedule is not reproducible, there are `errors`, all verdicts are
-        unknown, a check that was selected by name was never checked, a required mark was never
-        reached, or the search was interrupted. Else, it is "ok".
+        unknown, a check that was selected by name was never checked or got `stuck`, a required mark
+        was never reached, or the search was interrupted. Else, it is "ok".
         """
         if self.bugs:
             return "violated"
         is_skipped = any(self.skipped[check] == self.schedules for check in self.named_checks)
+        is_skipped |= bool(self.stuck and {*self.named_checks} & {*deadline_checks(self.scenario)})
         is_open = is_skipped or self.never_reached or self.ended == "interrupted"
         is_unknown = self.violated or self.difference or self.errors or is_open
         return "unknown" if is_unknown or self.unknown == self.schedules else "ok"

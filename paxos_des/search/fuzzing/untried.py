@@ -1,49 +1,157 @@
-"""Which faults a search has not tried, so that its "ok" is not taken for more than it says."""
+"""What a search has not tried, so that its "ok" is not taken for more than it says.
 
-from collections.abc import Iterator
+The runs say which situations they have had. The scenario only decides what the advice is.
+"""
+
+from collections.abc import Collection, Iterator
+from functools import cached_property
 
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
+from paxos_des.cluster.search_hooks import search_hooks_of
+from paxos_des.cluster.situations import (
+    LASTING_FAULTS,
+    LEADER,
+    LEADER_CHANGES,
+    PARTITIONS,
+    PAUSES,
+    RESTARTS,
+)
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
 from paxos_des.search.failures.shell_commands import quote_setting
-from paxos_des.search.fuzzing.strategies import strategy_class
+from paxos_des.search.fuzzing.default_search import Unnamed
+from paxos_des.search.fuzzing.strategies import DEFAULT, strategy_class
+from paxos_des.search.fuzzing.strategies.drawn_scenarios import draw_scenario, fitter_around
+from paxos_des.search.fuzzing.strategies.lasting_share import with_lasting_faults
 from paxos_des.search.fuzzing.variation import long_faults
+from paxos_des.sim.fault_kinds import RULES
 
+ENOUGH_SCHEDULES = 200
+"""More seeds are unlikely to bring a situation that so many have not had."""
+_DRAWS = 100
+"""So many drawn scenarios have each situation that the keys of the user allow."""
 _LEAVES = 'nemesis.leaves=["crash","isolated","mute"]'
+_BLOCK_LINKS = frozenset(("cut", "hold", "flap", "partition", "leave"))
 
 
-def untried_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
-    """Yield a sentence for each kind, with the way to try it."""
-    yield from program_hooks().untried_in_scenario(scenario)
-    is_own, nemesis = bool(scenario.definition.kinds), scenario.nemesis
-    is_scheduled = strategy_class(strategy).scheduled_runs(scenario) != "none"
-    has_faults = any(one.kind != "request" for one in scenario.faults)
-    if not (has_faults or nemesis or scenario.random_failures or scenario.may_fail_nodes):
-        if not (is_scheduled and scenario.has_disks):  # a scheduler crashes such nodes
-            preset = "own" if is_own else "everything"
-            loses = is_scheduled or scenario.drop or any(rule.drop for rule in scenario.links)
-            faults = "crashes, pauses" + (" and partitions" if loses else ", partitions and losses")
-            yield (
-                f"{faults}: the scenario has no fault. Fuzz the preset {preset}, or begin your "
-                f'file with from = "{preset}"'
-            )
+class Untried:
+    """The situations that no schedule of a search has had. For `is_default`, see `FuzzConfig`."""
+
+    def __init__(
+        self, scenario: Scenario, strategy: str, seen: Collection[str], *, is_default: bool
+    ) -> None:
+        self._scenario, self._strategy, self._is_default = scenario, strategy, is_default
+        wanted = list(_allowed_by(scenario, strategy))
+        if LEADER not in seen:
+            wanted.remove(LEADER_CHANGES)
+        if len(scenario.roles.servers) == 1:
+            wanted = [RESTARTS, PAUSES]
+        self._missing = [one for one in wanted if one not in seen]
+        self._ruled_out = _ruled_out(self._missing, scenario, strategy, is_default=is_default)
+
+    @property
+    def has_better_search(self) -> bool:
+        """Whether the default search has a situation that no seed of this one can bring."""
+        return bool(self._in_default_search)
+
+    @cached_property
+    def _in_default_search(self) -> list[str]:
+        """Of the situations that this search rules out, those that the protocol itself allows."""
+        if not self._ruled_out:
+            return []
+        scenario = self._scenario
+        sizes = {"nodes": scenario.nodes} if scenario.definition.kinds else {}
+        usual = Unnamed(None, {"protocol": scenario.protocol, **sizes}).scenario()
+        never = _ruled_out(self._ruled_out, usual, DEFAULT, is_default=True)
+        return [one for one in self._ruled_out if one not in never]
+
+    def sentences(self, schedules: int) -> Iterator[str]:
+        """Yield what was not tried in so many schedules, with the way to try it."""
+        scenario, elsewhere = self._scenario, list(self._in_default_search)
+        yield from program_hooks().untried_in_scenario(scenario)
+        is_drawn = self._is_default and scenario.definition.draws_scenarios
+        if LASTING_FAULTS in self._ruled_out and lacks_lasting_faults(scenario) and not is_drawn:
+            elsewhere = [one for one in elsewhere if one != LASTING_FAULTS]
+            advice = _how_to_add_lasting_faults(scenario)
+            yield f"faults during the deadline: no node was down or cut off then. {advice}"
+        elif not is_drawn:
+            yield from untried_long_faults(scenario, self._strategy)
+        if elsewhere:
+            yield f"{_listed(elsewhere)}: {self._how_to_try(elsewhere)}"
+        if unlucky := [one for one in self._missing if one not in self._ruled_out]:
+            advice = ". More seeds may bring some" if schedules < ENOUGH_SCHEDULES else ""
+            yield f"{_listed(unlucky)}: no schedule had any{advice}"
+
+    def _how_to_try(self, situations: list[str]) -> str:
+        if self._is_default:
+            return "your settings allow none. Fuzz without them"
+        advice = "this search has none. Fuzz without a scenario, settings and a strategy"
+        name = "everything" if self._scenario.definition.draws_scenarios else "lasting"
+        if _ruled_out(situations, Scenario.named(name), DEFAULT, is_default=False):
+            return advice
+        return f"{advice}, or fuzz the preset {name}"
+
+
+def _ruled_out(
+    situations: list[str], scenario: Scenario, strategy: str, *, is_default: bool
+) -> list[str]:
+    """Return those situations that no scenario of a search allows."""
+    for one in _scenarios_of_search(scenario, is_default=is_default) if situations else ():
+        allowed = _allowed_by(one, strategy)
+        situations = [name for name in situations if not allowed.get(name)]
+        if not situations:
+            break
+    return situations
+
+
+def _scenarios_of_search(scenario: Scenario, *, is_default: bool) -> Iterator[Scenario]:
+    if is_default and scenario.definition.draws_scenarios:
+        fitter = fitter_around(scenario)
+        yield from (draw_scenario(fitter, seed) for seed in range(_DRAWS))
         return
-    if lacks_lasting_faults(scenario):
-        advice = f"Add --set {quote_setting(_LEAVES)}, as the preset lasting does"
-        if nemesis is None:
-            advice = "Add a crash without a duration, or fuzz the preset lasting"
-        elif is_healed_later(scenario):
-            advice = 'Remove the fault heal = "all"'
-        if not spare_nodes(scenario):
-            advice = "The protocol needs all its nodes"
-        yield f"faults during the deadline: no node was down or cut off then. {advice}"
-    else:
-        yield from _untried_long_faults(scenario, strategy)
+    yield scenario
+    if is_default and (lasting := with_lasting_faults(scenario)) is not None:
+        yield lasting
 
 
-def _untried_long_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
+def _allowed_by(scenario: Scenario, strategy: str) -> dict[str, bool]:
+    """Return each situation, and whether a run of this scenario can have it."""
+    scheduled = strategy_class(strategy).scheduled_runs(scenario)
+    kinds = set() if scheduled == "all" else scenario.fault_kinds - {"request"}
+    may_crash = any(RULES[kind].stops == "down" for kind in kinds)  # type: ignore[index]
+    nemesis = scenario.nemesis
+    is_judged = scenario.liveness_deadline_us is not None and scheduled != "all"
+    is_judged &= nemesis is None or nemesis.bounded != "no"
+    may_be_silent = bool(kinds or scenario.drop or scenario.may_fail_nodes) or scheduled != "none"
+    allowed = {
+        RESTARTS: may_crash or (scheduled != "none" and scenario.has_disks),
+        PAUSES: "pause" in kinds,
+        PARTITIONS: not _BLOCK_LINKS.isdisjoint(kinds),
+        LASTING_FAULTS: is_judged and not lacks_lasting_faults(scenario),
+        LEADER_CHANGES: may_be_silent,
+    }
+    for name, is_allowed in search_hooks_of(scenario).situations(scenario).items():
+        allowed[name] = is_allowed and allowed.get(name, True)
+    return allowed
+
+
+def _listed(names: list[str]) -> str:
+    return " and ".join(filter(None, (", ".join(names[:-1]), names[-1])))
+
+
+def _how_to_add_lasting_faults(scenario: Scenario) -> str:
+    if not spare_nodes(scenario):
+        return "The protocol needs all its nodes"
+    if scenario.nemesis is None:
+        return "Add a crash without a duration, or fuzz the preset lasting"
+    if is_healed_later(scenario):
+        return 'Remove the fault heal = "all"'
+    return f"Add --set {quote_setting(_LEAVES)}, as the preset lasting does"
+
+
+def untried_long_faults(scenario: Scenario, strategy: str) -> Iterator[str]:
     """Yield a sentence if progress is judged, and the nemesis has time for far longer faults."""
     nemesis = scenario.nemesis
     if nemesis is None or nemesis.bounded == "no" or scenario.liveness_deadline_us is None:

@@ -26,8 +26,10 @@ from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import BEFORE_VARYING
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
+from paxos_des.search.fuzzing.default_search import default_strategy
 from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, schedule_to_save
 from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
+from paxos_des.search.fuzzing.strategies.drawn_scenarios import DrawnScenarios
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
 from paxos_des.sim.choices import Choice
@@ -62,6 +64,13 @@ class FuzzConfig:
     strategy: str
     checks: tuple[str, ...]
     first_seed: int = 0  # where the first round starts
+    is_default: bool = False
+    """Whether the user has named no scenario and no other strategy: see `default_search`."""
+
+    @property
+    def is_drawn(self) -> bool:
+        """Whether only the keys that the user has set count, of those in `scenario`."""
+        return self.is_default and self.scenario.definition.draws_scenarios
 
 
 class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -76,6 +85,15 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     reasons: dict[str, str] = {}  # see `Run`
     gap: str | None = None  # see `Run`; it ends the search and the chunk, too
     cause: tuple[str, ...] = ()  # see `Violation`
+    drawn: dict[str, Any] | None = None  # with `replay`: the drawn scenario, before it was varied
+
+
+class StuckRun(msgspec.Struct, frozen=True):
+    """A schedule that has missed a deadline which the search has added."""
+
+    seed: int
+    message: str  # what was down, and what waited
+    scenario: dict[str, Any]  # whose run with this seed it is
 
 
 class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="chunk"):
@@ -87,6 +105,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     steps: int  # events in the longest run
     behaviours: bytes  # that of each seed, in 8 bytes, little-endian
     findings: list[Finding] = []
+    stuck: list[StuckRun] = []
     files: Hashes = {}
     """The hashes of the user's files on which the results depend, without those of earlier chunks
     of the same worker."""
@@ -138,12 +157,17 @@ class Worker:
     def __init__(self, config: FuzzConfig, ends_at: float = inf) -> None:
         self._config, self.ends_at = config, ends_at
         checks = with_something_chosen(config.scenario, config.checks)
-        self._strategy = make_strategy(config.strategy, config.scenario, checks)
+        if config.is_default:
+            self._strategy = default_strategy(config.scenario, checks)
+        else:
+            self._strategy = make_strategy(config.strategy, config.scenario, checks)
         self._failures: Counter[tuple[str, ...]] = Counter()
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
         is_scheduled = strategy_class(config.strategy).scheduled_runs(config.scenario) == "all"
-        self.watch = SettingsWatch(config.scenario, is_scheduled=is_scheduled)
+        self.watch = SettingsWatch(
+            config.scenario, is_scheduled=is_scheduled, is_drawn=config.is_drawn
+        )
         self._learner = self._strategy if getattr(self._strategy, "learns", False) else None
         self._next_seed = config.first_seed
         self._longest_round = 1 if self._learner is None else self._learner.round_size
@@ -188,6 +212,8 @@ class Worker:
 
     def is_run_of_seed(self, failure: Failure, seed: int) -> bool:
         """Return whether a seed gives the run of a failure without the strategy."""
+        if self._config.is_drawn:
+            return False
         given, found = self._config.scenario.with_fault_kinds.to_dict(), failure.scenario.to_dict()
         if all(found.get(key) == given[key] for key in given) and not failure.violation.runaway:
             with suppress(AssertionError):  # of a mutant, in another run than that of the failure
@@ -223,6 +249,7 @@ class Worker:
         began_s = time.perf_counter()
         behaviours = bytearray()
         findings: list[Finding] = []
+        stuck: list[StuckRun] = []
         steps = 0
         flags: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
         exceptions = {}
@@ -245,6 +272,8 @@ class Worker:
             for subject, names in self._flags(attempt).items():
                 for name in names:
                     flags[subject][name].add(seed)
+            if attempt.stall is not None:
+                stuck.append(StuckRun(seed, attempt.stall.message, attempt.scenario.to_dict()))
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
                 if findings[-1].is_runaway:
@@ -257,6 +286,7 @@ class Worker:
             steps=steps,
             behaviours=bytes(behaviours),
             findings=findings,
+            stuck=stuck,
             flags={subject: _digits(found, seeds) for subject, found in flags.items()},
             exceptions=exceptions,
             is_late=time.time() >= ends_at,
@@ -268,6 +298,7 @@ class Worker:
             "unanswered": ["requests"] if attempt.unanswered else [],
             "skipped": self._skipped(attempt),
             "reached": attempt.reached,
+            "situations": sorted(attempt.situations),
             "no contact": [attempt.no_contact] if attempt.no_contact else [],
             "untried": program_hooks().untried_in_run(attempt.usage, self._config.scenario),
         }
@@ -292,20 +323,26 @@ class Worker:
         check, cause = attempt.violation.check, attempt.violation.cause
         finding = Finding(seed, check, is_runaway=bool(attempt.violation.runaway), cause=cause)
         if finding.is_runaway:
-            return _with_replay(finding, attempt)
+            return self._with_replay(finding, attempt)
         self._failures[check, *cause] += 1
         count = self._failures[check, *cause]
         is_later = self._learner is not None and self._config.first_seed not in self.round_of(seed)
         saved = SAVED_IN_LATER_ROUNDS if is_later else SCHEDULES_SAVED
         if count > saved and count % SCHEDULES_SAVED:
             return finding
-        return _with_replay(finding, attempt)
+        return self._with_replay(finding, attempt)
+
+    def _with_replay(self, finding: Finding, attempt: Attempt) -> Finding:
+        replay = attempt.scenario.to_dict(), [one.to_dict() for one in schedule_to_save(attempt)]
+        strategy = self._strategy
+        drawn = strategy.searched.to_full_dict() if isinstance(strategy, DrawnScenarios) else None
+        return msgspec.structs.replace(finding, replay=replay, drawn=drawn)
 
     def with_schedule(self, finding: Finding) -> Finding:
         """Return a finding with its schedule, if that was saved or depends on its seed alone."""
         if finding.replay is not None or self._learner is not None:
             return finding
-        return _with_replay(finding, self._strategy.attempt(finding.seed))
+        return self._with_replay(finding, self._strategy.attempt(finding.seed))
 
     def repeat(self, finding: Finding) -> Failure | str:
         """Repeat the run of a finding, and return its failure; or the reason if the check is not
@@ -316,7 +353,10 @@ class Worker:
         scenario = Scenario.from_dict(finding.replay[0], where="scenario")
         schedule = read_schedule(finding.replay[1])
         found: dict[str, Any] = {"seed": finding.seed, "strategy": self._config.strategy}
-        given, varied = self._config.scenario.to_full_dict(), scenario.to_full_dict()
+        given, varied = (
+            finding.drawn or self._config.scenario.to_full_dict(),
+            scenario.to_full_dict(),
+        )
         if keys := {key: one for key, one in given.items() if one != varied.get(key)}:
             found[BEFORE_VARYING] = keys
         with recognising_loops("same moment" if finding.is_runaway else "same run"):
@@ -345,11 +385,6 @@ def _digits(seeds_by_name: dict[str, set[int]], seeds: range) -> dict[str, str]:
         name: "".join("01"[seed in found] for seed in seeds).rstrip("0")
         for name, found in seeds_by_name.items()
     }
-
-
-def _with_replay(finding: Finding, attempt: Attempt) -> Finding:
-    replay = attempt.scenario.to_dict(), [one.to_dict() for one in schedule_to_save(attempt)]
-    return msgspec.structs.replace(finding, replay=replay)
 
 
 def shrink_within_budget(

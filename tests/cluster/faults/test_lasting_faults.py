@@ -20,7 +20,6 @@ from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import ScenarioError
 from paxos_des.search.failures import fault_of
 from paxos_des.search.fuzzing.fuzz import fuzz
-from paxos_des.search.fuzzing.untried import untried_faults
 from paxos_des.search.fuzzing.variation import Variation
 from paxos_des.testing import runs, scenarios
 
@@ -472,18 +471,15 @@ def test_faults_that_end_by_themselves_get_no_warning():
 @pytest.mark.parametrize(
     ("scenario", "said"),
     [
-        (Scenario(protocol=Copies, requests=1), "crashes, pauses, partitions and losses: the sce"),
-        (Scenario(requests=1), "crashes, pauses and partitions: the scenario has no fault"),
         (with_keys(SHORT, Copies, []), "faults during the deadline: no node was down"),
         (with_keys(SHORT, Copies, nodes=2), "faults during the deadline: no node was down"),
         (with_keys(SHORT, Copies, faults=[{"at": "1s", "heal": "all"}]), "faults during the dead"),
         (with_keys(SHORT, Copies), None),
         (with_keys(SHORT, Copies, nemesis=None, failed_nodes=1), None),
-        (Scenario(requests=1, disks="on"), None),
     ],
 )
-def test_a_search_says_which_faults_it_has_not_tried(scenario, said):
-    sentences = list(untried_faults(scenario, "coverage-guided"))
+def test_a_search_says_if_no_fault_has_lasted(scenario, said):
+    sentences = [one for one in fuzz(scenario, 2).not_tried if "deadline" in one]
 
     assert [one[: len(said)] for one in sentences] == ([] if said is None else [said])
 
@@ -492,7 +488,7 @@ def test_the_command_prints_what_it_has_not_tried():
     command = ("fuzz", "duel", "--seeds", "0:1", "--jobs", "1")
 
     assert "not tried" in in_process(*command)[1]
-    assert "no fault" in json.loads(in_process(*command, "--json")[1])["not_tried"][0]
+    assert "restarts" in json.loads(in_process(*command, "--json")[1])["not_tried"][0]
 
 
 def test_a_file_can_start_from_a_preset(tmp_path):

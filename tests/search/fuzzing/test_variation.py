@@ -7,7 +7,7 @@ from converging import Evicts, Gossip
 
 from paxos_des import Scenario
 from paxos_des.search import fuzz
-from paxos_des.search.fuzzing.untried import untried_faults
+from paxos_des.search.fuzzing.untried import untried_long_faults
 from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation, alternatives
 from paxos_des.sim.delays import ALL, quantile_function
 
@@ -86,11 +86,11 @@ def test_with_a_deadline_only_the_number_of_requests_varies():
 )
 def test_faults_last_up_to_half_of_a_deadline_and_a_low_limit_is_named(keys, longest_us, said):
     scenario = LASTING.replace(**keys)
-    sentences = untried_faults(scenario, "coverage-guided")
+    sentences = untried_long_faults(scenario, "coverage-guided")
 
     assert max(one.nemesis.lasts_us[1] for one in variants(scenario)) == longest_us
     assert [one.partition(". ")[0].split()[-1] for one in sentences] == said
-    assert "over 500ms" in next(untried_faults(scenario, "random-delays"))
+    assert "over 500ms" in next(untried_long_faults(scenario, "random-delays"))
 
 
 @pytest.mark.lengthy

@@ -4,9 +4,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.signature import TraceSignature
+from paxos_des.cluster.situations import Situations
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
@@ -26,10 +28,12 @@ class RandomDelays(Strategy):
         """Run a seed. `steer` may change how the choices of the cluster are drawn."""
         behaviour = TraceSignature()
         rosters: list[Roster] = []
+        situations: list[Situations] = []
 
         def extend(cluster: Cluster) -> None:
             behaviour.observe(cluster)
             rosters.append(cluster.roster)
+            situations.append(Situations(cluster))
             steer(cluster)
 
         run = simulate(
@@ -41,6 +45,10 @@ class RandomDelays(Strategy):
             extend=extend,
         )
         require_simulated(run)  # other seeds would pass without this part of the library
+        verdicts = run.verdicts
+        is_progress_judged = any(
+            verdicts.get(check) in ("ok", "violated") for check in deadline_checks(self.scenario)
+        )
         return Attempt(
             run.verdict,
             run.first_violation,
@@ -49,13 +57,14 @@ class RandomDelays(Strategy):
             self.scenario,
             run.unverified_schedule,
             run.stats.unanswered,
-            run.verdicts,
+            verdicts,
             run.tolerated,
             run.reached,
             run.logged,
             run.no_contact,
             program_hooks().usage(rosters.pop()),
             run.reasons,
+            situations.pop().at_end(is_progress_judged=is_progress_judged),
         )
 
 

@@ -1,4 +1,4 @@
-"""The scenarios that `testing.scenarios` draws from: a few options for each aspect of a run."""
+"""The scenarios that `scenarios` and `fuzz` draw from: a few options for each aspect of a run."""
 
 from collections.abc import Mapping, Sequence
 from collections.abc import Set as AbstractSet
@@ -23,6 +23,9 @@ class Aspect(NamedTuple):
     """Equally likely values. Examples shrink towards the first one."""
     spares: Sequence[Keys] = ()
     """Values for when all options contradict the keys that the user has fixed."""
+    further: Sequence[Keys] = ()
+    """Values that only `fuzz` draws. Their bugs need more runs than a property test has, or other
+    checks than that of agreement."""
 
 
 Space = dict[str, Aspect]

@@ -1,0 +1,84 @@
+"""The default search of Paxos and its variants: it draws the scenario, too.
+
+A bug shows only in a scenario that has what it needs: a restart, a lease, an even number of
+acceptors. So the cluster, its features and its faults are drawn from the seed, as the simulators of
+FoundationDB and TigerBeetle do. `CoverageGuided` searches each scenario for one *turn*.
+
+A turn has a budget of events, so small scenarios get many seeds, and large ones few. The first
+turns of a round have a single seed: a short search then sees many scenarios.
+"""
+
+from collections import defaultdict
+
+from paxos_des.cluster.attempt import Attempt
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.drawing.fitter import Fitter
+from paxos_des.search.drawing.scenario_space import CONTENTION
+from paxos_des.search.fuzzing.strategies.coverage_guided import START_EVENTS, CoverageGuided
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.strategies.strategy import Strategy
+from paxos_des.sim.choices import Random
+
+DRAWN = "drawn"
+"""The name of each such scenario."""
+ROUND_SIZE = 1024
+TURN_EVENTS = 4_000
+"""A turn ends after so many events. Preparing its scenario takes as long as a tenth of them."""
+SEEDS_PER_LONGER_TURN = 16
+"""A turn has at most one seed, and one more for each so many that its round has had."""
+
+
+def fitter_around(scenario: Scenario) -> Fitter:
+    """Return what draws scenarios with the keys that a user has set in this one."""
+    keys = scenario.to_full_dict()
+    return Fitter({key: keys[key] for key in keys if key in scenario.given_keys}, with_further=True)
+
+
+def drawn_keys(scenario: Scenario) -> list[str]:
+    """Return the keys that differ between the scenarios around this one."""
+    values: dict[str, set[str]] = defaultdict(set)
+    for aspect in fitter_around(scenario).space.values():
+        for key in {key for option in aspect.options for key in option} - scenario.given_keys:
+            values[key] |= {repr(option.get(key)) for option in aspect.options}
+    return sorted(key for key in values if len(values[key]) > 1)
+
+
+def draw_scenario(fitter: Fitter, seed: int) -> Scenario:
+    """Return the scenario of the turn that begins with a seed."""
+    picks = fitter.picks_at(fitter.draw_indexes(Random(seed, "scenario").randrange))
+    # If options contradict each other, the first ones stay.
+    return fitter.nearest({CONTENTION: picks.get(CONTENTION, {})} | picks)
+
+
+class DrawnScenarios(Strategy):
+    """Takes from a scenario only the keys that a user has set."""
+
+    learns = True
+    round_size = ROUND_SIZE
+
+    def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
+        self._fitter, self._checks = fitter_around(scenario), checks
+        self.searched = scenario  # that of the current turn
+        self._guided: CoverageGuided | None = None
+        self.start_round()
+
+    def start_round(self) -> None:
+        self._seeds_in_round = self._seeds_left = self._events_left = 0
+
+    def attempt(self, seed: int) -> Attempt:
+        self._seeds_in_round += 1
+        self._seeds_left -= 1
+        if self._seeds_left < 0 or self._events_left <= 0:
+            attempt = self._begin_turn(seed)
+        else:
+            self._guided = self._guided or CoverageGuided(self.searched, self._checks)
+            attempt = self._guided.attempt(seed)
+        self._events_left -= START_EVENTS + attempt.steps
+        return attempt
+
+    def _begin_turn(self, seed: int) -> Attempt:
+        """Draw a scenario, and run it as it is. Later runs of the turn vary it."""
+        self.searched, self._guided = draw_scenario(self._fitter, seed), None
+        self._seeds_left = self._seeds_in_round // SEEDS_PER_LONGER_TURN
+        self._events_left = TURN_EVENTS
+        return RandomDelays(self.searched, self._checks).attempt(seed)

@@ -1,0 +1,104 @@
+"""The default search of a user's protocol: some schedules ask it to go on with a node down.
+
+These schedules have the lasting faults and the deadline of the preset `lasting`. The user has not
+asked for that deadline, and a protocol may be meant to wait for all its nodes. So a schedule that
+misses it is no violation: it is only *stuck*.
+"""
+
+from contextlib import suppress
+from dataclasses import replace
+
+from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.errors import ScenarioError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.fuzzing.strategies.coverage_guided import START_EVENTS, CoverageGuided
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.strategies.strategy import Strategy
+from paxos_des.search.fuzzing.variation import Variation
+
+LASTING = "lasting"
+OTHER_WORK = 5
+"""The other schedules get so many times as many events."""
+FIRST_AFTER = 8
+"""So many seeds of a round come before the first with lasting faults. They find the easy bugs."""
+PATIENCE = 4
+"""A cluster is stuck, and not just slow, if it also misses so many times the deadline."""
+
+
+def with_lasting_faults(scenario: Scenario) -> Scenario | None:
+    """Return a scenario with what `lasting` adds, except for the keys that a user has set. Return
+    None if those leave no room for a deadline.
+    """
+    preset, given = Scenario.named(LASTING), scenario.given_keys
+    keys: dict[str, object] = {"name": LASTING}
+    if "nemesis" not in given:
+        keys["nemesis"] = preset.nemesis
+    if "liveness_deadline" not in given:
+        keys["liveness_deadline_us"] = preset.liveness_deadline_us
+    with suppress(ScenarioError):
+        lasting = scenario.replace(**keys).with_given_keys(given)
+        if lasting.liveness_deadline_us is not None:
+            return lasting
+    return None
+
+
+class LastingShare(Strategy):
+    """Gives a share of its work to `with_lasting_faults`, and the rest to `CoverageGuided`."""
+
+    learns = True
+
+    def __init__(self, scenario: Scenario, lasting: Scenario, checks: tuple[str, ...]) -> None:
+        self._guided = CoverageGuided(scenario, checks)
+        self._variation = Variation(lasting, seeds_each=1)
+        self._of_progress = deadline_checks(lasting)
+        self._checks = tuple(dict.fromkeys((*checks, *self._of_progress)))
+        self.round_size = self._guided.round_size
+        self.start_round()
+
+    def start_round(self) -> None:
+        self._guided.start_round()
+        self._seeds_in_round = self._lasting_runs = 0
+        self._events_owed = 0  # of the other schedules, before the next one with lasting faults
+
+    def attempt(self, seed: int) -> Attempt:
+        self._seeds_in_round += 1
+        if self._seeds_in_round <= FIRST_AFTER or self._events_owed > 0:
+            attempt = self._guided.attempt(seed)
+            self._events_owed -= START_EVENTS + attempt.steps
+            return attempt
+        self._lasting_runs += 1
+        return self._attempt_lasting(self._variation.scenario_of(seed, self._lasting_runs), seed)
+
+    def _attempt_lasting(self, scenario: Scenario, seed: int) -> Attempt:
+        """Run a seed with a deadline. Only the other checks decide its verdict."""
+        attempt = self._run(scenario, self._checks, seed)
+        verdicts = {
+            one for check, one in attempt.verdicts.items() if check not in self._of_progress
+        }
+        if "violated" in verdicts:
+            # A failure must not have the deadline: the replay of its fix would have to meet it.
+            return self._run(scenario.replace(liveness_deadline="none"), self._checks, seed)
+        stall = attempt.violation
+        if stall is not None and self._needs_only_time(scenario, stall.check, seed):
+            stall = None
+        reasons = {key: why for key, why in attempt.reasons.items() if key not in self._of_progress}
+        return replace(
+            attempt, verdict="unknown" if "unknown" in verdicts else "ok", violation=None,
+            reasons=reasons, unanswered=0, stall=stall,
+        )  # fmt: skip
+
+    def _needs_only_time(self, scenario: Scenario, check: str, seed: int) -> bool:
+        """Repeat a run that has missed its deadline, with a much longer one."""
+        assert scenario.liveness_deadline_us is not None, seed
+        more_us = (PATIENCE - 1) * scenario.liveness_deadline_us
+        patient = scenario.replace(
+            liveness_deadline_us=scenario.liveness_deadline_us + more_us,
+            horizon_us=scenario.horizon_us + more_us,
+        )
+        return self._run(patient, (check,), seed).verdicts[check] != "violated"
+
+    def _run(self, scenario: Scenario, checks: tuple[str, ...], seed: int) -> Attempt:
+        attempt = RandomDelays(scenario, checks).attempt(seed)
+        self._events_owed += OTHER_WORK * (START_EVENTS + attempt.steps)
+        return attempt
