@@ -14,8 +14,8 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of
 from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.fuzzing.strategies import DEFAULT, make_strategy
-from paxos_des.search.fuzzing.strategies.drawn_scenarios import DRAWN, DrawnScenarios
 from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare, with_lasting_faults
+from paxos_des.search.fuzzing.strategies.many_scenarios import DRAWN, DrawnScenarios
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
 
 

@@ -28,7 +28,7 @@ from paxos_des.search.failures.shell_commands import (
 )
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.strategies import strategy_class, varied_keys
-from paxos_des.search.fuzzing.strategies.drawn_scenarios import drawn_keys
+from paxos_des.search.fuzzing.strategies.many_scenarios import drawn_keys
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable, pct_bound
 from paxos_des.search.fuzzing.untried import Untried
 from paxos_des.search.fuzzing.worker import ShrinkReport, StuckRun

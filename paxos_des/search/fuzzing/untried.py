@@ -23,8 +23,8 @@ from paxos_des.scenario.validate import endless_faults
 from paxos_des.search.failures.shell_commands import quote_setting
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies import DEFAULT, strategy_class
-from paxos_des.search.fuzzing.strategies.drawn_scenarios import draw_scenario, fitter_around
 from paxos_des.search.fuzzing.strategies.lasting_share import with_lasting_faults
+from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario, fitter_around
 from paxos_des.search.fuzzing.variation import long_faults
 from paxos_des.sim.fault_kinds import RULES
 

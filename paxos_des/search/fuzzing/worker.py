@@ -29,7 +29,7 @@ from paxos_des.search.failures.reproducibility import explain, why_not_reproduci
 from paxos_des.search.fuzzing.default_search import default_strategy
 from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, schedule_to_save
 from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
-from paxos_des.search.fuzzing.strategies.drawn_scenarios import DrawnScenarios
+from paxos_des.search.fuzzing.strategies.many_scenarios import DrawnScenarios
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
 from paxos_des.sim.choices import Choice
