@@ -15,13 +15,17 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.coverage_guided import START_EVENTS, CoverageGuided
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
-from paxos_des.search.fuzzing.variation import Variation
+from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation
 
 LASTING = "lasting"
-OTHER_WORK = 5
+OTHER_WORK = 4
 """The other schedules get so many times as many events."""
 FIRST_AFTER = 8
 """So many seeds of a round come before the first with lasting faults. They find the easy bugs."""
+WHOLE_ONE_IN = 3
+"""So rarely, the faults go on for as long as in `lasting`. Some bugs need that. But most show as
+often in a short run, which has a third of the events."""
+SHORT_FAULTS, SHORT_REQUESTS = "1s", 12
 PATIENCE = 4
 """A cluster is stuck, and not just slow, if it also misses so many times the deadline."""
 
@@ -43,6 +47,17 @@ def with_lasting_faults(scenario: Scenario) -> Scenario | None:
     return None
 
 
+def _shortened(lasting: Scenario) -> Scenario:
+    keys: dict[str, object] = {}
+    if "nemesis" not in lasting.given_keys:
+        keys["nemesis.until"] = SHORT_FAULTS
+    if "requests" not in lasting.given_keys:
+        keys["requests"] = min(lasting.requests, SHORT_REQUESTS)
+    with suppress(ScenarioError):  # other keys may need the values as they are
+        return lasting.replace(**keys).with_given_keys(lasting.given_keys)
+    return lasting
+
+
 class LastingShare(Strategy):
     """Gives a share of its work to `with_lasting_faults`, and the rest to `CoverageGuided`."""
 
@@ -50,7 +65,8 @@ class LastingShare(Strategy):
 
     def __init__(self, scenario: Scenario, lasting: Scenario, checks: tuple[str, ...]) -> None:
         self._guided = CoverageGuided(scenario, checks)
-        self._variation = Variation(lasting, seeds_each=1)
+        self._whole = Variation(lasting, seeds_each=1)
+        self._short = Variation(_shortened(lasting), seeds_each=1)
         self._of_progress = deadline_checks(lasting)
         self._checks = tuple(dict.fromkeys((*checks, *self._of_progress)))
         self.round_size = self._guided.round_size
@@ -68,7 +84,10 @@ class LastingShare(Strategy):
             self._events_owed -= START_EVENTS + attempt.steps
             return attempt
         self._lasting_runs += 1
-        return self._attempt_lasting(self._variation.scenario_of(seed, self._lasting_runs), seed)
+        variation = self._short if self._lasting_runs % WHOLE_ONE_IN else self._whole
+        # Its first runs would all have the fewest requests, which few faults meet.
+        scenario = variation.scenario_of(seed, SMALL_FIRST + self._lasting_runs)
+        return self._attempt_lasting(scenario, seed)
 
     def _attempt_lasting(self, scenario: Scenario, seed: int) -> Attempt:
         """Run a seed with a deadline. Only the other checks decide its verdict."""
