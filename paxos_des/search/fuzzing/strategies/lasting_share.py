@@ -22,10 +22,8 @@ OTHER_WORK = 4
 """The other schedules get so many times as many events."""
 FIRST_AFTER = 8
 """So many seeds of a round come before the first with lasting faults. They find the easy bugs."""
-WHOLE_ONE_IN = 3
-"""So rarely, the faults go on for as long as in `lasting`. Some bugs need that. But most show as
-often in a short run, which has a third of the events."""
 SHORT_FAULTS, SHORT_REQUESTS = "1s", 12
+"""Of a short run, which has a third of the events. Most bugs show as often in it."""
 PATIENCE = 4
 """A cluster is stuck, and not just slow, if it also misses so many times the deadline."""
 
@@ -83,11 +81,19 @@ class LastingShare(Strategy):
             attempt = self._guided.attempt(seed)
             self._events_owed -= START_EVENTS + attempt.steps
             return attempt
+        scenario = self._next_scenario(seed)
         self._lasting_runs += 1
-        variation = self._short if self._lasting_runs % WHOLE_ONE_IN else self._whole
-        # Its first runs would all have the fewest requests, which few faults meet.
-        scenario = variation.scenario_of(seed, SMALL_FIRST + self._lasting_runs)
         return self._attempt_lasting(scenario, seed)
+
+    def _next_scenario(self, seed: int) -> Scenario:
+        """Return a short run every other time. Some bugs need the whole time of the faults: those
+        of elections show if the clients are done early, and others if they are not.
+        """
+        cycles, place = divmod(self._lasting_runs, 4)
+        if place == 1:
+            return self._whole.scenario_of(seed, earlier_runs=0)  # it has the fewest requests
+        variation = self._whole if place == 3 else self._short  # noqa: PLR2004 - the last place
+        return variation.scenario_of(seed, earlier_runs=SMALL_FIRST + cycles)
 
     def _attempt_lasting(self, scenario: Scenario, seed: int) -> Attempt:
         """Run a seed with a deadline. Only the other checks decide its verdict."""
