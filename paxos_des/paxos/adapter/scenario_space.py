@@ -242,19 +242,21 @@ def _leases(fixed: Keys, unit_us: int) -> list[Keys]:
     drift = min(0.5, fixed.get("max_clock_drift", 0.4))
     clocks = [{"node": "leader-*", "rate": 1 - drift}, {"node": "acceptor-*", "rate": 1 + drift}]
     late_grants = {
-        "at": duration(cut_us - 20 * unit_us), "latency": ["acceptor-*", "primary"],
-        "amount": duration(50 * unit_us),
+        "at": duration(cut_us - 10 * unit_us), "latency": ["acceptor-*", "primary"],
+        "amount": duration(28 * unit_us),
     }  # fmt: skip
     restarts = {"at": duration(cut_us + unit_us), "crash": "acceptor-*", "duration": "1us"}
     return [
         {**reading, "faults": cut_off, "max_clock_drift": drift, "clocks": clocks},
-        {**reading, "faults": [late_grants, *cut_off]},
+        {**reading, "faults": [late_grants, *cut_off], "lease_duration": duration(40 * unit_us)},
         {**reading, "faults": [*cut_off, restarts]},
     ]
 
 
 def _deadlines(fixed: Keys, unit_us: int) -> list[Keys]:
-    """Return runs in which only a quorum and one leader are left in the end, and have to answer."""
+    """Return runs in which nodes stay down for good, and the others have to answer: just a quorum
+    and one leader, or all but a primary that had restarted before.
+    """
     judged = {
         **_busy_clients(fixed, unit_us, requests=12, think=10),
         **request_timeouts(20 * unit_us, fixed),
@@ -267,7 +269,14 @@ def _deadlines(fixed: Keys, unit_us: int) -> list[Keys]:
         _nemesis(["crash"], unit_us, every=4, longest=4, until=20),
         _nemesis(["crash", "pause", "partition"], unit_us, every=8, longest=19, until=50),
     )
-    return [{**judged, "nemesis": {**one, **leaves}} for one in nemeses]
+    failover = [
+        {"at": duration(5 * unit_us), "crash": "primary", "duration": "1us"},
+        {"at": duration(20 * unit_us), "crash": "primary"},
+    ]
+    return [
+        *({**judged, "nemesis": {**one, **leaves}} for one in nemeses),
+        {**judged, "nemesis": "none", "faults": failover, "leaders": 2},
+    ]
 
 
 def _may_lease(fixed: Keys) -> bool:
