@@ -146,8 +146,11 @@ class SomethingChosen(Check):
     name: ClassVar[str] = "something-chosen"
     activity = ""  # what the nodes do instead, if the run says so
 
-    def __init__(self, learned: LearnedValues, *, needs_answer: bool = False) -> None:
+    def __init__(
+        self, learned: LearnedValues, *, needs_answer: bool = False, awaits_slots: bool = False
+    ) -> None:
         self._learned, self._needs_answer = learned, needs_answer
+        self._awaits_slots = awaits_slots  # then a request may rightly get no answer
         self._is_answered = False
 
     def observers(self) -> Observers:
@@ -162,5 +165,8 @@ class SomethingChosen(Check):
         return "ok" if self._is_answered or has_learned else "unknown"
 
     def why_unknown(self) -> str:
-        cause = "no request is answered, so that the checks have nothing to judge"
+        missing = "no request is answered"
+        if self._awaits_slots:
+            missing = "only no-ops are learned" if self._learned.first else "nothing is learned"
+        cause = f"{missing}, so that the checks have nothing to judge"
         return f"{cause}: {self.activity}" if self.activity else cause

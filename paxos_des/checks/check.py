@@ -203,6 +203,8 @@ class CheckContext(msgspec.Struct, frozen=True, kw_only=True):
     """
     liveness_deadline_us: int | None = None
     """None turns the `liveness` check off."""
+    scarce_slots: int | None = None
+    """The number of slots in the log, if that is too small for all requests."""
     replica: Any = "none"
     """What results are compared with: a `Model`, or "none"."""
     timed_out: str = "pending"  # the key of the scenario

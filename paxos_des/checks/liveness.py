@@ -13,9 +13,9 @@ from paxos_des.checks.livelock import LivelockDetector
 from paxos_des.checks.obstacles import Obstacles, Stall
 from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId
-from paxos_des.node.runtime.commands import Command, Slot
+from paxos_des.node.runtime.commands import Command, Slot, commands_in
 from paxos_des.node.runtime.events import ApplyEvent, InstallEvent, SnapshotEvent
-from paxos_des.node.runtime.messages import Request
+from paxos_des.node.runtime.messages import Reply, Request
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
     CONTINUES,
@@ -206,6 +206,8 @@ class Liveness(Check):
       later.
     - A leader has caught up when it has learned all slots in which any leader had learned a value
       by the time of the last fault. Of your own protocol, only the requests are judged.
+    - If `max_slots` is too small for all requests, as in `duel`, some get no slot. Such a request
+      needs no answer, but the leader that its client asks has to learn all slots in time.
     - The stall of a thread is a fault, too.
     - Nodes that are down, or that a fault `leave` has put outside the core, are exempt.
     - A recovering node counts for no quorum. If it reaches one, it has to call `ends_recovery`
@@ -229,6 +231,8 @@ class Liveness(Check):
     name: ClassVar[str] = "liveness"
     no_quorum: str | None = None
     """If the verdict is `unknown` because nodes or links were missing: which ones."""
+    has_obstacle = False
+    """Whether the violation names a setting that is in the way."""
 
     def __init__(
         self, waiting: WaitGraph, context: CheckContext, obstacles: Obstacles | None = None
@@ -253,6 +257,12 @@ class Liveness(Check):
         # Requests that timed out while they waited for their client's disk. Their `invoke` follows.
         self._unsent: set[tuple[NodeId, int]] = set()
         self._learned = {name: LearnedPrefix() for name in leaders}
+        self._scarce_slots = context.scarce_slots
+        # With scarce slots, by client and sequence: the requests that some leader has learned,
+        # those to which a leader has replied, and those that have found the log full.
+        self._in_log: set[tuple[NodeId, int]] = set()
+        self._replied: set[tuple[NodeId, int]] = set()
+        self._without_slot: set[tuple[NodeId, int]] = set()
         self._target: Slot = 0
         self._caught_up_us: dict[NodeId, int] = dict.fromkeys(leaders, 0)
         self._waiting, self._obstacles = waiting, obstacles
@@ -275,6 +285,8 @@ class Liveness(Check):
             SendEvent: self._livelock.on_event,
             TimerEvent: self._livelock.on_event,
         }
+        if self._scarce_slots is not None:
+            observers[Reply] = self._on_reply
         for kind, update in self._waiting.updates().items():
             observers[kind] = partial(self._on_other, update)
         return observers | dict.fromkeys(_FAULTS, self._on_fault)
@@ -325,7 +337,8 @@ class Liveness(Check):
             if self._obstacles is not None:
                 is_over = missed is self._late or missed.subject in self._caught_up_us
                 stall = Stall(missed.due_us, missed.subject, is_over, self._learned)
-                reasons += self._obstacles.explain(stall)
+                hints = self._obstacles.explain(stall)
+                reasons, self.has_obstacle = reasons + hints, bool(hints)
             reasons += self._describe_unreported_recovery()
             self.violate(missed.due_us, f"{missed.message}. {reasons}", *missed.evidence)
 
@@ -342,7 +355,9 @@ class Liveness(Check):
     def _describe_open(self, cause: str, *, has_deadline: bool = True) -> str | None:
         """Add the oldest open request of a running client to a cause; None if there is none."""
         for one in self._open.values():
-            if one.node not in self._waiting.down:
+            # A run that waits for scarce slots may end while the last reply is on its way.
+            is_replied = (one.node, one.command.sequence) in self._replied
+            if one.node not in self._waiting.down and not is_replied:
                 due = format_duration(max(self._fault_us, one.time_us) + self._deadline_us)
                 state = f"is due at {due}" if has_deadline else "has no answer"
                 return f"{cause}: {describe_value(one.command)} {state}"
@@ -481,6 +496,8 @@ class Liveness(Check):
             self._open.setdefault(entry.command, entry)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
+        if self._without_slot and (entry.node, entry.command.sequence) in self._without_slot:
+            return
         request: InvokeEvent | CompleteEvent | None = self._open.pop(entry.command, None)
         if request is None and entry.outcome == "info":
             self._unsent.add((entry.node, entry.command.sequence))
@@ -498,15 +515,40 @@ class Liveness(Check):
             return
         else:
             request = self._given_up
+        self._note_if_late(request, entry)
+
+    def _note_if_late(self, request: InvokeEvent | CompleteEvent, end: TraceEvent) -> None:
         due_us = max(self._fault_us, request.time_us) + self._deadline_us
-        if entry.time_us > due_us:
-            late = self._unanswered(request.command, due_us, request.index, entry.index)
-            self._late = late._replace(doing=self._describe_activity(late, entry.time_us))
+        if end.time_us > due_us and self._late is None:
+            late = self._unanswered(request.command, due_us, request.index, end.index)
+            self._late = late._replace(doing=self._describe_activity(late, end.time_us))
+
+    def _close_without_slot(self, leader: NodeId, entry: TraceEvent) -> None:
+        """If a leader knows that the log is full, stop waiting for the requests to it that are not
+        in the log.
+        """
+        learned = self._learned.get(leader)
+        if self._scarce_slots is None or learned is None or learned.below < self._scarce_slots:
+            return
+        if not self._in_log:  # a log of only no-ops is no progress
+            return
+        for command, request in list(self._open.items()):
+            key = request.node, command.sequence
+            if self._waiting.asked.get(request.node) == leader and key not in self._in_log:
+                del self._open[command]
+                self._without_slot.add(key)
+                self._note_if_late(request, entry)
+
+    def _on_reply(self, entry: SendEvent) -> None:
+        self._replied.update((client, entry.message.sequence) for client in entry.to)
 
     def _on_learn(self, entry: LearnEvent) -> None:
         if entry.node in self._learned:
             self._learned[entry.node].learn(entry.slot)
             self._check_caught_up(entry.node, entry.time_us)
+            if self._scarce_slots is not None:
+                self._in_log.update((one.client, one.sequence) for one in commands_in(entry.value))
+                self._close_without_slot(entry.node, entry)
 
     def _on_apply(self, entry: ApplyEvent) -> None:
         self._learn_below(entry, entry.slot + 1)
@@ -519,6 +561,7 @@ class Liveness(Check):
         if learned is not None and learned.below < slot:
             learned.learn_below(slot)
             self._check_caught_up(entry.node, entry.time_us)
+            self._close_without_slot(entry.node, entry)
 
     def _check_caught_up(self, name: NodeId, now_us: int) -> None:
         if self._learned[name].below >= self._target:
@@ -543,3 +586,4 @@ class Liveness(Check):
     def _on_request(self, entry: SendEvent) -> None:
         for leader in entry.to[:1]:  # in a damaged trace, there may be none
             self._waiting.asked[entry.node] = leader
+            self._close_without_slot(leader, entry)

@@ -98,10 +98,11 @@ class Suite:
     def _make_checks(self, context: CheckContext) -> list[Check]:
         """Return the checks that have something to judge. Others are "not checked"."""
         learned, watermark, evidence = self._learned, self._watermark, self._evidence
+        awaits_slots = context.scarce_slots is not None
         checks: list[Check] = [
             Agreement(learned, watermark, evidence),
             NeverUnlearned(learned, evidence),
-            SomethingChosen(learned, needs_answer=context.needs_answer),
+            SomethingChosen(learned, needs_answer=context.needs_answer, awaits_slots=awaits_slots),
         ]
         if context.may_apply:
             checks += [ExactlyOnce(watermark, evidence), InOrderApply(learned, watermark, evidence)]
@@ -162,6 +163,11 @@ class Suite:
     @property
     def no_quorum(self) -> str | None:
         return next((one.no_quorum for one in self.checks if isinstance(one, Liveness)), None)
+
+    @property
+    def has_obstacle(self) -> bool:
+        """Whether the violation of `liveness` names a setting that is in the way."""
+        return any(one.has_obstacle for one in self.checks if isinstance(one, Liveness))
 
     @property
     def violations(self) -> tuple[Violation, ...]:

@@ -291,7 +291,8 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
             others.append(check)
     if others:
         yield "not checked", ", ".join(others)
-    if has_deadline and report.skipped["liveness"] and report.unanswered:
+    awaits_answers = summary_of(scenario).awaited(scenario) == "request"
+    if has_deadline and report.skipped["liveness"] and report.unanswered and awaits_answers:
         yield "unanswered", f"requests in {pluralize(report.unanswered, 'schedule')}"
 
 

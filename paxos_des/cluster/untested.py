@@ -56,7 +56,7 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
         if scenario.liveness_deadline_us is None:
             return "liveness_deadline is not set"
         unbounded = "the faults were not bounded (set nemesis.bounded=yes)"
-        scheduled = "the strategy ignores deadlines (use --strategy random-delays)"
+        scheduled = "the strategy ran them without deadlines (use --strategy random-delays)"
         bounded = "yes" if scenario.nemesis is None else scenario.nemesis.bounded
         if is_timed or bounded == "no":
             return unbounded

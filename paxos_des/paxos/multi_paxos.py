@@ -23,7 +23,7 @@ from paxos_des.node.runtime.roster import Roster
 from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.paxos.adapter.assembly import cluster_config, make_acceptor, make_operator
 from paxos_des.paxos.adapter.bug_settings import unmet_need, was_corrected
-from paxos_des.paxos.adapter.progress import UnlearnedCommands, UnlearnedSlots
+from paxos_des.paxos.adapter.progress import UnlearnedCommands, UnlearnedSlots, scarce_slots
 from paxos_des.paxos.adapter.topology import AcceptorsTalk, RoleTopology
 from paxos_des.paxos.adapter.trace_types import TRACE_TYPES
 from paxos_des.paxos.adapter.validate import needs_of_settings, validate_settings
@@ -257,6 +257,7 @@ class Paxos(ProtocolDefinition):
             leaders=scenario.leader_names,
             voters=context.voters[:1],
             reconfiguration_lag=cluster_config(scenario).reconfiguration_lag,
+            scarce_slots=scarce_slots(scenario),
             has_own_roles=self.may_store_anything,
             has_old_bug=self._has_old_bug(scenario),
             may_apply=scenario.state_machine != "none",

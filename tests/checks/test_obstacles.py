@@ -67,7 +67,14 @@ CASES = {  # what is wrong, and a change that the message suggests
          "requests": 12, "check_quorum": "on"},
         {"lease_duration": "100ms"},
     ),
-    "max_slots": ({"max_slots": 2, "stop_when": "answered"}, {"max_slots": "unbounded"}),
+    "max_slots": (  # a no-op takes the slot of the first request
+        {"max_slots": 4, "stop_when": "answered", "max_in_flight": "all", "arrivals": "open",
+         "think_min": "0us", "think_max": "0us", "faults": [
+            at("5ms", cut=["leader-1", "acceptor-*"], duration="10ms"),
+            at("25ms", crash="leader-1"),
+        ]},
+        {"max_slots": "unbounded"},
+    ),
     "batch_wait": ({"batch_size": 2, "batch_wait": "1500ms"}, {"batch_wait": "1ms"}),
     "retransmit_timeout": (
         {"retransmit_timeout": "1s", "faults": [NO_QUORUM[0] | {"duration": "50ms"}]},

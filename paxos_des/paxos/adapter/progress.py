@@ -12,6 +12,12 @@ from paxos_des.sim.events import CompleteEvent, LearnEvent, RestartEvent, TraceE
 from paxos_des.sim.trace import Trace
 
 
+def scarce_slots(scenario: Scenario) -> int | None:
+    """Return `max_slots` if it is too small for all requests, as in the preset `duel`."""
+    slots = settings_of(scenario).max_slots
+    return slots if slots != "unbounded" and slots < scenario.total_requests else None
+
+
 class UnlearnedCommands:
     """The number of commands that each leader has not learned."""
 

@@ -1,6 +1,7 @@
 """What `paxos-des run` says about a run of Paxos, and its columns in a sweep."""
 
 from paxos_des.cluster.result import Stats, Summary, format_counts
+from paxos_des.paxos.adapter.progress import scarce_slots
 from paxos_des.paxos.messages import KINDS, OF_QUORUM_CHECKS
 from paxos_des.paxos.settings import settings_of
 from paxos_des.scenario.scenario import Scenario, pluralize
@@ -47,8 +48,7 @@ def _leased_reads(scenario: Scenario, without_slot: int) -> int:
 
 
 def _awaited(scenario: Scenario) -> str:
-    slots = settings_of(scenario).max_slots
-    return "slot" if slots != "unbounded" and slots < scenario.total_requests else "request"
+    return "request" if scarce_slots(scenario) is None else "slot"
 
 
 PAXOS_SUMMARY = Summary(

@@ -80,8 +80,9 @@ class LeaderObstacles(Obstacles):
             found[Phase1CompleteEvent] = self._on_prepared
         if it["reads"] == "lease" and self._is_long("lease_duration_us"):
             found |= {Nack: self._on_nack, Granted: self._on_granted}
-        # A bug may use up slots, but not so many.
-        if it["max_slots"] != "unbounded" and it["max_slots"] <= 2 * it["total_requests"]:
+        # A bug may use up slots, but not so many. With fewer, a full log is no violation.
+        requests = it["total_requests"]
+        if it["max_slots"] != "unbounded" and requests <= it["max_slots"] <= 2 * requests:
             found[LearnEvent] = self._on_learn
         if any(
             map(self._is_long, ("heartbeat_interval_us", *(key for key, _ in _TIMERS.values())))
