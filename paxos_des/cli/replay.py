@@ -71,7 +71,12 @@ def replay(
         print_json(_document(file, replayed) | {"comparison": picture, "notes": said, **more})
     else:
         _write(file, replayed, notes, what_if)
-        if steps := list(_next_steps(file, replayed, what_if, notes)):
+        if replayed.stuck is None:
+            steps = list(_next_steps(file, replayed, what_if, notes))
+        else:
+            command = replayed.stuck.command
+            steps = [("To see what the nodes wait for", command)] if command else []
+        if steps:
             print_text("")
         for step in steps:
             print_command(*step)
@@ -88,7 +93,7 @@ def _seems_fixed(found: Failure) -> bool:
 
 def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
     failure, run = replayed.failure, replayed.run
-    unused = () if run is None else run.unused_overrides
+    unused, stuck = () if run is None else run.unused_overrides, replayed.stuck
     return {
         "file": printable(str(path)),
         "scenario": failure.scenario.name,
@@ -97,6 +102,8 @@ def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
         "verdict": replayed.verdict,
         "reason": replayed.reason,
         "violated_in_other_run": replayed.similar is not None,
+        "stuck_run": stuck and {"seed": stuck.seed, "command": stuck.command},
+        "progress": replayed.progress,
         "verdicts": {} if run is None else run.verdicts,
         "violations": () if run is None else run.violations,
         "digest": None if run is None else run.digest,
@@ -114,6 +121,7 @@ def _write(path: Path, replayed: Replayed, notes: Notes, what_if: WhatIf) -> Non
     named, _, settings = variation(failure.scenario).partition(", with ")
     print_text(f"{path}: scenario {named}", "")
     rows: list[Row] = [("result", f"{replayed.verdict}: {replayed.reason}"), *notes]
+    is_of_other_run = replayed.other is not None or replayed.stuck is not None
     if run is not None:
         if replayed.similar is not None:
             rows.append(("schedule", "that of the file no longer leads to this bug"))
@@ -122,12 +130,12 @@ def _write(path: Path, replayed: Replayed, notes: Notes, what_if: WhatIf) -> Non
         elif replayed.verdict == "violated":
             same = "the same" if replayed.has_same_digest else "not the same"
             rows.append(("digest", f"{run.digest}, {same} as when the failure was saved"))
-        elif replayed.verdict == "unknown" and not (failure.is_edited or replayed.other):
+        elif replayed.verdict == "unknown" and not (failure.is_edited or is_of_other_run):
             rows += [row for row in verdict_rows(run.verdicts) if row[0] not in ("ok", "unknown")]
         describe = Narrator(failure.scenario).describe
         rows += [("unused", describe(one)) for one in run.unused_overrides[:ITEMS_MAX]]
-    if replayed.verdict == "ok" and as_searched(failure).scenario.liveness_deadline_us is None:
-        rows.append(("untried", "progress after lost messages: search with a liveness_deadline"))
+    if replayed.progress is not None:
+        rows.append(("progress", replayed.progress))
     label = "shrunk to" if failure.original and not what_if.settings else "settings"
     rows += [(label, settings)] * bool(settings)
     is_asked = what_if.changes or (failure.is_edited and not what_if.exact)

@@ -19,7 +19,7 @@ from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.edits import CODE_KEYS
-from paxos_des.search.failures.failure import BEFORE_VARYING
+from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.failures.shell_commands import as_found
 from paxos_des.search.failures.size_limits import check_size
@@ -154,6 +154,12 @@ class WhatIf:
             left = keys.keys() - {key.removesuffix("_us") for key in named}
             keys = {key: one for key, one in keys.items() if key in left}
             failure = replace(failure, found=failure.found | {BEFORE_VARYING: keys})
+        # A seed is stuck or not with any horizon, but other keys outdate the note.
+        set_keys = {parse_setting(one)[0].split(".")[0] for one in self.settings}
+        is_other_scenario = not set_keys <= {*CODE_KEYS, "horizon", "horizon_us"}
+        if is_other_scenario and isinstance(failure.found.get(PROGRESS), dict):
+            found = {key: note for key, note in failure.found.items() if key != PROGRESS}
+            failure = replace(failure, found=found)
         return replace(failure, scenario=scenario, schedule=schedule, numbers=numbers), kept
 
 

@@ -36,6 +36,10 @@ def _assert_fixed(failure: Failure, name: str | None) -> None:
     replayed = replay_failure(failure)
     if replayed.verdict == "ok":
         return
+    if (stuck := replayed.stuck) is not None:
+        command = f"\nTo see this run: {stuck.command}" if stuck.command else ""
+        message = f"{replayed.reason}\n\n{stuck.run().explain()}{command}"
+        raise AssertionError(message)
     commands = "\n".join(replay_rows(failure, name) if name else ())
     more = f"\n\n{(replayed.similar or replayed.other or failure).explain()}\n{commands}"
     if name and replayed.verdict == "unknown" and replayed.other is None:

@@ -354,6 +354,8 @@ _ANY_TIMES = {"timers": "at any time"}
 """In `found`, it says that an override has moved a timer out of its range."""
 NO_ANSWER = "no answer to"
 """In `found`, what had no answer with the bug, either: see `answers`."""
+PROGRESS = "progress"
+"""In `found`, the seeds in which the code with the bug was stuck: see `stuck_seeds`."""
 SHRINKING = "shrinking"
 """The key of `found` that says that shrinking was cut short."""
 MADE_WITH = "made with"

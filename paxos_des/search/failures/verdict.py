@@ -41,6 +41,7 @@ from paxos_des.search.failures.similar_runs import (
     with_current_code,
     with_other_names,
 )
+from paxos_des.search.failures.stuck_seeds import StuckRun, judge_progress
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.first_release import compat
 from paxos_des.support.own_errors import own_error
@@ -76,6 +77,9 @@ class Replayed:
         violates the check.
     other
         The failure of a similar run that has another bug, if that makes the verdict unknown.
+    stuck
+        The `scenario` and `seed` of a run in which the fix deadlocks, if that makes the verdict
+        unknown.
     """
 
     failure: Failure  # the failure that was replayed
@@ -84,6 +88,8 @@ class Replayed:
     run: Run | None
     similar: Failure | None = None
     other: Failure | None = None
+    stuck: StuckRun | None = None
+    progress: str | None = None  # with "ok": in how many seeds the code gets stuck
 
     def __str__(self) -> str:
         return f"{self.verdict}: {self.reason}"
@@ -107,7 +113,7 @@ def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool =
     """Replay a failure with the code as it is now.
 
     As `paxos-des replay` does, it also tries [longer and similar runs](failures.md#after-a-fix),
-    and the original failure. With `keeps_horizon`, no run goes on for longer.
+    and the original failure. With `keeps_horizon`, its own run does not go on for longer.
     """
     failure = as_failure(failure)
     try:
@@ -215,11 +221,16 @@ def _without_the_bug(
         doubt = f"{failure.check} is no longer violated, but no node ever ends its recovery"
     if doubt is not None:
         return Replayed(failure, "unknown", doubt, run)
+    # The seeds of a failure of `liveness` have been judged by its deadline.
+    progress = None if failure.check == "liveness" else judge_progress(failure, SIMILAR_EVENTS)
+    if progress is not None and progress.stuck is not None:
+        reason = f"{failure.check} is no longer violated, but {progress.sentence}"
+        return Replayed(failure, "unknown", reason, run, stuck=progress.stuck)
     reason = f"{failure.check} is no longer violated, also in similar runs"
     reason += f" and {pluralize(others.seeds, 'seed')}, and no other check is violated"
     if run.unused_overrides:
         reason += f"; the run no longer reaches {_unused(failure, run)}"
-    return Replayed(failure, "ok", reason, run)
+    return Replayed(failure, "ok", reason, run, progress=progress.sentence if progress else None)
 
 
 def _with_all_checks(failure: Failure, short: Run) -> Run:
@@ -288,7 +299,10 @@ def _other_violation(failure: Failure, run: Run) -> str | None:
     if found is None:
         return None
     violation = found.replay("nothing").first_violation
-    if violation is None and found.scenario.liveness_deadline_us and not _has_deadline(failure):
+    # A deadline that only the search has added is not one that the protocol promises to meet.
+    is_promised = as_searched(failure).scenario.liveness_deadline_us is not None
+    has_deadline = is_promised and found.scenario.liveness_deadline_us is not None
+    if violation is None and has_deadline and not _has_deadline(failure):
         scenario = found.scenario.replace(default_seed=found.scenario.default_seed or 0)
         checks = deadline_checks(scenario)
         stalled = found.simulate(scenario, found.schedule, checks=checks, record="nothing")
@@ -335,8 +349,9 @@ def _why_undecided(failure: Failure, run: Run, others: OtherBugs) -> str | None:
         return f"{check} is not violated, but the run is not reproducible: {difference}"
     calm = () if _has_deadline(failure) else calm_runs(failure, others, check, "something-chosen")
     if not any(_has_passed(one, check) for one in chain((run,), calm)):
-        why = run.reasons.get("something-chosen") and ": no request is answered"
-        return f"{check} is no longer violated, but it had nothing to judge{why or ''}"
+        missing_progress = run.reasons.get("something-chosen", "").partition(",")[0]
+        why = f": {missing_progress}" if missing_progress else ""
+        return f"{check} is no longer violated, but it had nothing to judge{why}"
     if failure.check != "liveness" and (missing := unanswered(failure, others)):
         return (
             f"{check} is no longer violated, but clients get no answer to {' or '.join(missing)}, "

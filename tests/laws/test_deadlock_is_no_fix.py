@@ -1,0 +1,329 @@
+"""A replay is not ok if the fix gets stuck in seeds where the code with the bug went on. It names
+such a seed. A fix that is only slower, or that waits as the old code did, stays ok.
+"""
+
+import json
+import shlex
+from dataclasses import replace
+from random import Random
+from typing import NamedTuple
+
+import pytest
+from drawn_commands import draws
+from fixes import fixed
+from shell import in_process
+from sizes import sized
+
+from paxos_des import Node, Scenario, simulate
+from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Nack
+from paxos_des.paxos.mutants.mutant import saved_schedule
+from paxos_des.search.failures import Failure, stuck_seeds, verdict
+from paxos_des.search.failures.answers import with_unanswered_noted
+from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS
+from paxos_des.search.failures.stuck_seeds import judge_progress
+from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.testing.failures import assert_fixed
+
+EVENTS = 15_000
+
+
+class Copy(NamedTuple):
+    number: int
+
+
+class Copied(NamedTuple):
+    number: int
+
+
+def never_wrong(nodes):
+    assert not any(node.is_wrong for node in nodes)
+
+
+class Copier(Node):
+    """node-2 answers requests one by one, once `acks` peers have a copy. It resends a copy after
+    `resend` seconds, or with 0 never. `first` numbers the copies, and so changes which are lost.
+    """
+
+    invariants = (never_wrong,)
+    params = {"has_bug": False, "resend": 0.05, "acks": 2, "first": 0}  # noqa: RUF012 - copied
+    is_wrong = False
+
+    def on_start(self):
+        self.queue, self.acks, self.number = [], set(), self.params["first"]
+
+    def on_request(self, request):
+        if self.name != "node-2":
+            return
+        self.is_wrong = self.params["has_bug"]
+        if request not in self.queue:
+            self.queue.append(request)
+            if len(self.queue) == 1:
+                self.send_copies()
+
+    def send_copies(self):
+        if self.queue:
+            self.send([one for one in self.peers if one not in self.acks], Copy(self.number))
+            self.sent_at = self.now
+            if self.params["resend"]:
+                self.set_timer("resend", min(self.params["resend"], 1))
+
+    def on_timer(self, _):
+        if self.now - self.sent_at > self.params["resend"] - 0.001:
+            self.send_copies()
+        elif self.queue:  # a timer may not be much longer than the run
+            self.set_timer("resend", 1)
+
+    def on_message(self, sender, message):
+        if isinstance(message, Copy):
+            self.send(sender, Copied(message.number))
+        elif self.queue and message.number == self.number:
+            self.acks.add(sender)
+            if len(self.acks) == self.params["acks"]:
+                self.reply(self.queue.pop(0))
+                self.acks, self.number = set(), self.number + 1
+                self.send_copies()
+
+
+COPIES = Scenario(
+    protocol=Copier, nodes=3, clients=1, requests=3, max_in_flight=1, request_timeout="200ms",
+    first_contact="node-2", delay="uniform 1ms 10ms", horizon="2s",
+    links=[{"from": "node-*", "to": "node-*", "drop": 0.03}],
+)  # fmt: skip
+CIRCUMSTANCES = (
+    {},
+    {"stop_when": "horizon"},
+    {"client_retries": "off", "requests": 9},
+    {"liveness_deadline": "1s"},
+    {"clients": 2, "requests": 4},
+    {"nemesis": {"kinds": ["pause"], "until": "300ms", "every": "50ms", "bounded": "yes"}},
+    {"random_failures": [
+        {"node": "node-0", "time_to_failure": "300ms", "time_to_repair": "5ms", "fault": "pause"}
+    ]},
+)  # fmt: skip
+
+
+@pytest.fixture(autouse=True)
+def _few_runs(monkeypatch):
+    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", EVENTS)
+    monkeypatch.setattr(stuck_seeds, "NOTED_EVENTS", 2 * EVENTS)
+    monkeypatch.setattr(stuck_seeds, "COUNTED_EVENTS", 500)
+    monkeypatch.setattr(stuck_seeds, "CONFIRMED_EVENTS", 20_000)
+
+
+def failure_of(keys, **params):
+    """Return a failure of safety with the notes that shrinking adds."""
+    scenario = COPIES.replace(params={"has_bug": True, **params}, **keys)
+    return with_unanswered_noted(Failure.of(scenario, (), "never-wrong"))
+
+
+def with_fix(failure, **params):
+    params = {**dict(failure.scenario.params), "has_bug": False, **params}
+    return replace(failure, scenario=failure.scenario.replace(params=params))
+
+
+def without_note(failure):
+    return replace(
+        failure, found={key: one for key, one in failure.found.items() if key != PROGRESS}
+    )
+
+
+def drawn_keys(number):
+    return CIRCUMSTANCES[number % len(CIRCUMSTANCES)], Random(number)  # noqa: S311 - no secret
+
+
+def in_each_circumstance(test):
+    numbers = pytest.mark.parametrize("number", range(sized(ci=1, full=10) * len(CIRCUMSTANCES)))
+    return pytest.mark.lengthy(pytest.mark.deep(numbers(test)))
+
+
+@in_each_circumstance
+def test_a_fix_that_stops_after_a_lost_message_is_not_ok_and_the_seed_shows_it(number):
+    keys, random = drawn_keys(number)
+    failure = failure_of(keys)
+
+    replayed = replay_failure(with_fix(failure, resend=0, first=random.randrange(1_000)))
+
+    stuck = replayed.stuck
+    assert (replayed.verdict, f"seed {stuck.seed} " in replayed.reason) == ("unknown", True)
+    assert stuck.run().verdicts["liveness"] == "violated"
+    old = stuck.scenario.replace(params={})
+    assert simulate(old, seed=stuck.seed).verdicts["liveness"] != "violated"
+
+
+@in_each_circumstance
+def test_a_fix_that_is_only_slower_is_ok(number):
+    keys, random = drawn_keys(number)
+    fix = {"resend": random.choice((3, 30, 100)), "first": random.randrange(1_000)}
+
+    replayed = replay_failure(with_fix(failure_of(keys), **fix))
+
+    assert replayed.verdict == "ok", replayed.reason
+
+
+@in_each_circumstance
+def test_a_fix_may_wait_for_ever_in_other_seeds_if_the_old_code_did(number):
+    keys, random = drawn_keys(number)
+    failure = failure_of(keys, resend=0)
+
+    progress = judge_progress(with_fix(failure, first=random.randrange(1, 1_000)), EVENTS)
+
+    assert (progress.stuck, "the code with the bug was stuck" in progress.sentence) == (None, True)
+
+
+@pytest.mark.lengthy
+def test_a_fix_may_not_get_stuck_far_more_often_than_the_old_code():
+    failure = failure_of({"requests": 20}, resend=0, acks=1)
+    assert failure.found[PROGRESS]["stuck"]
+
+    stuck = judge_progress(with_fix(failure, acks=2), EVENTS).stuck
+
+    assert stuck.seed not in failure.found[PROGRESS]["stuck"]
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(("deadline", "is_stuck"), [("none", False), ("1s", True)])
+def test_a_fix_may_wait_for_a_node_that_is_down_unless_a_deadline_forbids_it(deadline, is_stuck):
+    keys = {"liveness_deadline": deadline, "faults": [{"at": "0s", "fail": "node-0"}]}
+
+    progress = judge_progress(with_fix(failure_of(keys, acks=1), acks=2), EVENTS)
+
+    assert (progress.stuck is not None) == is_stuck, progress
+
+
+@pytest.mark.lengthy
+def test_a_deadline_that_only_the_search_has_added_does_not_judge_a_fix():
+    keys = {"liveness_deadline": "1s", "faults": [{"at": "0s", "fail": "node-0"}]}
+    failure = failure_of(keys, acks=1)
+    found = failure.found | {BEFORE_VARYING: {"liveness_deadline": "none"}}
+    fix = with_fix(replace(failure, found=found), acks=2)
+
+    replayed = replay_failure(replace(fix, original=fix))
+
+    assert replayed.verdict == "ok", replayed.reason
+
+
+@pytest.mark.parametrize("note", [None, 3, {"seeds": 10**9}, {"stuck": "all"}])
+def test_without_a_readable_note_a_stuck_seed_is_named_but_decides_nothing(note):
+    failure = with_fix(failure_of({}), resend=0)
+
+    progress = judge_progress(replace(failure, found={PROGRESS: note}), EVENTS)
+
+    assert (progress.stuck, "first in seed" in progress.sentence) == (None, True)
+
+
+def test_a_user_can_say_that_progress_is_not_needed():
+    failure = with_fix(failure_of({"liveness_deadline": "1s"}), resend=0)
+
+    assert judge_progress(replace(failure, found={PROGRESS: "not needed"}), EVENTS) is None
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(("setting", "code"), [("horizon=3s", 3), ("requests=20", 0)])
+def test_the_note_is_about_the_scenario_that_was_searched(setting, code, tmp_path):
+    with_fix(failure_of({}), resend=0).save(file := tmp_path / "bug.json")
+
+    assert in_process("replay", str(file), "--trust", "--set", setting)[0] == code
+
+
+# Variants of Paxos.
+
+
+class RepeatsAnyVote(Acceptor):
+    def on_message(self, sender, message):
+        if isinstance(message, Accept) and message.slot in self.votes:
+            self.on_second_accept(sender, message)
+        else:
+            super().on_message(sender, message)
+
+    def on_second_accept(self, _, accept):
+        self.send(self.leaders, Accepted(accept.slot, accept.ballot, accept.value))
+
+
+class VotesOnce(RepeatsAnyVote):
+    def on_second_accept(self, _sender, _accept):
+        pass
+
+
+class VotesAgainLate(RepeatsAnyVote):
+    """Correct, but it ignores a second Accept for the first half minute."""
+
+    def on_second_accept(self, sender, accept):
+        if self.now > 30:
+            Acceptor.on_message(self, sender, accept)
+
+
+class GivesUpAfterNack(Leader):
+    has_given_up = False
+
+    def on_message(self, sender, message):
+        self.has_given_up |= isinstance(message, Nack) and self.name == "leader-0"
+        if not self.has_given_up:
+            super().on_message(sender, message)
+
+
+@pytest.mark.lengthy
+def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    search = "fuzz duel --check agreement --strategy random-delays --seeds 0:200 --jobs 1"
+    options = "--protocol", f"{__name__}:RepeatsAnyVote", "--max-failures", "1", "--out", "found"
+    in_process(*search.split(), *options)
+    (file,) = tmp_path.glob("found/*.json")
+    assert Failure.load(file, trust=True).found[PROGRESS]["stuck"] == []
+    replay = "replay", str(file), "--protocol"
+
+    code, printed, _ = in_process(*replay, f"{__name__}:VotesOnce")
+
+    command = printed.splitlines()[-1].strip()
+    assert (code, in_process(*shlex.split(command)[1:])[0]) == (3, 1)
+    stuck = json.loads(in_process(*replay, f"{__name__}:VotesOnce", "--json")[1])["stuck_run"]
+    assert (stuck["command"], f"seed {stuck['seed']} gets stuck" in printed) == (command, True)
+    with pytest.raises(AssertionError, match=rf"(?s)seed {stuck['seed']} gets.*paxos-des run"):
+        assert_fixed(fixed(Failure.load(file, trust=True), VotesOnce))
+    assert in_process(*replay, f"{__name__}:VotesAgainLate")[0] == 0
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("fix", [VotesOnce, GivesUpAfterNack])
+def test_a_failure_without_a_note_is_compared_with_correct_paxos(fix):
+    failure = without_note(Failure.load(saved_schedule("ignores-accepted-values")))
+
+    assert "multi-paxos is stuck in none" in replay_failure(fixed(failure, fix)).reason
+
+
+class SendsTwice(Acceptor):
+    """Correct, but its runs differ from those of the built-in acceptor."""
+
+    def on_message(self, sender, message):
+        super().on_message(sender, message)
+        super().on_message(sender, message)
+
+
+HARDSHIPS = (
+    {"heartbeats": "off"},
+    {"failure_probability": 0.3},
+    {"faults": [{"at": "10ms", "crash": "leader-1"}]},
+    {"faults": [{"at": "10ms", "cut": ["leader-1", "acceptor-*"]}]},
+    {"nemesis": {"until": "300ms", "every": "50ms", "bounded": "drawn"}},
+    {"max_slots": 2, "initial_primaries": "all"},
+    {"max_slots": 4, "initial_primaries": "all", "first_contact": "own"},
+    {"client_retries": "off"},
+    {"stop_when": "learned"},
+    {"drop": 0.3},
+    {"phase1": "per-slot"},
+)
+
+
+@draws(0)
+def test_a_correct_variant_of_paxos_is_never_stuck_where_it_rightly_waits(number):
+    keys = {"acceptors": 3, "leaders": 2, "clients": 2, "requests": 4, "drop": 0.1}
+    keys |= {"horizon": "1s", "request_timeout": "300ms", "delay": "uniform 1ms 10ms"}
+    for more in Random(number).sample(HARDSHIPS, 3):  # noqa: S311 - no secret
+        keys |= more
+    failure = Failure(
+        scenario=Scenario(protocol=SendsTwice, **keys), check="agreement", message="", time_us=0,
+        schedule=(), digest="",
+    )  # fmt: skip
+
+    progress = judge_progress(failure, EVENTS)
+
+    assert progress is None or progress.stuck is None, progress
