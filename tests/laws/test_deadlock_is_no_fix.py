@@ -41,15 +41,17 @@ def never_wrong(nodes):
 
 class Copier(Node):
     """node-2 answers requests one by one, once `acks` peers have a copy. It resends a copy after
-    `resend` seconds, or with 0 never. `first` numbers the copies, and so changes which are lost.
+    `resend` seconds, or with 0 never. `extra` messages at the start change which ones are lost.
     """
 
     invariants = (never_wrong,)
-    params = {"has_bug": False, "resend": 0.05, "acks": 2, "first": 0}  # noqa: RUF012 - copied
+    params = {"has_bug": False, "resend": 0.05, "acks": 2, "extra": 0}  # noqa: RUF012 - copied
     is_wrong = False
 
     def on_start(self):
-        self.queue, self.acks, self.number = [], set(), self.params["first"]
+        self.queue, self.acks, self.number = [], set(), 0
+        for _ in range(self.params["extra"]):
+            self.send(self.peers, Copy(-1))
 
     def on_request(self, request):
         if self.name != "node-2":
@@ -141,7 +143,7 @@ def test_a_fix_that_stops_after_a_lost_message_is_not_ok_and_the_seed_shows_it(n
     keys, random = drawn_keys(number)
     failure = failure_of(keys)
 
-    replayed = replay_failure(with_fix(failure, resend=0, first=random.randrange(1_000)))
+    replayed = replay_failure(with_fix(failure, resend=0, extra=random.randint(1, 9)))
 
     stuck = replayed.stuck
     assert (replayed.verdict, f"seed {stuck.seed} " in replayed.reason) == ("unknown", True)
@@ -153,7 +155,7 @@ def test_a_fix_that_stops_after_a_lost_message_is_not_ok_and_the_seed_shows_it(n
 @in_each_circumstance
 def test_a_fix_that_is_only_slower_is_ok(number):
     keys, random = drawn_keys(number)
-    fix = {"resend": random.choice((3, 30, 100)), "first": random.randrange(1_000)}
+    fix = {"resend": random.choice((3, 30, 100)), "extra": random.randint(1, 9)}
 
     replayed = replay_failure(with_fix(failure_of(keys), **fix))
 
@@ -165,7 +167,7 @@ def test_a_fix_may_wait_for_ever_in_other_seeds_if_the_old_code_did(number):
     keys, random = drawn_keys(number)
     failure = failure_of(keys, resend=0)
 
-    progress = judge_progress(with_fix(failure, first=random.randrange(1, 1_000)), EVENTS)
+    progress = judge_progress(with_fix(failure, extra=random.randint(1, 9)), EVENTS)
 
     assert (progress.stuck, "the code with the bug was stuck" in progress.sentence) == (None, True)
 

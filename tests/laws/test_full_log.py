@@ -74,8 +74,8 @@ def test_the_request_in_the_log_still_needs_its_answer():
 
 
 def test_a_leader_that_finds_the_log_full_too_late_misses_the_deadline():
-    cut = {"at": "0s", "cut": ["acceptor-*", "leader-0"], "duration": "100ms"}
-    scenario = DUEL.replace(faults=[cut], drop=0, retransmit_timeout="800ms", horizon="3s")
+    slow = {"from": "acceptor-*", "to": "leader-0", "delay": "700ms"}
+    scenario = DUEL.replace(links=[slow], drop=0)
 
     run = simulate(scenario)
 
