@@ -24,9 +24,10 @@ from paxos_des.errors import InputError, printable
 from paxos_des.report.comparison import comparison
 from paxos_des.report.failure_text import ITEMS_MAX, variation
 from paxos_des.search.failures import Failure, is_same_bug, shell_commands
-from paxos_des.search.failures.failure import SHRINKING
+from paxos_des.search.failures.failure import DEFAULT_SEARCH, SHRINKING
 from paxos_des.search.failures.shell_commands import (
     file_command,
+    given_words,
     replay_as_found,
     scenario_words,
     shell_command,
@@ -176,7 +177,10 @@ def _next_steps(
 
 
 def _search_command(failure: Failure, *options: str) -> str:
-    words = scenario_words(as_searched(failure).scenario.replace(default_seed=None))
+    scenario = as_searched(failure).scenario.replace(default_seed=None)
+    words = scenario_words(scenario)
+    if isinstance(given := failure.found.get(DEFAULT_SEARCH), list):
+        words = given_words(scenario.with_given_keys(map(str, given)))
     limits = "--max-seconds", "60", "--max-failures", "1", "--out", new_folder()
     return shell_command("fuzz", *words, *options, *limits)
 

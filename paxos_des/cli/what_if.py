@@ -19,7 +19,7 @@ from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.edits import CODE_KEYS
-from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS
+from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, PROGRESS
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.failures.shell_commands import as_found
 from paxos_des.search.failures.size_limits import check_size
@@ -156,6 +156,9 @@ class WhatIf:
             failure = replace(failure, found=failure.found | {BEFORE_VARYING: keys})
         # A seed is stuck or not with any horizon, but other keys outdate the note.
         set_keys = {parse_setting(one)[0].split(".")[0] for one in self.settings}
+        if isinstance(given := failure.found.get(DEFAULT_SEARCH), list):
+            given = [*given, *sorted(key.removesuffix("_us") for key in set_keys)]
+            failure = replace(failure, found=failure.found | {DEFAULT_SEARCH: given})
         is_other_scenario = not set_keys <= {*CODE_KEYS, "horizon", "horizon_us"}
         if is_other_scenario and isinstance(failure.found.get(PROGRESS), dict):
             found = {key: note for key, note in failure.found.items() if key != PROGRESS}

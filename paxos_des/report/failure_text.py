@@ -16,7 +16,13 @@ from paxos_des.report.story.story import NO_FAULTS
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import BEFORE_VARYING, MADE_WITH, NO_ANSWER, PROGRESS
+from paxos_des.search.failures.failure import (
+    BEFORE_VARYING,
+    DEFAULT_SEARCH,
+    MADE_WITH,
+    NO_ANSWER,
+    PROGRESS,
+)
 from paxos_des.search.failures.shell_commands import (
     as_found,
     file_command,
@@ -60,7 +66,7 @@ def failure_page(
         *labelled("scenario", variation(failure.scenario, has_faults=False)),
         *labelled("", failure.scenario.summary_of_run(has_seed=False)),
     ]
-    notes = MADE_WITH, NO_ANSWER, PROGRESS, BEFORE_VARYING
+    notes = MADE_WITH, NO_ANSWER, PROGRESS, BEFORE_VARYING, DEFAULT_SEARCH
     shown = {key: one for key, one in failure.found.items() if key not in notes}
     if found := [f"{key} {short_repr(one)}" for key, one in shown.items()]:
         lines += labelled("found", ", ".join(found))

@@ -59,7 +59,6 @@ MOVED = {
     "simulation": "cluster",
     "simulation.guard.unwinding": "support.unwinding",
     "sweep.dask_cluster": "workers.dask_cluster",
-    "testing.needed_keys": "search.drawing.needed_keys",
     "testing.scenario_space": "search.drawing.scenario_space",
     "values": "node.values",
 }

@@ -13,7 +13,6 @@ from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact
 from paxos_des.errors import InputError, NotSimulatedError, SimulatorError, describe_input, mismatch
 from paxos_des.report.page.page import save_page
 from paxos_des.scenario.scenario import Scenario
-from paxos_des.search.drawing.needed_keys import with_needed_keys
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import SHRINKING
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
@@ -23,6 +22,7 @@ from paxos_des.search.fuzzing.worker import shrink_within_budget
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
+from paxos_des.testing.needed_keys import with_needed_keys
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import current_tally
 

@@ -362,6 +362,8 @@ MADE_WITH = "made with"
 """In `found`, the Python and the code that have given the digest: see `made_with`."""
 BEFORE_VARYING = "before varying"
 """In `found`, the keys of the scenario that a search has varied, as the user gave them."""
+DEFAULT_SEARCH = "default search"
+"""In `found`, if the search had no scenario: the names of the keys that the user has set."""
 NOTES = (*_ANY_TIMES, NO_ANSWER)
 """The keys of `found` without which a replay may give a wrong verdict."""
 

@@ -23,7 +23,7 @@ from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, hashes_of
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.failure import BEFORE_VARYING
+from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
 from paxos_des.search.fuzzing.default_search import default_strategy
@@ -359,6 +359,8 @@ class Worker:
         )
         if keys := {key: one for key, one in given.items() if one != varied.get(key)}:
             found[BEFORE_VARYING] = keys
+        if self._config.is_default:
+            found[DEFAULT_SEARCH] = sorted(self._config.scenario.given_keys - {"name", "protocol"})
         with recognising_loops("same moment" if finding.is_runaway else "same run"):
             failure = Failure.of(scenario, schedule, finding.check, found)
         if finding.is_runaway:

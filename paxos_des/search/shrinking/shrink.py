@@ -39,7 +39,7 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.failures.answers import with_unanswered_noted
-from paxos_des.search.failures.failure import SHRINKING, with_default_seed
+from paxos_des.search.failures.failure import DEFAULT_SEARCH, SHRINKING, with_default_seed
 from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.similar_runs import with_current_code
@@ -211,9 +211,11 @@ def signature(failure: Failure, *, by_cause: bool = False) -> str:
 
 def is_named_when_shrunk(failure: Failure) -> bool:
     """Return whether the `signature` of a failure is known only after shrinking. If timing matters
-    to a protocol, one bug shrinks to many forms, so its cause names it, as for any exception.
+    to a protocol, one bug shrinks to many forms, so its cause names it, as for any exception. So
+    it does if each failure comes from another drawn scenario.
     """
-    return failure.scenario.definition.is_asynchronous and failure.check != NoErrors.name
+    has_few_forms = failure.scenario.definition.is_asynchronous
+    return has_few_forms and DEFAULT_SEARCH not in failure.found and failure.check != NoErrors.name
 
 
 def _label(override: Choice) -> str:

@@ -1,4 +1,4 @@
-"""Removes the keys that were drawn from a failure that does not need them."""
+"""Removes the keys that `scenarios` has drawn from a failure that does not need them."""
 
 from collections.abc import Set as AbstractSet
 from contextlib import suppress
