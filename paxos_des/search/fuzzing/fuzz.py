@@ -129,12 +129,12 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     """
     stop_import()
     strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
+    is_default = isinstance(scenario, Unnamed | None) and strategy == DEFAULT
     if scenario is None:
-        scenario = Unnamed(keys.pop("protocol", None), keys, "fuzz: ")
-    is_default = isinstance(scenario, Unnamed) and strategy == DEFAULT
-    if isinstance(scenario, Unnamed):
         with listing_arguments(fuzz):
-            scenario = scenario.scenario(strategy)
+            scenario = Unnamed(keys.pop("protocol", None), keys, "fuzz: ").scenario(strategy)
+    elif isinstance(scenario, Unnamed):
+        scenario = scenario.scenario(strategy)
     else:
         scenario = with_keywords(scenario, keys, fuzz)
     began_s, seeds = time.monotonic(), _seeds_to_try(seeds, max_seconds)

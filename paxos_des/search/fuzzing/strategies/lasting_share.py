@@ -26,6 +26,8 @@ SHORT_FAULTS, SHORT_REQUESTS = "1s", 12
 """Of a short run, which has a third of the events. Most bugs show as often in it."""
 PATIENCE = 4
 """A cluster is stuck, and not just slow, if it also misses so many times the deadline."""
+PATIENT_EVENTS, PATIENT_US = 5_000, 3_600_000_000
+"""The deadline grows again and again within these limits. Long timeouts make for few events."""
 
 
 def with_lasting_faults(scenario: Scenario) -> Scenario | None:
@@ -114,14 +116,20 @@ class LastingShare(Strategy):
         )  # fmt: skip
 
     def _needs_only_time(self, scenario: Scenario, check: str, seed: int) -> bool:
-        """Repeat a run that has missed its deadline, with a much longer one."""
-        assert scenario.liveness_deadline_us is not None, seed
-        more_us = (PATIENCE - 1) * scenario.liveness_deadline_us
-        patient = scenario.replace(
-            liveness_deadline_us=scenario.liveness_deadline_us + more_us,
-            horizon_us=scenario.horizon_us + more_us,
-        )
-        return self._run(patient, (check,), seed).verdicts[check] != "violated"
+        """Repeat a run that has missed its deadline, with longer and longer ones."""
+        deadline_us = scenario.liveness_deadline_us
+        assert deadline_us is not None, seed
+        before_us = scenario.horizon_us - deadline_us
+        while True:
+            deadline_us *= PATIENCE
+            patient = scenario.replace(
+                liveness_deadline_us=deadline_us, horizon_us=before_us + deadline_us
+            )
+            again = self._run(patient, (check,), seed)
+            if again.verdicts[check] != "violated":
+                return True
+            if PATIENCE * again.steps > PATIENT_EVENTS or deadline_us >= PATIENT_US:
+                return False
 
     def _run(self, scenario: Scenario, checks: tuple[str, ...], seed: int) -> Attempt:
         attempt = RandomDelays(scenario, checks).attempt(seed)

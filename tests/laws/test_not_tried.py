@@ -1,0 +1,91 @@
+"""A search says that it has not tried something exactly if none of its runs had it. Its advice
+brings what it names.
+"""
+
+import pytest
+from drawn_commands import draw_scenario, draws
+from shell import in_process
+
+from experiments.raft.raft import Raft
+from paxos_des import Scenario, simulate
+from paxos_des.search import fuzz
+
+SEEDS = 3
+
+
+def situations_in(run):
+    """Read the trace of a run, without the code that a search uses."""
+    servers, found, leaders = run.scenario.roles.servers, set(), set()
+    for entry in run.trace:
+        event, is_server = entry["event"], entry["node"] in servers
+        if event in ("restart", "pause") and is_server:
+            found.add(f"{event}s")
+        elif entry.get("action") in ("cut", "hold") and is_server and entry["peer"] in servers:
+            found.add("partitions")
+        elif event == "phase1-complete":
+            found.add("per-slot phase 1" if "slot" in entry else "stable phase 1")
+        elif event == "primary" and entry["primary"]:
+            if leaders and entry["primary"] not in leaders and entry["time_us"]:
+                found.add("changes of leader")
+            leaders.add(entry["primary"])
+    return found
+
+
+def named_in(report):
+    lists = (one.partition(":")[0].replace(" and ", ", ") for one in report.not_tried)
+    return {name for one in lists for name in one.split(", ")}
+
+
+@draws(quick=6)
+def test_what_is_named_is_what_no_trace_has(number):
+    scenario = draw_scenario(number)
+    wanted = {"restarts", "pauses", "partitions"}
+    if not scenario.definition.kinds:
+        wanted |= {"changes of leader", "stable phase 1", "per-slot phase 1"}
+
+    report = fuzz(scenario, SEEDS, strategy="random-delays", shrink=False)
+
+    runs = (simulate(scenario, seed=seed, record="trace") for seed in range(SEEDS))
+    assert named_in(report) & wanted == wanted.difference(*map(situations_in, runs))
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"failed_acceptors": 1},
+        {"faults": [{"at": "1ms", "latency": ["leader-1", "acceptor-0"], "amount": "1ms"}]},
+        {"faults": [{"at": "10s", "crash": "acceptor-0", "duration": "1ms"}]},
+    ],
+)
+def test_one_fault_does_not_hide_that_no_node_has_restarted(keys):
+    report = fuzz(Scenario(requests=2, **keys), 2, strategy="random-delays")
+
+    assert {"restarts", "per-slot phase 1"} <= named_in(report)
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("protocol", ["multi-paxos", Raft])
+def test_the_default_search_has_what_the_advice_promises(protocol):
+    calm = fuzz(Scenario(protocol=protocol, requests=2), 2, strategy="random-delays")
+    promised = [one for one in calm.not_tried if "Fuzz without a scenario" in one]
+
+    assert promised[0].startswith("restarts, pauses, partitions, lasting faults under a deadline")
+    assert fuzz(protocol=protocol, seeds=40).not_tried == []
+
+
+@pytest.mark.lengthy
+def test_a_preset_is_named_only_if_it_has_all_that_is_missing():
+    [sentence] = fuzz("own", 20, protocol=Raft).not_tried
+
+    assert sentence.startswith("lasting faults under a deadline: ")
+    assert sentence.endswith("or fuzz the preset lasting")
+    assert "lasting faults" not in " ".join(fuzz("lasting", 4, protocol=Raft).not_tried)
+
+
+@pytest.mark.lengthy
+def test_more_seeds_are_advised_only_if_the_scenario_rules_nothing_out():
+    options = "--seeds", "10", "--jobs", "1"
+
+    assert "Try more seeds" in in_process("fuzz", *options)[1]
+    assert "Try more seeds" not in in_process("fuzz", "duel", *options)[1]
+    assert "Try more seeds" not in in_process("fuzz", "--set", "phase1=stable", *options)[1]

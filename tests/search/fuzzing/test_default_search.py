@@ -1,0 +1,358 @@
+"""Without a scenario, Paxos gets many, and a user's protocol has to go on with a node down."""
+
+import json
+import shlex
+import subprocess
+import sys
+import warnings
+from collections import namedtuple
+from dataclasses import replace
+
+import pytest
+from converging import Gossip, QuietAfterRestart
+from fuzzing import summary
+from shell import assert_refuses, in_process
+from sizes import sized
+from stalls import CandidateNeverRetries, NeverTakesOver, NoBacktracking
+
+from experiments.raft.raft import Raft
+from paxos_des import InputError, Node, Scenario, registered
+from paxos_des.cluster.untested import UntestedWarning
+from paxos_des.paxos import MUTANTS, Accepted, Acceptor, Leader
+from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime
+from paxos_des.paxos.mutants.paxos_2009.protocol import with_bugs
+from paxos_des.search import fuzz, replay_failure
+from paxos_des.search.fuzzing.default_search import Unnamed
+from paxos_des.search.fuzzing.journal import JOURNAL
+from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario, fitter_around
+
+FIND = {"max_failures": 1, "shrink": False}
+ALONE = ("--jobs", "1")
+USERS_KEYS = (
+    {"acceptors": 4},
+    {"acceptors": 5, "quorums": "flexible 4 2"},
+    {"leaders": 1},
+    {"failed_acceptors": 1},
+    {"failed_acceptors": 3, "acceptors": 5},
+    {"phase1": "per-slot"},
+    {"reads": "lease"},
+    {"reads": "lease", "max_clock_drift": 0.1},
+    {"heartbeats": "off"},
+    {"nemesis": "none"},
+    {"drop": 0.5},
+    {"delay": "80ms"},
+    {"horizon": "300ms"},
+    {"transport": "ordered", "window": 1},
+    {"snapshot_interval": 1, "batch_size": 2},
+    {"faults": [{"at": "50ms", "crash": "leader-0"}]},
+)
+
+
+def scenarios_around(keys, count):
+    fitter = fitter_around(Unnamed(None, keys).scenario())
+    return [draw_scenario(fitter, seed) for seed in range(count)]
+
+
+def run_printed(command):
+    return in_process(*shlex.split(command.replace("\\\n", " "))[1:])
+
+
+# Paxos and its variants.
+
+
+class CountsAnySlot(Leader):
+    """Adds up the votes that a ballot has in all slots."""
+
+    def on_message(self, sender, message):
+        if not isinstance(message, Accepted):
+            return super().on_message(sender, message)
+        voters = vars(self).setdefault("voters", {}).setdefault(message.ballot, set())
+        voters.add(sender)
+        for voter in sorted(voters):
+            super().on_message(voter, message)
+        return None
+
+
+class Unchanged(Acceptor):
+    pass
+
+
+@pytest.mark.parametrize(
+    "protocol", [CountsAnySlot, "volatile-vote", "applies-out-of-order", "float-majority"]
+)
+def test_a_short_search_finds_bugs_that_need_other_scenarios(protocol):
+    assert fuzz(protocol=protocol, seeds=50, **FIND).verdict == "violated"
+
+
+@pytest.mark.lengthy
+def test_a_variant_that_never_takes_over_misses_a_drawn_deadline():
+    [bug] = fuzz(protocol=NeverTakesOver, seeds=200, **FIND).bugs
+
+    assert bug.failure.check == "liveness"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", sorted({*MUTANTS} - {"refuses-higher-accept", "retries-in-a-new-slot"})
+)
+def test_a_built_in_bug_is_found_without_its_scenario(name):
+    assert fuzz(protocol=name, seeds=1_500, **FIND).verdict == "violated"
+
+
+@pytest.mark.lengthy
+def test_drawn_scenarios_have_each_feature():
+    drawn = scenarios_around({}, 150)
+
+    assert {one.phase1 for one in drawn} == {"stable", "per-slot"}
+    assert {one.reads for one in drawn} == {"log", "lease"}
+    assert {one.quorums.kind for one in drawn} == {"majority", "flexible"}
+    assert {one.acceptors for one in drawn} == {3, 4, 5}
+    for key in ("reconfigurations", "liveness_deadline_us", "clocks", "nemesis"):
+        assert {bool(getattr(one, key)) for one in drawn} == {True, False}, key
+    assert {one.snapshot_interval for one in drawn} == {"never", 2}
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("keys", USERS_KEYS, ids=str)
+def test_the_keys_of_the_user_stay(keys):
+    wanted = Unnamed(None, keys).scenario().to_full_dict()
+    drawn = [one.to_full_dict() for one in scenarios_around(keys, 30)]
+
+    assert all(one[key] == wanted[key] for one in drawn for key in keys)
+    assert len({str(one) for one in drawn}) > 20
+
+
+@pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.parametrize("keys", [{}, {"protocol": Unchanged}, *USERS_KEYS], ids=str)
+def test_correct_paxos_passes_with_any_keys(keys):
+    report = fuzz(seeds=sized(ci=40, full=1_500), **FIND, **keys)
+
+    assert (report.violated, report.errors) == (0, [])
+
+
+@pytest.mark.lengthy
+def test_the_program_of_2009_passes_without_its_bugs():
+    correct = with_bugs()
+    with registered(replace(correct, checks=(*correct.checks, LearnedInTime))):
+        assert fuzz(protocol=correct.name, seeds=100, **FIND).violated == 0
+
+
+def test_no_deadline_is_drawn_that_the_keys_of_the_user_could_break():
+    assert not any(one.liveness_deadline_us for one in scenarios_around({"drop": 0.6}, 60))
+
+
+def test_a_named_scenario_and_another_strategy_draw_nothing():
+    assert fuzz("2009", 1, requests=2).scenario.name == "2009"
+    assert fuzz(seeds=1, requests=2, strategy="random-delays").scenario.name == "2009"
+    assert fuzz(seeds=1, requests=2).scenario.name == "drawn"
+
+
+def test_wrong_keys_are_refused():
+    assert_refuses(
+        "(did you mean 'drop'?)\n", in_process("fuzz", "--seeds", "1", "--set", "drpo=1")
+    )
+    contradiction = "--set", "reads=lease", "--set", "phase1=per-slot"
+    assert_refuses("a lease needs", in_process("fuzz", "--seeds", "1", *contradiction))
+    with pytest.raises(InputError, match="its arguments are scenario, seeds"):
+        fuzz(seeds=1, max_failure=1)
+
+
+@pytest.mark.lengthy
+def test_a_key_is_idle_only_if_it_is_so_in_all_drawn_scenarios():
+    with warnings.catch_warnings(action="error"):
+        fuzz(seeds=30, lease_duration="70ms")
+    with pytest.warns(UntestedWarning, match="lease_duration has no effect"):
+        fuzz(seeds=10, lease_duration="70ms", reads="log")
+
+
+@pytest.mark.lengthy
+def test_failures_of_one_check_are_one_bug_and_their_commands_repeat_them():
+    report = fuzz(protocol="accept-below-promise", seeds=20, checks=["promises"], acceptors=3)
+
+    [bug] = report.bugs
+    code, printed, _ = run_printed(f"{report.command(bug)} --json")
+    assert report.violated > 3
+    assert code == 1
+    assert json.loads(printed)["violations"][0]["message"] == bug.as_found.message
+
+
+@pytest.mark.lengthy
+def test_after_a_fix_the_advice_is_the_same_search(tmp_path):
+    options = "--seeds", "20", "--max-failures", "1", "--set", "acceptors=3", *ALONE
+    in_process("fuzz", "--protocol", "volatile-vote", *options, "--out", str(tmp_path))
+    [file] = tmp_path.glob("*.json")
+
+    code, printed, _ = in_process("replay", str(file), "--protocol", "multi-paxos")
+
+    assert code == 0
+    assert "fuzz --protocol multi-paxos --set acceptors=3 --max" in " ".join(printed.split())
+
+
+@pytest.mark.lengthy
+def test_hypothesis_is_not_needed():
+    code = (
+        "import sys; sys.modules['hypothesis'] = None; from paxos_des.search import fuzz;"
+        "print(fuzz(protocol='volatile-vote', seeds=50, max_failures=1, shrink=False).verdict)"
+    )
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+
+    assert done.stdout == "violated\n", done.stderr
+
+
+# A user's protocol.
+
+
+See, Seen = namedtuple("See", "request"), namedtuple("Seen", "request")  # noqa: PYI024
+
+
+class NeedsAll(Node):
+    """Answers a request when all other nodes have seen it. Clients repeat what gets lost."""
+
+    def on_start(self):
+        self.seen_by = {}
+
+    def on_request(self, request):
+        self.send(self.peers, See(request))
+
+    def on_message(self, sender, message):
+        request = message.request
+        if isinstance(message, See):
+            self.send(sender, Seen(request))
+            return
+        self.seen_by.setdefault(request, set()).add(sender)
+        if len(self.seen_by[request]) == len(self.peers):
+            self.reply(request)
+
+
+class MeantToWait(NeedsAll):
+    nodes_needed = "all"
+
+
+class Slow(Node):
+    """Answers after more than the deadline of `lasting`, but it answers."""
+
+    def on_request(self, request):
+        self.set_timer(request, 11)
+
+    def on_timer(self, request):
+        self.reply(request)
+
+
+class Impatient(NeedsAll):
+    """Fails if it is asked for very long, as only a lasting fault makes clients do."""
+
+    gives_up = True
+    asked = 0
+
+    def on_request(self, request):
+        self.asked = 0 if request not in self.seen_by else self.asked + 1
+        assert not (self.gives_up and self.now > 8 and self.asked > 3), "too long"
+        super().on_request(request)
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("protocol", [NoBacktracking, CandidateNeverRetries, QuietAfterRestart])
+def test_a_bug_of_progress_is_stuck_and_no_violation(protocol):
+    report = fuzz(protocol=protocol, seeds=128)
+
+    assert (report.verdict, report.violated) == ("ok", 0)
+    assert str(report).startswith(f"safe, but stuck in {report.stuck} of 128 schedules")
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("protocol", [Raft, Gossip, MeantToWait])
+def test_a_correct_protocol_is_never_stuck(protocol):
+    report = fuzz(protocol=protocol, seeds=80)
+
+    assert (report.outcome, report.stuck, report.first_stuck) == ("ok", 0, None)
+
+
+@pytest.mark.lengthy
+def test_a_protocol_that_is_only_slow_is_not_stuck():
+    report = fuzz(protocol=Slow, seeds=12, requests=3, request_timeout="15s")
+
+    assert report.situations["lasting faults under a deadline"] > 0
+    assert report.stuck == 0
+
+
+@pytest.mark.lengthy
+def test_the_report_says_what_was_down_and_its_command_explains_it():
+    command = "fuzz", "--protocol", Scenario(protocol=NeedsAll).protocol, "--seeds", "12", *ALONE
+
+    code, printed, _ = in_process(*command)
+    document = json.loads(in_process(*command, "--json")[1])
+
+    assert code == 0
+    assert printed.partition("\n")[0].endswith(
+        f"safe, but stuck in {document['stuck']} of 12 schedules"
+    )
+    assert "nodes_needed" in printed
+    assert "unanswered" not in printed
+    assert "Try more seeds" not in printed
+    first = document["first_stuck"]
+    assert any(state in first["what"] for state in ("crashed", "is isolated", "is mute"))
+    code, printed, _ = run_printed(f"{first['command']} --json --no-shrink")
+    [failure] = json.loads(printed)["failures"]
+    assert (code, failure["what"]) == (1, first["what"])
+
+
+@pytest.mark.lengthy
+def test_a_check_of_progress_that_is_named_does_not_pass_when_stuck():
+    assert fuzz(protocol=NeedsAll, seeds=12, checks=["liveness"]).verdict == "unknown"
+
+
+@pytest.mark.lengthy
+def test_a_fix_of_safety_need_not_meet_the_added_deadline(monkeypatch):
+    [bug] = fuzz(protocol=Impatient, seeds=60, drop=0, **FIND).bugs
+    monkeypatch.setattr(Impatient, "gives_up", False)
+
+    assert bug.failure.scenario.nemesis.leaves
+    assert replay_failure(bug.failure).verdict == "ok"
+
+
+@pytest.mark.parametrize("keys", [{"nemesis": "none"}, {"horizon": "5s"}])
+@pytest.mark.filterwarnings("ignore:the preset gives way")
+def test_no_node_stays_down_against_the_keys_of_the_user(keys):
+    report = fuzz(protocol=NeedsAll, seeds=12, requests=3, **keys)
+
+    assert report.stuck == 0
+    assert "lasting faults" in " ".join(report.not_tried)
+
+
+# Both.
+
+SEARCHES = pytest.mark.parametrize("protocol", ["volatile-vote", NeedsAll])
+
+
+def results(report):
+    return summary(report), report.stuck, report.first_stuck, report.situations
+
+
+@pytest.mark.slow
+@SEARCHES
+def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path):
+    keys = {"protocol": protocol, "shrink": False}
+    whole = fuzz(seeds=150, **keys)
+
+    fuzz(seeds=37, folder=tmp_path, **keys)
+    continued = fuzz(seeds=150, folder=tmp_path, **keys)
+
+    assert continued.before == 37
+    assert results(continued) == results(whole)
+    assert results(fuzz(seeds=150, jobs=2, **keys)) == results(whole)
+
+
+@pytest.mark.parametrize(("protocol", "preset"), [("multi-paxos", "2009"), (MeantToWait, "own")])
+def test_a_folder_of_the_last_release_is_searched_again(protocol, preset, tmp_path):
+    keys = {"protocol": protocol, "requests": 2, "folder": tmp_path}
+    fuzz(preset, 1, **keys)
+    with pytest.raises(InputError, match="use another folder"):
+        fuzz(seeds=1, **keys)
+    header, _, rest = (tmp_path / JOURNAL).read_text().partition("\n")
+    old = json.loads(header) | {"version": 9, "code": "other"}
+    del old["default search"]
+    (tmp_path / JOURNAL).write_text(f"{json.dumps(old)}\n{rest}")
+
+    assert fuzz(seeds=1, **keys).before == 0
+    assert fuzz(seeds=2, **keys).before == 1
