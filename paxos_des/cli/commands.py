@@ -162,7 +162,7 @@ FUZZ = LazyCommand(
     "fuzz",
     "Try many schedules of a scenario, and shrink each distinct failure.",
     [
-        options.SCENARIO,
+        options.SEARCHED_SCENARIO,
         Option(["--seeds"], type=options.seeds, metavar="A:B", help=_SEEDS),
         Option(
             ["--max-seconds"],
@@ -189,7 +189,7 @@ FUZZ = LazyCommand(
         Option(["--token"], is_flag=True, help="Also print each failure as one word, to share it."),
         PLUGIN,
     ],
-    example="paxos-des fuzz duel --protocol accept-below-promise --seeds 0:1000 --out found",
+    example="paxos-des fuzz --protocol volatile-vote --seeds 0:100 --out found",
 )
 
 EXPLORE = LazyCommand(

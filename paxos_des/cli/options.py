@@ -141,14 +141,19 @@ def files(text: str, usage: str = "FILE...", name: str = "file") -> Argument:
     return Argument([name], nargs=-1, metavar=usage, type=matches, shell_complete=known, help=text)
 
 
-SCENARIO = Argument(
-    ["scenario"],
-    required=False,
-    type=expand_pattern,
-    shell_complete=complete(SCENARIOS, MUTANTS),
-    help="Name from `paxos-des scenarios`, name of a mutant, or TOML file.  [default: 2009, or own "
-    "for a protocol of your own]",
-)
+def _scenario(default: str) -> Argument:
+    return Argument(
+        ["scenario"],
+        required=False,
+        type=expand_pattern,
+        shell_complete=complete(SCENARIOS, MUTANTS),
+        help="Name from `paxos-des scenarios`, name of a mutant, or TOML file.  "
+        f"[default: {default}]",
+    )
+
+
+SCENARIO = _scenario("2009, or own for a protocol of your own")
+SEARCHED_SCENARIO = _scenario("many that are drawn, or own and lasting for a protocol of your own")
 JSON = Option(["--json", "as_json"], is_flag=True, help="Print one JSON document.")
 JOBS = Option(["--jobs"], type=count, metavar="N", help="Number of processes.  [default: all CPUs]")
 PROTOCOL = Option(

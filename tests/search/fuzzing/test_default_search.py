@@ -242,12 +242,11 @@ class Slow(Node):
 class Impatient(NeedsAll):
     """Fails if it is asked for very long, as only a lasting fault makes clients do."""
 
-    gives_up = True
     asked = 0
 
     def on_request(self, request):
         self.asked = 0 if request not in self.seen_by else self.asked + 1
-        assert not (self.gives_up and self.now > 8 and self.asked > 3), "too long"
+        assert not (self.now > 8 and self.asked > 3), "too long"
         super().on_request(request)
 
 
@@ -303,12 +302,12 @@ def test_a_check_of_progress_that_is_named_does_not_pass_when_stuck():
 
 
 @pytest.mark.lengthy
-def test_a_fix_of_safety_need_not_meet_the_added_deadline(monkeypatch):
+def test_a_fix_of_safety_need_not_meet_the_added_deadline():
     [bug] = fuzz(protocol=Impatient, seeds=60, drop=0, **FIND).bugs
-    monkeypatch.setattr(Impatient, "gives_up", False)
+    fixed = bug.failure.scenario.replace(protocol=NeedsAll)
 
     assert bug.failure.scenario.nemesis.leaves
-    assert replay_failure(bug.failure).verdict == "ok"
+    assert replay_failure(replace(bug.failure, scenario=fixed)).verdict == "ok"
 
 
 @pytest.mark.parametrize("keys", [{"nemesis": "none"}, {"horizon": "5s"}])
