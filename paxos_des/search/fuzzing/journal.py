@@ -207,12 +207,12 @@ class Journal:
             raise msgspec.ValidationError(message)
         # A key that is left out has its default value.
         defaults = format_keys({name: field.default for name, field in self._fields.items()})
-        names = {**header, **self._header}
-        if "default search" not in header:  # before version 10, this command searched a preset
-            names = dict(self._header) if self._is_drawn else names
-            for name in ("default search", *(["name"] if self._is_drawn else [])):
-                names.pop(name)
-        for name in names:
+        if "default search" not in header:  # before version 10, the same command searched a preset
+            if self._is_drawn:
+                header = {key: header[key] for key in header if key in self._header}
+                header["name"] = self._header["name"]
+            header["default search"] = self._header["default search"]
+        for name in {**header, **self._header}:
             written, wanted = (one.get(name, defaults.get(name)) for one in (header, self._header))
             if name in ("python", "code"):
                 self.has_other_code |= written != wanted or wanted is None

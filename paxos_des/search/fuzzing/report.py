@@ -31,7 +31,7 @@ from paxos_des.search.fuzzing.strategies import strategy_class, varied_keys
 from paxos_des.search.fuzzing.strategies.many_scenarios import drawn_keys
 from paxos_des.search.fuzzing.strategies.pct import is_schedulable, pct_bound
 from paxos_des.search.fuzzing.untried import Untried
-from paxos_des.search.fuzzing.worker import ShrinkReport, StuckRun
+from paxos_des.search.fuzzing.worker import ShrinkReport, StuckSchedule
 
 CONFIDENCE = 0.95
 UNSEEN_MAX = 0.1
@@ -112,7 +112,7 @@ class FuzzReport:
     stuck: int = 0
     """Number of schedules in which the cluster stopped for good, although it had the nodes that it
     needs. They are no violations: the default search has added their deadline."""
-    first_stuck: StuckRun | None = None
+    first_stuck: StuckSchedule | None = None
     """The `seed` of the first of these, and a `message` that says what was down and what waited."""
     situations: Counter[str] = field(default_factory=Counter)
     """By situation, such as "restarts": number of schedules that had it."""

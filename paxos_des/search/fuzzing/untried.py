@@ -16,6 +16,7 @@ from paxos_des.cluster.situations import (
     PAUSES,
     RESTARTS,
 )
+from paxos_des.errors import ScenarioError
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
@@ -63,7 +64,10 @@ class Untried:
             return []
         scenario = self._scenario
         sizes = {"nodes": scenario.nodes} if scenario.definition.kinds else {}
-        usual = Unnamed(None, {"protocol": scenario.protocol, **sizes}).scenario()
+        try:
+            usual = Unnamed(None, {"protocol": scenario.protocol, **sizes}).scenario()
+        except ScenarioError:  # the protocol needs further keys of the user
+            return self._ruled_out
         never = _ruled_out(self._ruled_out, usual, DEFAULT, is_default=True)
         return [one for one in self._ruled_out if one not in never]
 
@@ -120,7 +124,7 @@ def _allowed_by(scenario: Scenario, strategy: str) -> dict[str, bool]:
     """Return each situation, and whether a run of this scenario can have it."""
     scheduled = strategy_class(strategy).scheduled_runs(scenario)
     kinds = set() if scheduled == "all" else scenario.fault_kinds - {"request"}
-    may_crash = any(RULES[kind].stops == "down" for kind in kinds)  # type: ignore[index]
+    may_crash = any(rule.stops == "down" for kind, rule in RULES.items() if kind in kinds)
     nemesis = scenario.nemesis
     is_judged = scenario.liveness_deadline_us is not None and scheduled != "all"
     is_judged &= nemesis is None or nemesis.bounded != "no"

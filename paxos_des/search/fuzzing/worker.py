@@ -88,7 +88,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True):
     drawn: dict[str, Any] | None = None  # with `replay`: the drawn scenario, before it was varied
 
 
-class StuckRun(msgspec.Struct, frozen=True):
+class StuckSchedule(msgspec.Struct, frozen=True):
     """A schedule that has missed a deadline which the search has added."""
 
     seed: int
@@ -105,7 +105,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     steps: int  # events in the longest run
     behaviours: bytes  # that of each seed, in 8 bytes, little-endian
     findings: list[Finding] = []
-    stuck: list[StuckRun] = []
+    stuck: list[StuckSchedule] = []
     files: Hashes = {}
     """The hashes of the user's files on which the results depend, without those of earlier chunks
     of the same worker."""
@@ -249,7 +249,7 @@ class Worker:
         began_s = time.perf_counter()
         behaviours = bytearray()
         findings: list[Finding] = []
-        stuck: list[StuckRun] = []
+        stuck: list[StuckSchedule] = []
         steps = 0
         flags: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
         exceptions = {}
@@ -273,7 +273,7 @@ class Worker:
                 for name in names:
                     flags[subject][name].add(seed)
             if attempt.stall is not None:
-                stuck.append(StuckRun(seed, attempt.stall.message, attempt.scenario.to_dict()))
+                stuck.append(StuckSchedule(seed, attempt.stall.message, attempt.scenario.to_dict()))
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
                 if findings[-1].is_runaway:

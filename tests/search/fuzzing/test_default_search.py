@@ -319,6 +319,14 @@ def test_no_node_stays_down_against_the_keys_of_the_user(keys):
     assert "lasting faults" in " ".join(report.not_tried)
 
 
+@pytest.mark.lengthy
+def test_a_node_that_the_user_keeps_down_gets_the_deadline_too():
+    faults = [{"at": "6500ms", "crash": "node-0"}]
+    slow = {"requests": 12, "think_min": "3s", "think_max": "3s"}
+
+    assert fuzz(protocol=NeedsAll, seeds=12, faults=faults, **slow).stuck > 0
+
+
 # Both.
 
 SEARCHES = pytest.mark.parametrize("protocol", ["volatile-vote", NeedsAll])

@@ -24,6 +24,9 @@ FIRST_AFTER = 8
 """So many seeds of a round come before the first with lasting faults. They find the easy bugs."""
 SHORT_FAULTS, SHORT_REQUESTS = "1s", 12
 """Of a short run, which has a third of the events. Most bugs show as often in it."""
+CYCLE = ("short", "few requests", "short", "whole")
+"""The runs take turns. Some bugs need the whole time of the faults. Those of elections then show
+if the clients are done early, and others if they are not."""
 PATIENCE = 4
 """A cluster is stuck, and not just slow, if it also misses so many times the deadline."""
 PATIENT_EVENTS, PATIENT_US = 5_000, 3_600_000_000
@@ -35,15 +38,17 @@ def with_lasting_faults(scenario: Scenario) -> Scenario | None:
     None if those leave no room for a deadline.
     """
     preset, given = Scenario.named(LASTING), scenario.given_keys
-    keys: dict[str, object] = {"name": LASTING}
-    if "nemesis" not in given:
-        keys["nemesis"] = preset.nemesis
-    if "liveness_deadline" not in given:
-        keys["liveness_deadline_us"] = preset.liveness_deadline_us
-    with suppress(ScenarioError):
-        lasting = scenario.replace(**keys).with_given_keys(given)
-        if lasting.liveness_deadline_us is not None:
-            return lasting
+    deadline_us = (scenario if "liveness_deadline" in given else preset).liveness_deadline_us
+    if deadline_us is None:
+        return None
+    # The user's own faults may already leave a node down, and then no further one can stay down.
+    nemeses = [scenario.nemesis] if "nemesis" in given else [preset.nemesis, scenario.nemesis]
+    for nemesis in nemeses:
+        with suppress(ScenarioError):
+            lasting = scenario.replace(
+                name=LASTING, nemesis=nemesis, liveness_deadline_us=deadline_us
+            )
+            return lasting.with_given_keys(given)
     return None
 
 
@@ -88,13 +93,10 @@ class LastingShare(Strategy):
         return self._attempt_lasting(scenario, seed)
 
     def _next_scenario(self, seed: int) -> Scenario:
-        """Return a short run every other time. Some bugs need the whole time of the faults: those
-        of elections show if the clients are done early, and others if they are not.
-        """
-        cycles, place = divmod(self._lasting_runs, 4)
-        if place == 1:
-            return self._whole.scenario_of(seed, earlier_runs=0)  # it has the fewest requests
-        variation = self._whole if place == 3 else self._short  # noqa: PLR2004 - the last place
+        cycles, place = divmod(self._lasting_runs, len(CYCLE))
+        if CYCLE[place] == "few requests":  # as the first run of any search has
+            return self._whole.scenario_of(seed, earlier_runs=0)
+        variation = self._short if CYCLE[place] == "short" else self._whole
         return variation.scenario_of(seed, earlier_runs=SMALL_FIRST + cycles)
 
     def _attempt_lasting(self, scenario: Scenario, seed: int) -> Attempt:
