@@ -1,0 +1,144 @@
+"""Plant mechanical mistakes in correct protocols, and measure what `fuzz` finds.
+
+python -m experiments.planted.run --seed 1 --list not-found
+python -m experiments.planted.run raft.on_message.12 --seconds 60
+"""
+
+import argparse
+import platform
+import sys
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from statistics import median
+
+from experiments.arguments import parser_of, positive, run_until_interrupted
+from experiments.children import in_a_child
+from experiments.planted.mistakes import PROTOCOLS, Mistake, mistakes_of, sample_of
+from experiments.planted.trial import Limits, Outcome, Result, try_mistake
+from paxos_des.names import did_you_mean
+
+SIZE, SEARCH_S, SHRINK_S = 16, 5, 5
+SMALL = 12
+"""A failure with at most so many overrides is easy to read."""
+
+Results = dict[Mistake, Result]
+
+
+def line_of(mistake: Mistake, result: Result) -> str:
+    """Describe a mistake and its result as an item of a list."""
+    parts = [result.outcome.value + (f" ({result.check})" if result.check else "")]
+    if result.seeds:
+        parts.append(f"{result.search_s:.1f} s, {result.seeds:,} seeds")
+    if result.overrides is not None:
+        parts.append(f"{result.overrides:,} overrides after {result.shrink_s:.1f} s")
+    return f"- {mistake}: {'; '.join(parts)}"
+
+
+def by_protocol(results: Results) -> dict[str, list[Result]]:
+    """Return the results for each row of a table. The last row has all of them."""
+    rows: dict[str, list[Result]] = {}
+    for mistake, result in results.items():
+        rows.setdefault(mistake.protocol, []).append(result)
+    return rows | {"total": list(results.values())}
+
+
+def table_of_outcomes(results: Results) -> Iterator[str]:
+    yield _row("protocol", "mistakes", *(outcome.value for outcome in Outcome))
+    yield "|---|--:|" + "--:|" * len(Outcome)
+    for protocol, row in by_protocol(results).items():
+        outcomes = [result.outcome for result in row]
+        yield _row(protocol, len(row), *map(outcomes.count, Outcome))
+
+
+def table_of_work(results: Results, outcome: Outcome) -> Iterator[str]:
+    """Yield how soon the mistakes with an outcome were found, and how small their failures are."""
+    columns = ("found", "CPU seconds", "in all", "seeds", "overrides", f"at most {SMALL}")
+    yield _row(outcome.value, *columns)
+    yield "|---|" + "--:|" * len(columns)
+    for protocol, row in by_protocol(results).items():
+        found = [result for result in row if result.outcome is outcome]
+        seconds = [result.search_s for result in found]
+        sizes = [result.overrides for result in found if result.overrides is not None]
+        yield _row(
+            protocol,
+            len(found),
+            _median_and_largest(seconds, digits=1),
+            f"{sum(seconds):.1f}",
+            _median_and_largest([result.seeds for result in found]),
+            _median_and_largest([*sizes]),
+            sum(size <= SMALL for size in sizes),
+        )
+
+
+def _median_and_largest(values: list[float], digits: int = 0) -> str:
+    return f"{median(values):,.{digits}f} ({max(values):,.{digits}f})" if values else "-"
+
+
+def _row(*cells: object) -> str:
+    return f"| {' | '.join(map(str, cells))} |"
+
+
+def make_parser() -> argparse.ArgumentParser:
+    parser = parser_of(__doc__)
+    add = parser.add_argument
+    add("names", nargs="*", metavar="NAME", help=f"a mistake, or one of {', '.join(PROTOCOLS)}")
+    add("--seed", type=positive, default=1, help="of the sample and of its searches")
+    add("--size", type=positive, default=SIZE, help="mistakes for each protocol")
+    add("--seconds", type=positive, default=SEARCH_S, help="of CPU time, to find a failure")
+    add("--shrink-seconds", type=positive, default=SHRINK_S, help="of CPU time, to shrink it")
+    add("--list", choices=("not-found", "all"), help="print a line for each such mistake")
+    add("--write", type=Path, metavar="FOLDER", help="only save the protocols with the mistakes")
+    return parser
+
+
+def choose(parser: argparse.ArgumentParser, asked: argparse.Namespace) -> list[Mistake]:
+    """Return the mistakes that are named, and a sample for each protocol that is named."""
+    known: dict[str, Mistake] = {}
+    for protocol in PROTOCOLS:
+        known |= {mistake.name: mistake for mistake in mistakes_of(protocol)}
+    chosen = []
+    for name in asked.names or PROTOCOLS:
+        if name in PROTOCOLS:
+            chosen += sample_of(name, asked.seed, asked.size)
+        elif name in known:
+            chosen.append(known[name])
+        else:
+            parser.error(
+                f"unknown protocol or mistake {name!r}{did_you_mean(name, [*PROTOCOLS, *known])}"
+            )
+    return list(dict.fromkeys(chosen))
+
+
+def main(arguments: list[str] | None = None) -> int:
+    parser = make_parser()
+    asked = parser.parse_args(arguments)
+    mistakes, show = choose(parser, asked), partial(print, flush=True)
+    if asked.write is not None:
+        try:
+            asked.write.mkdir(parents=True, exist_ok=True)
+            for mistake in mistakes:
+                show(f"- {mistake}: {mistake.write(asked.write)}")
+        except OSError as error:
+            parser.error(f"cannot write to {asked.write}: {error.strerror}")
+        return 0
+    limits = Limits(asked.seconds, asked.shrink_seconds)
+    show(f"Seed {asked.seed}; up to {limits.search_s} s to search, {limits.shrink_s} s to shrink.")
+    show(f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}.\n")
+    results: Results = {}
+    for mistake in mistakes:
+        # In a process of its own, no search gains from what an earlier one has prepared.
+        result = results[mistake] = in_a_child(partial(try_mistake, mistake, asked.seed, limits))
+        is_missed = asked.list == "not-found" and result.outcome is Outcome.NOT_FOUND
+        if is_missed or asked.list == "all" or mistake.name in asked.names:
+            show(line_of(mistake, result))
+    if not asked.names or any(name in PROTOCOLS for name in asked.names):
+        show("", *table_of_outcomes(results), sep="\n")
+        for outcome in (Outcome.UNSAFE, Outcome.STUCK):
+            show("", *table_of_work(results, outcome), sep="\n")
+        show("\nA cell with two numbers has the median and the largest.")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(run_until_interrupted(main))
