@@ -22,6 +22,11 @@ from paxos_des.cluster.faults.nemesis import no_random_faults
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.early_sends import aim_at_early_sends
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.strategies.stale_copies import (
+    StaleCopies,
+    draw_copy_plan,
+    links_with_copies,
+)
 from paxos_des.search.fuzzing.strategies.stale_messages import StaleMessages
 from paxos_des.search.fuzzing.variation import CalmVariants, has_deadline, step_kinds
 from paxos_des.search.shrinking.cuts import without_nemesis
@@ -65,11 +70,12 @@ class ShortRun(NamedTuple):
     scenario: Scenario
     faults: tuple[Choice, ...]
     delays: tuple[Choice, ...] = ()  # if the seed alone does not give them
+    copies: tuple[Choice, ...] = ()  # see `stale_copies`
 
     @property
     def overrides(self) -> tuple[Choice, ...]:
         assert self.scenario.nemesis is not None, self.scenario.name
-        return (*no_random_faults(self.scenario.nemesis), *self.faults, *self.delays)
+        return (*no_random_faults(self.scenario.nemesis), *self.faults, *self.delays, *self.copies)
 
 
 class StepFaults:
@@ -89,6 +95,7 @@ class StepFaults:
         self._may_stretch = "nemesis" in self._may_vary and nemesis.lasts_us[1] >= nemesis.every_us
         has_kinds = {"crash", "partition"} <= set(self._kinds)
         self._may_be_stale = has_kinds and self._may_stretch and "delay" in self._may_vary
+        self._links_with_copies = links_with_copies(scenario)
         self._without_nemesis = cache(without_nemesis)
         self.steps: dict[StepType, bool] = {}  # see `Director`
         self._has_recovery = False
@@ -100,9 +107,18 @@ class StepFaults:
     def attempt(self, seed: int) -> Attempt:
         short = self.try_short(seed)
         if short.attempt.verdict != "ok":
-            return RandomDelays(short.scenario, self._checks, short.overrides).attempt(seed)
+            return self.repeat(short, seed)
         # Without a deadline, the run may have ended before its clients could be answered.
         return short.attempt if self._has_deadline else replace(short.attempt, unanswered=0)
+
+    def repeat(self, short: ShortRun, seed: int) -> Attempt:
+        """Run a short run again, to its end, with overrides for its faults and messages."""
+        attempt = RandomDelays(short.scenario, self._checks, short.overrides).attempt(seed)
+        if not short.copies:
+            return attempt
+        # A calm variant has no duplicates by chance. Its failure needs a scenario that has some.
+        # The schedule is replayed without a seed, so their rate does not change the run.
+        return replace(attempt, scenario=short.scenario.replace(duplicate=self._scenario.duplicate))
 
     def try_short(self, seed: int) -> ShortRun:
         random = Random(seed, "step-faults")
@@ -119,6 +135,8 @@ class StepFaults:
         direct: Callable[[Cluster], Director] = partial(Director, plan=plan)
         if first:
             direct = partial(StaleMessages, plan=plan, first=first, seed=seed)
+        elif copy_plan := draw_copy_plan(self._links_with_copies, seed):
+            direct = partial(StaleCopies, plan=plan, copy_plan=copy_plan)
         attempt = RandomDelays(self._without_nemesis(scenario), self._checks).attempt(
             seed, lambda cluster: directors.append(direct(cluster))
         )
@@ -128,7 +146,10 @@ class StepFaults:
         self._has_recovery |= directors[0].has_recovery
         choices = attempt.schedule() if first and attempt.verdict != "ok" else ()
         delays = tuple(one for one in choices if one.key.kind == "delay")
-        return ShortRun(attempt, scenario, directors[0].schedule(), delays)
+        copies: tuple[Choice, ...] = ()
+        if isinstance(directors[0], StaleCopies) and attempt.verdict != "ok":
+            copies = directors[0].copies()
+        return ShortRun(attempt, scenario, directors[0].schedule(), delays, copies)
 
     def _stale_step(self, random: Random) -> StepType | None:
         """Return the step at which `stale_messages` begin, if the run has any."""
