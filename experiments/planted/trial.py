@@ -14,7 +14,7 @@ from typing import NamedTuple
 from experiments.planted.mistakes import Mistake
 from paxos_des import Scenario, simulate
 from paxos_des.search import Failure, FuzzProgress, FuzzReport, fuzz, shrink
-from paxos_des.search.fuzzing.worker import StuckRun
+from paxos_des.search.fuzzing.worker import StuckSchedule
 
 SEEDS_APART = 1_000_000
 """Each sample is searched with seeds of its own."""
@@ -122,7 +122,7 @@ def _search(protocol: str, seed: int, limits: Limits) -> tuple[Result, Failure |
     return Result(Outcome.STUCK, stuck_s, tried), _failure_of(report.first_stuck, limit_s)
 
 
-def _failure_of(stuck: StuckRun, limit_s: float) -> Failure | None:
+def _failure_of(stuck: StuckSchedule, limit_s: float) -> Failure | None:
     """Repeat a stuck run with its deadline, as the command in the report of `fuzz` does."""
     scenario = Scenario.from_dict(stuck.scenario, where="scenario")
     with _interrupted_after(OVERRUN * limit_s):
