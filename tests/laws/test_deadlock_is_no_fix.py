@@ -20,7 +20,7 @@ from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search.failures import Failure, stuck_seeds, verdict
 from paxos_des.search.failures.answers import with_unanswered_noted
 from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS
-from paxos_des.search.failures.stuck_seeds import judge_progress
+from paxos_des.search.failures.stuck_seeds import judge_progress, with_progress_noted
 from paxos_des.search.failures.verdict import replay_failure
 from paxos_des.testing.failures import assert_fixed
 
@@ -115,7 +115,7 @@ def _few_runs(monkeypatch):
 def failure_of(keys, **params):
     """Return a failure of safety with the notes that shrinking adds."""
     scenario = COPIES.replace(params={"has_bug": True, **params}, **keys)
-    return with_unanswered_noted(Failure.of(scenario, (), "never-wrong"))
+    return with_progress_noted(with_unanswered_noted(Failure.of(scenario, (), "never-wrong")))
 
 
 def with_fix(failure, **params):

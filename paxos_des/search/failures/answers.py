@@ -19,7 +19,6 @@ from paxos_des.scenario.script_rules import possible_takers
 from paxos_des.search.failures.failure import NO_ANSWER, Failure
 from paxos_des.search.failures.fairness import calm_scenario
 from paxos_des.search.failures.similar_runs import OtherBugs
-from paxos_des.search.failures.stuck_seeds import with_progress_noted
 
 SEEDS = 3
 """An answer has to come in one of so many runs."""
@@ -40,10 +39,7 @@ def unanswered(failure: Failure, others: OtherBugs) -> list[str]:
 
 
 def with_unanswered_noted(failure: Failure) -> Failure:
-    """Return a failure that notes what its protocol does not answer, although it raises nothing,
-    and in which seeds it gets stuck.
-    """
-    failure = with_progress_noted(failure)
+    """Return a failure that notes what its protocol does not answer, although it raises nothing."""
     with suppress(InputError, NotSimulatedError):
         if missing := _unanswered(failure, []):
             return replace(failure, found=failure.found | {NO_ANSWER: missing})

@@ -25,7 +25,7 @@ from functools import partial
 from hashlib import blake2b
 from math import inf
 from pathlib import Path
-from time import process_time
+from time import monotonic, process_time
 from typing import Any
 
 import msgspec
@@ -43,6 +43,7 @@ from paxos_des.search.failures.failure import DEFAULT_SEARCH, SHRINKING, with_de
 from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.similar_runs import with_current_code
+from paxos_des.search.failures.stuck_seeds import with_progress_noted
 from paxos_des.search.shrinking.causal_core import Core
 from paxos_des.search.shrinking.cuts import COSTLY
 from paxos_des.search.shrinking.oracle import (
@@ -129,7 +130,7 @@ def shrink(
             raise
         small, is_minimal = failure, False  # in the smaller run, the loop is slow but finite
     if not (was_interrupted or guesses or small.check == "liveness"):
-        small = with_unanswered_noted(small)
+        small = _with_notes_for_replay(small, deadline_s)
     return Shrunk(
         failure=small,
         runs=oracle.runs,
@@ -138,6 +139,12 @@ def shrink(
         was_interrupted=was_interrupted,
         statistics=oracle.statistics,
     )
+
+
+def _with_notes_for_replay(failure: Failure, deadline_s: float) -> Failure:
+    """Note how the code with the bug behaves, so that a replay can compare a fix with it."""
+    failure = with_unanswered_noted(failure)
+    return with_progress_noted(failure) if monotonic() < deadline_s else failure  # it takes seconds
 
 
 def _result(oracle: Oracle, *, is_finished: bool) -> Failure:
