@@ -1,7 +1,8 @@
-"""Two bugs for the corpus. The base class of each is its correct twin."""
+"""Bugs for the corpus. The base class of each is its correct twin."""
 
 from typing import NamedTuple
 
+from experiments.viewstamped.vr import Prepare, Replica
 from paxos_des import Node, Request
 
 
@@ -66,3 +67,19 @@ class QuietAfterRestart(Gossip):
     def on_restart(self) -> None:
         self.on_start()
         self.cancel_timer("gossip")
+
+
+class AcknowledgesOnce(Replica):
+    """A backup does not answer a Prepare again, although its first answer may have been lost."""
+
+    def on_prepare(self, primary: str, prepare: Prepare) -> None:
+        if prepare.start + len(prepare.entries) <= len(self.log):
+            prepare = prepare._replace(entries=())
+        super().on_prepare(primary, prepare)
+
+
+class NeverCatchesUp(Replica):
+    """A replica that has missed the start of a view waits, and does not ask for its log."""
+
+    def catch_up(self, _view: int) -> None:
+        self.set_timer("silence", 1)

@@ -30,6 +30,7 @@ def own(bug: str, twin: str, more: str = "") -> Case:
 RAFT, MISTAKES = "experiments/raft/raft.py:Raft", "experiments/raft/mistakes.py"
 MEMBERS, OWN = "experiments/raft/membership.py", "experiments/shrinking/protocols.py"
 CAS, LWT = "experiments/time_to_failure/caspaxos.py", "experiments/time_to_failure/lwt.py"
+VR = "experiments/viewstamped/vr.py:Replica"
 EPAXOS = "--protocol experiments/epaxos/epaxos.py:EPaxos --set params.bug"
 CASES = {
     "duel": Case("duel --protocol accept-below-promise"),
@@ -50,6 +51,8 @@ CASES = {
     "lwt-repair": own(f"{LWT}:NoCommitRepair", f"{LWT}:Lwt", "--set client_retries=off"),
     "lwt-retry": own(f"{LWT}:RetriesOwnProposal", f"{LWT}:Lwt", "--set client_retries=off"),
     "at-the-end": own(f"{OWN}:QuietAfterRestart", f"{OWN}:Gossip", "--set liveness_deadline=5s"),
+    "vr-lost-answer": own(f"{OWN}:AcknowledgesOnce", VR, "lasting"),
+    "vr-left-behind": own(f"{OWN}:NeverCatchesUp", VR, "lasting"),
     "long-run": Case("experiments/shrinking/long-run.toml", {"protocol": f"{OWN}:Counter"}),
     "pysyncobj": Case("experiments/pysyncobj/snapshots.toml", None),  # the bug is in the library
 }

@@ -31,7 +31,13 @@ from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure, is_same_bug
 from paxos_des.search.failures.failure import allows_any_timing
-from paxos_des.search.failures.fairness import Continuation, Fairness, FaultWatch, continuations
+from paxos_des.search.failures.fairness import (
+    CONTINUATIONS,
+    Continuation,
+    Fairness,
+    FaultWatch,
+    continuations,
+)
 from paxos_des.search.failures.possible_runs import (
     BoundWatch,
     WatchedChoices,
@@ -51,10 +57,9 @@ SLICE_EVENTS = 25
 """A slice of a run has about so many events."""
 LONGER_FACTOR, LONGER_EVENTS = 4, 2_000
 """A run is given up if it has so many times the events of the failure that was found, and more."""
-PATIENT_FACTOR = 3
-"""With a shortened deadline, continuations have so many times as long."""
-SPARE_RUNS = 3
-"""Long runs that it takes to confirm a failure of progress."""
+SPARE_RUNS = CONTINUATIONS + 3
+"""Long runs that it takes to confirm a failure of progress: the run itself, its continuations, one
+without faults, and one of the correct protocol."""
 START_EVENTS = 25
 """Starting a run takes as long as so many events."""
 
@@ -155,7 +160,7 @@ class Oracle:
         self._known: dict[tuple[Scenario, Schedule], FailingSchedule | None] = {}
         self._valid_faults: dict[Scenario, set[Choice]] = {}
         self._checked = set(failure.schedule)
-        self.is_strict = self._is_hasty = self._is_impatient = False
+        self.is_strict = self._is_hasty = False
         self.fairness: Fairness | None = None
         self._keeps_bound = self._needs_bound = False  # the latest run does; all runs have to
         self._watch: FaultWatch | None = None  # of the latest run, in a failure of progress
@@ -185,13 +190,25 @@ class Oracle:
             self.fairness = Fairness(self.failure, self._watch, self._fails, sizes)
 
     @contextmanager
-    def for_scenario(self, scenario: Scenario) -> Iterator["Oracle"]:
+    def for_scenario(
+        self, scenario: Scenario, on_best: Callable[[FailingSchedule], object]
+    ) -> Iterator["Oracle"]:
         """Yield an oracle for the best schedule in another scenario; it is an InputError if it does
         not fail there. Its runs count here, and it leaves enough of the budget to try its result.
+        Its `on_best` may use this oracle.
         """
         found, schedule = self.failure.original or self.failure, self.best.schedule
         other = Oracle(replace(self.failure, scenario=scenario, schedule=schedule, original=found))
-        other.runs, other.events, other._is_impatient = self.runs, self.events, True
+
+        def take_turn(best: FailingSchedule) -> None:
+            self.runs, self.events = other.runs, other.events
+            try:
+                on_best(best)
+            finally:
+                other.runs, other.events = self.runs, self.events
+            self.on_best(self.best)
+
+        other.runs, other.events, other.on_best = self.runs, self.events, take_turn
         other._runs_max = self._runs_max - SPARE_RUNS
         other._all_events_max = self._all_events_max - SPARE_RUNS * self.best.events
         other.ends_at_s = self.ends_at_s - SPARE_RUNS * self._first_s
@@ -327,7 +344,7 @@ class Oracle:
         return time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s
 
     def _run(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
-        if not self._is_allowed(scenario, schedule):
+        if not self.is_allowed(scenario, schedule):
             return None
         choices = WatchedChoices(None, schedule)
         result = self._try(scenario, choices, self._events_max)
@@ -345,11 +362,6 @@ class Oracle:
     def _is_dead(self, failing: FailingSchedule) -> bool:
         scenario, check = failing.scenario, self.failure.check
         ways = continuations(scenario, check, failing.at_us, failing.last_fault_us)
-        if self._is_impatient:
-            more_us = (PATIENT_FACTOR - 1) * (deadline_us := scenario.liveness_deadline_us or 0)
-            scenario = scenario.replace(
-                liveness_deadline_us=deadline_us + more_us, horizon_us=scenario.horizon_us + more_us
-            )
         return all(self._fails(scenario, failing.schedule, way) for way in ways)
 
     def _fails(self, scenario: Scenario, schedule: Schedule, way: Continuation | None) -> bool:
@@ -362,7 +374,8 @@ class Oracle:
             self._verdicts[key] = bool(self._try(key[0], choices, self._events_max, extend=extend))
         return self._verdicts[key]
 
-    def _is_allowed(self, scenario: Scenario, schedule: Schedule) -> bool:
+    def is_allowed(self, scenario: Scenario, schedule: Schedule) -> bool:
+        """Return whether a run could count, as far as that is known without running it."""
         if self.fairness is not None and not self.fairness.allows(scenario, schedule):
             return False
         valid = self._valid_faults.setdefault(scenario, set())

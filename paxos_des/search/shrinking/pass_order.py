@@ -5,8 +5,8 @@
 3. *Restart*: do both again from other failing runs. A larger result gets a larger budget.
 4. *Polish*: round numbers and simplify, until nothing helps.
 
-A failure of progress has cuts of its own, and no restarts. `experiments/shrinking` measures what
-each pass earns.
+A failure of progress has cuts and a search for short runs of its own, and no restarts.
+`experiments/shrinking` measures what each pass earns.
 """
 
 from collections.abc import Callable, Iterable
@@ -42,6 +42,7 @@ from paxos_des.search.shrinking.small_steps import (
     simplify_overrides,
 )
 from paxos_des.search.shrinking.stall_cuts import StallCutter
+from paxos_des.search.shrinking.stall_resampling import StallResampler
 from paxos_des.search.shrinking.step_resampling import StepResampler
 
 ALLOWANCE = 16_000
@@ -55,8 +56,16 @@ EVENTS_PER_TRY = 25
 spent on the search for a shorter one."""
 SPARSE = 4
 """A run is *sparse* if it has more than so many events for each override."""
-DEADLINE_SHARES = 16, 4
-"""A missed deadline is first shrunk with one part in so many of it."""
+DEADLINE_SHARES = 6, 2
+"""A missed deadline is first shrunk with one part in so many of it. With less, many runs miss it
+only because a client has to ask again."""
+CONFIRMED_GAIN, UNCONFIRMED_RUNS = 3, 10
+"""Meanwhile, a result is tried with the whole deadline once it is so many times smaller, and
+shrinking has taken the events of so many long runs. Only a result that misses it can be saved."""
+
+
+class _OnlySlowError(Exception):
+    """A run that misses a short deadline meets the whole one."""
 
 
 class Pass(NamedTuple):
@@ -144,10 +153,16 @@ class Shrinker:
             ),
             overrides,
         ]
-        self._progress = [
+        self._trim_stall = [
             Pass("times", stall.remove_times),
             nemesis,
             Pass("late faults", stall.remove_late_faults),
+        ]
+        self._shorter_stall = Pass("short stalls", StallResampler(oracle).resample).only(
+            lambda it: len(it.schedule) > FEW
+        )
+        self._reduce_stall = [
+            Pass("kinds", partial(remove_kinds, oracle)).only(lambda it: len(it.schedule) > FEW),
             Pass("faults", stall.remove_faults),
             Pass("workload", stall.remove_requests),
             Pass("waits", stall.remove_waits),
@@ -242,27 +257,47 @@ class Shrinker:
         oracle, found, rest_us = self.oracle, self.oracle.best, whole_us - short_us
         short = found.scenario.replace(liveness_deadline_us=short_us)
         whole = {"liveness_deadline_us": whole_us, "horizon_us": found.scenario.horizon_us}
+        confirmed_at = oracle.events
+
+        def confirm(results: list[FailingSchedule]) -> None:
+            """Keep the first of some results that misses the whole deadline."""
+            candidates = [
+                (with_end(one.scenario.replace(**whole), one.at_us + rest_us), one.schedule)
+                for one in results
+            ]
+            oracle.run_pass(
+                "short deadline", lambda it: oracle.first_failing(candidates) or it, oracle.best
+            )
+
+        def on_best(best: FailingSchedule) -> None:
+            nonlocal confirmed_at
+            is_due = oracle.events - confirmed_at > UNCONFIRMED_RUNS * oracle.best.events
+            if is_due and oracle.best.size > max(READABLE, CONFIRMED_GAIN * best.size):
+                confirm([best])
+                confirmed_at = oracle.events
+                if oracle.best.size > best.size:
+                    raise _OnlySlowError
+
         results: list[FailingSchedule] = []
         try:
-            with oracle.for_scenario(with_end(short, found.at_us - rest_us)) as other:
+            with oracle.for_scenario(with_end(short, found.at_us - rest_us), on_best) as other:
                 results = other.history
                 other.begin()
                 Shrinker(other)._shrink_stall()
+        except _OnlySlowError:
+            return False
         finally:  # also after Ctrl-C, or when the budget is used up
-            candidates = (
-                (with_end(one.scenario.replace(**whole), one.at_us + rest_us), one.schedule)
-                for one in reversed(results)
-            )
-            oracle.run_pass(
-                "short deadline", lambda it: oracle.first_failing(candidates) or it, found
-            )
+            confirm(results[::-1])
         return oracle.best.schedule == other.best.schedule
 
     def _shrink_stall(self) -> None:
         """Shrink a failure of progress. Each run that fails lasts for the whole deadline."""
         oracle, before, failing = self.oracle, None, self.oracle.best
         while (size := (len(oracle.best.schedule), oracle.best.scenario.requests)) != before:
-            before, failing = size, self._run(self._progress, failing)
+            before, failing = size, self._run(self._trim_stall, failing)
+            while (shorter := self._run([self._shorter_stall], failing)) != failing:
+                failing = shorter
+            failing = self._run(self._reduce_stall, failing)
         self._polish()
 
     def _remove_overrides(self, failing: FailingSchedule) -> FailingSchedule:

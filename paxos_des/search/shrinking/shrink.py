@@ -88,12 +88,14 @@ def shrink(
     seconds_max: float | None = None,
     deadline_s: float = inf,
     on_progress: Callable[[Failure], object] | None = None,
+    on_run: Callable[[int], object] | None = None,
 ) -> Shrunk:
     """Make a failure as small as possible; only the violated check is run.
 
     It returns the best result so far after Ctrl-C, or at a limit: of runs, simulated events, CPU
     seconds, or `time.monotonic` (`deadline_s`). `found` then says so. `on_progress` gets the best
-    failure within seconds of a gain, for example to save it.
+    failure within seconds of a gain, for example to save it. `on_run` gets the number of runs
+    so far, before each further one.
     """
     failure = as_failure(failure)
     found = failure.original or failure
@@ -103,8 +105,8 @@ def shrink(
     oracle.deadline_s = deadline_s
     is_minimal = was_interrupted = False
     guesses = failure.violation.runaway
-    if on_progress is not None and not guesses:  # it takes seconds to confirm an endless loop
-        oracle.on_best = _progress_teller(oracle, on_progress)
+    # It takes seconds to confirm an endless loop.
+    oracle.on_best = _progress_teller(oracle, None if guesses else on_progress, on_run)
     guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
     core, is_limited = Core(), (events_max, seconds_max) != (None, None)
     try:
@@ -173,13 +175,19 @@ def _with_faults_in_order(failure: Failure) -> Failure:
 
 
 def _progress_teller(
-    oracle: Oracle, on_progress: Callable[[Failure], object]
+    oracle: Oracle,
+    on_progress: Callable[[Failure], object] | None,
+    on_run: Callable[[int], object] | None,
 ) -> Callable[[FailingSchedule], None]:
     told, due_s = oracle.best, process_time() + UNTOLD_S
 
     def on_best(best: FailingSchedule) -> None:
         nonlocal told, due_s
-        if best is not told and (10 * best.size < 9 * told.size or process_time() >= due_s):
+        if on_run is not None:
+            on_run(oracle.runs)
+        if on_progress is None or best is told:
+            return
+        if 10 * best.size < 9 * told.size or process_time() >= due_s:
             began_s = process_time()
             on_progress(_result(oracle, is_finished=False))
             spent_s = process_time() - began_s  # to save a huge failure takes seconds
