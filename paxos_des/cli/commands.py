@@ -280,6 +280,12 @@ SHRINK = LazyCommand(
     [
         options.files("One failure, as for replay.", "FILE"),
         Option(["--out"], type=Path, metavar="FILE", help=_SHRINK_OUT),
+        Option(
+            ["--max-seconds"],
+            type=options.seconds,
+            metavar="S",
+            help="Stop after S seconds, and save the best result so far.",
+        ),
         PLUGIN,
         options.TRUST,
     ],

@@ -203,10 +203,13 @@ def _done_of(done: int, total: int | None) -> str:
 
 
 class Progress:
-    """Tells on standard error how far a command is: every half minute, if that is no terminal."""
+    """Tells on standard error how far a command is. If that is no terminal, it writes a line every
+    half minute, or `every_s`.
+    """
 
-    def __init__(self, unit: str) -> None:
+    def __init__(self, unit: str, every_s: float | None = None) -> None:
         self._unit = unit
+        self._every_s = TELL_EVERY_S if every_s is None else every_s
         self._began_s = self._told_s = time.monotonic()
         self._done_before: int | None = None
 
@@ -215,7 +218,7 @@ class Progress:
         if self._done_before is None:  # what was done before counts for no rate
             self._done_before = done
         speed = rate(done - self._done_before, time.monotonic() - self._began_s)
-        self.tell_every(TELL_EVERY_S, f"{words}, {speed} {self._unit}/s, {_done_of(done, total)}")
+        self.tell_every(self._every_s, f"{words}, {speed} {self._unit}/s, {_done_of(done, total)}")
 
     def tell_every(self, seconds: float, text: str) -> None:
         """Write a line, unless the last such line is more recent."""
@@ -231,10 +234,10 @@ class Progress:
 
 
 @contextmanager
-def progress(unit: str) -> Iterator[Progress]:
+def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
     """Provide a `Progress`; at a terminal, one line that changes."""
     if not sys.stderr.isatty():
-        yield Progress(unit)
+        yield Progress(unit, every_s)
         return
     from rich.console import Console  # noqa: PLC0415 - see above
     from rich.progress import Progress as Lines  # noqa: PLC0415

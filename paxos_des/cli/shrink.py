@@ -1,7 +1,8 @@
 """`paxos-des shrink`: make a failure smaller."""
 
+import time
 from dataclasses import replace
-from functools import partial
+from math import inf
 from pathlib import Path
 
 from paxos_des import __version__
@@ -13,6 +14,7 @@ from paxos_des.cli.console import (
     print_page,
     print_table,
     print_text,
+    progress,
 )
 from paxos_des.cli.files import load_failure, save_with_test
 from paxos_des.report.failure_text import replay_rows
@@ -28,14 +30,24 @@ from paxos_des.search.shrinking.shrink import signature
 from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.support.first_release import compat
 
-TELL_EVERY_S = 10
+TELL_EVERY_S = 5
+"""Between two lines of progress, if standard error is no terminal."""
+SHOW_EVERY_S = 0.1
+"""Between two updates of the line at a terminal. An update takes as long as a short run."""
 SEARCH_EVENTS = 2_000_000
 """Events of similar runs that are tried if the schedule no longer fits: some ten seconds."""
 
 
 def shrink(
-    *, file: Path, out: Path | None, trust: bool, as_json: bool, check: str | None = None
+    *,
+    file: Path,
+    out: Path | None,
+    trust: bool,
+    as_json: bool,
+    max_seconds: float | None = None,
+    check: str | None = None,
 ) -> int:
+    deadline_s = inf if max_seconds is None else time.monotonic() + max_seconds
     failure = load_failure(file, trust=trust)
     if check is not None:  # an option of version 0.1.0
         failure = compat("old_functions").judged_by(failure, check)
@@ -47,7 +59,11 @@ def shrink(
         out = file if _is_saved(file) else Path(f"{name}.json")
     with reject_os_errors(f"{short_path(out)}: cannot write file"):
         out.parent.mkdir(parents=True, exist_ok=True)
-    shrunk = shrink_failure(current, on_progress=partial(_save_best, file, out, Progress("runs")))
+    with progress("runs", TELL_EVERY_S) as line:
+        draft = _Draft(file, out, line, current)
+        shrunk = shrink_failure(
+            current, deadline_s=deadline_s, on_progress=draft.save, on_run=draft.show
+        )
     small = _moved(shrunk.failure, file, out)
     test, page = save_with_test(small, out), out.with_suffix(".html")
     if shrunk.was_interrupted:
@@ -76,10 +92,13 @@ def shrink(
     replays = out.name in test.read_text(errors="replace")
     about_test = f"and {test}, a regression test" if replays else f"but no test: {test} exists"
     after = pluralize(len(small.schedule), "override")
+    result = f"from {shrunk.before:,} to {after}, in {pluralize(shrunk.runs, 'run')}"
+    if max_seconds is not None and not shrunk.is_minimal:
+        result += "; stopped by --max-seconds, so shrinking it again may make it smaller"
     print_text("")
     print_table(
         [
-            ("shrunk", f"from {shrunk.before:,} to {after}, in {pluralize(shrunk.runs, 'run')}"),
+            ("shrunk", result),
             ("saved", f"{out}, {about_test}"),
             *([("page", f"{page}: open it in a browser")] if page.is_file() else []),
         ]
@@ -91,12 +110,31 @@ def shrink(
     return 0
 
 
-def _save_best(file: Path, out: Path, line: Progress, best: Failure) -> None:
-    """Save the best result so far, and now and then say so."""
-    _moved(best, file, out).save(out)
-    overrides = pluralize(len(best.schedule), "override")
-    requests = pluralize(best.scenario.requests, "request")
-    line.tell_every(TELL_EVERY_S, f"{overrides} and {requests} so far, saved in {out}")
+class _Draft:
+    """Keeps the best result so far in `out`, from the start, and shows that shrinking goes on."""
+
+    def __init__(self, file: Path, out: Path, line: Progress, first: Failure) -> None:
+        self._file, self._out, self._line = file, out, line
+        self._best, self._runs, self._shown_s = first, 0, -inf
+        if out != file:
+            self.save(first)
+
+    def save(self, best: Failure) -> None:
+        _moved(best, self._file, self._out).save(self._out)
+        self._best = best
+        self._update_line()
+
+    def show(self, runs: int) -> None:
+        self._runs = runs
+        if time.monotonic() - self._shown_s >= min(SHOW_EVERY_S, TELL_EVERY_S):
+            self._update_line()
+
+    def _update_line(self) -> None:
+        overrides = pluralize(len(self._best.schedule), "override")
+        requests = pluralize(self._best.scenario.requests, "request")
+        words = f"{overrides} and {requests} so far, saved in {self._out}"
+        self._line.show(self._runs, None, words)
+        self._shown_s = time.monotonic()
 
 
 def _is_saved(file: Path) -> bool:
@@ -120,6 +158,8 @@ def _with_protocol(failure: Failure, name: str) -> Failure:
 def _with_current_code(failure: Failure) -> Failure | None:
     """Return the failure as it is with the code as it is now; None if it cannot be found again."""
     for events in (0, SEARCH_EVENTS):
+        if events:
+            Progress("runs").tell(f"the schedule no longer violates {failure.check}: trying others")
         for start in filter(None, (failure, failure.original, as_searched(failure))):
             if current := with_current_code(start, events):
                 return replace(current, original=failure.original)

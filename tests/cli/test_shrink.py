@@ -1,6 +1,7 @@
 """`paxos-des shrink`: the smaller failure, and the test that it writes."""
 
 import json
+from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -47,6 +48,42 @@ def test_a_long_shrinking_says_what_it_has_saved(path, monkeypatch):
 
 
 @pytest.mark.lengthy
+def test_it_shows_that_it_works_also_while_nothing_gets_smaller(path, monkeypatch):
+    monkeypatch.setattr("paxos_des.cli.shrink.TELL_EVERY_S", 0)
+
+    _, printed, told = in_process("shrink", str(path), "--json")
+
+    gains = sum(one["shrinks"] for one in json.loads(printed)["passes"].values())
+    assert told.startswith("37 overrides and ")
+    assert len(told.splitlines()) > 2 * gains
+
+
+def test_the_output_file_exists_before_the_first_gain(path, monkeypatch):
+    def interrupted(*_, **__):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("paxos_des.cli.shrink.shrink_failure", interrupted)
+    out = path.with_name("small.json")
+
+    assert in_process("shrink", str(path), "--out", str(out))[0] == 130
+    assert Failure.load(out).schedule == Failure.load(path).schedule
+
+
+@pytest.mark.lengthy
+def test_max_seconds_ends_it_with_the_best_result_so_far(path, monkeypatch):
+    monkeypatch.setattr("time.monotonic", count().__next__)  # a second passes with each look
+
+    code, printed, _ = in_process("shrink", str(path), "--max-seconds", "300")
+
+    best = Failure.load(path)
+    assert code == 0
+    assert "stopped by --max-seconds" in printed
+    assert best.found["shrinking"] == "cut short"
+    assert len(best.schedule) < 37
+    assert path.with_name("test_duel_0.py").is_file()
+
+
+@pytest.mark.lengthy
 def test_another_file_may_be_written(path: Path) -> None:
     before, out = path.read_bytes(), path.parent / "new" / "small.json"
     code, printed, _ = in_process("shrink", str(path), "--out", str(out), "--json")
@@ -80,9 +117,10 @@ def test_a_bug_that_is_fixed_is_not_found_again(
     document["protocol"] = document["scenario"]["protocol"] = "multi-paxos"
     path.write_text(json.dumps(document))
 
-    code, printed, _ = in_process("shrink", str(path))
+    code, printed, told = in_process("shrink", str(path))
 
     assert code == 3
+    assert "no longer violates agreement: trying others" in told
     assert "also in similar runs with 20,000 events: the bug may be fixed" in printed
     assert in_process("replay", str(path))[0] == 0
 
