@@ -75,7 +75,7 @@ def _run_without_faults(protocol: str, seed: int, limit_s: float) -> Result | No
     calm = Scenario.named("own").replace(
         protocol=protocol, nemesis="none", drop=0, duplicate=0, handler_cpu_limit=HANDLER_CPU_LIMIT
     )
-    with _interrupted_after(limit_s):
+    with interrupted_after(limit_s):
         run = simulate(calm, seed=seed)
         if run.first_violation is not None:
             return Result(Outcome.WITHOUT_FAULTS, check=run.first_violation.check)
@@ -96,7 +96,7 @@ def _search(protocol: str, seed: int, limits: Limits) -> tuple[Result, Failure |
         if not progress.failures and spent_s[progress.schedules] > limit_s:
             raise _OutOfTime
 
-    with _interrupted_after(OVERRUN * limit_s) as interrupts:
+    with interrupted_after(OVERRUN * limit_s) as interrupts:
         report = fuzz(
             protocol=protocol,
             seeds=range(first_seed, first_seed + limits.seeds),
@@ -125,7 +125,7 @@ def _search(protocol: str, seed: int, limits: Limits) -> tuple[Result, Failure |
 def _failure_of(stuck: StuckSchedule, limit_s: float) -> Failure | None:
     """Repeat a stuck run with its deadline, as the command in the report of `fuzz` does."""
     scenario = Scenario.from_dict(stuck.scenario, where="scenario")
-    with _interrupted_after(OVERRUN * limit_s):
+    with interrupted_after(OVERRUN * limit_s):
         seeds = range(stuck.seed, stuck.seed + 1)
         (bug,) = fuzz(scenario, seeds, strategy="random-delays", shrink=False).bugs
         return bug.failure
@@ -134,13 +134,13 @@ def _failure_of(stuck: StuckSchedule, limit_s: float) -> Failure | None:
 
 def _shrink(result: Result, failure: Failure, limit_s: float) -> Result:
     began_s = time.process_time()
-    with _interrupted_after(OVERRUN * limit_s):
+    with interrupted_after(OVERRUN * limit_s):
         failure = shrink(failure, seconds_max=limit_s).failure
     return replace(result, overrides=len(failure.schedule), shrink_s=time.process_time() - began_s)
 
 
 @contextmanager
-def _interrupted_after(limit_s: float) -> Iterator[list[int]]:
+def interrupted_after(limit_s: float) -> Iterator[list[int]]:
     """Leave the block after so many CPU seconds: one run with a storm of messages can take minutes.
     Yield a list that gets the signal of each interrupt.
     """

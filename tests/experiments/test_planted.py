@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from experiments.planted import run
+from experiments.planted import built_in, run
 from experiments.planted.mistakes import PROTOCOLS, edits_of, mistakes_of, replaced, sample_of
 from experiments.planted.trial import Limits, Outcome, Result, try_mistake
 from paxos_des.search import fuzz
@@ -120,3 +120,12 @@ def test_the_protocol_of_processes_is_correct(scenario):
     file, class_name = PROTOCOLS["processes"]
 
     assert fuzz(scenario, 60, protocol=f"{file}:{class_name}").verdict == "ok"
+
+
+@pytest.mark.lengthy
+def test_built_in_bugs_are_counted_as_found_or_not(capsys):
+    assert built_in.main(["volatile-vote", "refuses-higher-accept", "--seconds", "2"]) == 0
+
+    printed = capsys.readouterr().out
+    assert "- refuses-higher-accept: not found" in printed
+    assert "Found 1 of 2" in printed

@@ -354,7 +354,8 @@ def test_correct_protocols_make_progress(protocol):
     report = fuzz(LASTING.replace(protocol=protocol), seeds, strategy="random-delays")
 
     assert (report.violated, report.unknown) == (0, 0)
-    assert [one.partition(":")[0] for one in report.not_tried] == ["long faults"]
+    untried = [one.partition(":")[0] for one in report.not_tried]
+    assert untried == ["long faults", *["per-slot phase 1"] * (protocol == "multi-paxos")]
 
 
 @pytest.mark.parametrize(
