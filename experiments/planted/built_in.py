@@ -40,13 +40,14 @@ def main(arguments: list[str] | None = None) -> int:
         if bug not in MUTANTS:
             parser.error(f"unknown bug {bug!r}{did_you_mean(bug, MUTANTS)}")
     bugs, times_s = asked.bugs or list(MUTANTS), []
+    show = partial(print, flush=True)
     for bug in bugs:
         time_s = in_a_child(partial(seconds_to_find, bug, asked.seed, asked.seconds))
-        print(f"- {bug}: {'not found' if time_s is None else f'{time_s:.1f} s'}", flush=True)
+        show(f"- {bug}: {'not found' if time_s is None else f'{time_s:.1f} s'}")
         if time_s is not None:
             times_s.append(time_s)
     quick = sum(time_s <= QUICK_S for time_s in times_s)
-    print(f"\nFound {len(times_s)} of {len(bugs)}, {quick} of them within {QUICK_S} s.")
+    show(f"\nFound {len(times_s)} of {len(bugs)}, {quick} of them within {QUICK_S} s.")
     return 0
 
 

@@ -30,6 +30,7 @@ from paxos_des.cli.files import (
     scenario_of,
     words_of_scenario,
 )
+from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.contact import NO_CONTACT
 from paxos_des.cluster.faults.lasting_faults import spare_nodes
 from paxos_des.cluster.guard.guard import quiet_nodes
@@ -40,6 +41,7 @@ from paxos_des.node.runtime.roster import ENDS_RECOVERY
 from paxos_des.report.scenario_text import describe_scenario
 from paxos_des.report.story.changes import first_lines
 from paxos_des.scenario.own_protocol import short_name
+from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
 from paxos_des.search.failures.shell_commands import file_command, shell_command
@@ -159,7 +161,8 @@ def _write(
     if command := report.stuck_command("--out", new_folder()):
         print_text("")
         print_command("To shrink and explain the first schedule that was stuck", command)
-        if spare_nodes(scenario):
+        kinds = scenario.definition.kinds.values()
+        if spare_nodes(scenario) and any(declaration_of(kind) is None for kind in kinds):
             print_text("", _MEANT_TO_WAIT)
 
 
@@ -286,6 +289,12 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
         is_asked |= check == "durability" and count < report.schedules  # just where it matters
         if is_asked or (check == "liveness" and has_deadline):
             why = why_skipped(check, scenario, is_timed=report.strategy == "random-delays")
+            if (
+                report.is_default
+                and check in deadline_checks(scenario)
+                and count < report.schedules
+            ):
+                why = "this search checks deadlines only in a share of its schedules"
             yield "not checked", f"{check} in {pluralize(count, 'schedule')}: {why}"
         elif count == report.schedules:
             others.append(check)

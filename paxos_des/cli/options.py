@@ -160,7 +160,8 @@ PROTOCOL = Option(
     ["--protocol"],
     metavar="NAME",
     shell_complete=complete(MUTANTS, files=False),
-    help="Protocol to run instead of the scenario's: a mutant, or your own as file.py:Class.",
+    help="Protocol to run instead of the scenario's: a mutant, or your own as file.py:Class. "
+    "For groups of nodes: GROUP=file.py:Class,GROUP=file.py:Class.",
 )
 SETTINGS = Option(
     ["--set", "settings"],

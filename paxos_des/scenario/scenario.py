@@ -685,9 +685,20 @@ def as_scenario(
             f"`paxos-des mutants`, {', '.join(Scenario.names())}, or a TOML file"
         )
         raise ScenarioError(message)
+    return with_protocol(scenario, protocol, ("--set ", dict(map(parse_setting, settings))))
+
+
+def with_protocol(scenario: Scenario, protocol: object, change: KeyChanges) -> Scenario:
+    """Return a scenario with a user's keys, and with another protocol unless that is None."""
     if protocol is not None:
-        scenario = scenario.replace(protocol=protocol)
-    return scenario.with_settings(settings)
+        try:
+            scenario = scenario.replace(protocol=protocol)
+        except ScenarioError:
+            if not change[1]:
+                raise
+            # The protocol may fit only with these keys, as if it needs more nodes.
+            return scenario.with_users_keys(("", {"protocol": protocol}), change)
+    return scenario.with_users_keys(change) if change[1] else scenario
 
 
 def names_file(name: str, folder: Path = Path()) -> bool:
@@ -702,9 +713,14 @@ def with_keywords(
     given: object, keys: dict[str, object], function: Callable[..., Any], *more: str
 ) -> Scenario:
     """Return the scenario of a call. Keywords that the function lacks are keys, as with `--set`."""
-    scenario = as_scenario(given, protocol=keys.pop("protocol", None))
+    protocol = keys.pop("protocol", None)
+    # A file may need its protocol to be read, and has the keys that this protocol needs.
+    if isinstance(given, Scenario) or given in Scenario.names():
+        scenario = as_scenario(given)
+    else:
+        scenario, protocol = as_scenario(given, protocol=protocol), None
     with listing_arguments(function, *more):
-        return scenario.with_users_keys((f"{function.__name__}: ", keys)) if keys else scenario
+        return with_protocol(scenario, protocol, (f"{function.__name__}: ", keys))
 
 
 @contextmanager

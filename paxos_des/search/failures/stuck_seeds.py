@@ -154,7 +154,8 @@ def judge_progress(failure: Failure, events: int) -> ProgressReport | None:
         return ProgressReport(f"seed {slow[0]} waits for a long time{or_healed}, and then goes on")
     sample = sampler.sample
     if not sample.stuck:
-        return ProgressReport(f"stuck in {sample}") if sample.judged else None
+        sentence = f"stuck in {sample} of the scenario that the failure was found in"
+        return ProgressReport(sentence) if sample.judged else None
     first = f"stuck in {sample}, first in seed {sample.stuck[0]}"
     return ProgressReport(f"{first}; {baselines.describe()}")
 
@@ -338,7 +339,9 @@ class _Sampler:
             if has_moved or run._has_obstacle:
                 stuck = None
             elif stuck is not None:
-                stuck = replace(stuck, until_us=longer.horizon_us)
+                # Correct code may miss the first deadline by bad luck, but not the longest.
+                shown = longer if verdict == "violated" else stuck.scenario
+                stuck = replace(stuck, scenario=shown, until_us=longer.horizon_us)
             elif verdict == "violated":
                 stuck = StuckRun(longer, seed, watch.last_us, longer.horizon_us)
             elif verdict == "ok":

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of
-from paxos_des.scenario.scenario import Scenario, as_scenario
+from paxos_des.scenario.scenario import Scenario, as_scenario, with_protocol
 from paxos_des.search.drawing.fitter import Fitter
 from paxos_des.search.fuzzing.strategies import DEFAULT, make_strategy
 from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare, with_lasting_faults
@@ -39,8 +39,8 @@ class Unnamed(NamedTuple):
             name = Scenario().parse({"protocol": self.keys["protocol"]}, self.where)["protocol"]
         definition = definition_of(name)
         if not (definition.draws_scenarios and strategy == DEFAULT):
-            preset = as_scenario(definition.preset, protocol=self.protocol)
-            return preset.with_users_keys((self.where, self.keys))
+            preset = as_scenario(definition.preset)
+            return with_protocol(preset, self.protocol, (self.where, self.keys))
         Scenario().parse({**named, **self.keys}, self.where)  # an error then names the place
         fitter = Fitter({"name": DRAWN, **named, **self.keys})
         if fitter.misfit is not None:

@@ -179,10 +179,11 @@ class FuzzReport:
 
     @property
     def outcome(self) -> str:
-        """The verdict; or if that is "ok", that the cluster got stuck."""
-        if self.verdict == "ok" and self.stuck:
-            return f"safe, but stuck in {self.stuck:,} of {pluralize(self.schedules, 'schedule')}"
-        return self.verdict
+        """The verdict, and unless it is "violated", how often the cluster got stuck."""
+        if not self.stuck or self.verdict == "violated":
+            return self.verdict
+        start = "safe, but" if self.verdict == "ok" else "unknown, and"
+        return f"{start} stuck in {self.stuck:,} of {pluralize(self.schedules, 'schedule')}"
 
     @property
     def varied(self) -> list[str]:
@@ -205,7 +206,11 @@ class FuzzReport:
 
     @cached_property
     def _untried(self) -> Untried:
-        return Untried(self.scenario, self.strategy, +self.situations, is_default=self.is_default)
+        named = set(self.named_checks)
+        return Untried(
+            self.scenario, self.strategy, +self.situations, is_default=self.is_default,
+            checks_progress=not named or not named.isdisjoint(deadline_checks(self.scenario)),
+        )  # fmt: skip
 
     @property
     def needs_more_seeds(self) -> bool:

@@ -38,15 +38,25 @@ _BLOCK_LINKS = frozenset(("cut", "hold", "flap", "partition", "leave"))
 
 
 class Untried:
-    """The situations that no schedule of a search has had. For `is_default`, see `FuzzConfig`."""
+    """The situations that no schedule of a search has had. For `is_default`, see `FuzzConfig`.
+    Without `checks_progress`, the user has selected other checks, and so wants no deadline.
+    """
 
     def __init__(
-        self, scenario: Scenario, strategy: str, seen: Collection[str], *, is_default: bool
+        self,
+        scenario: Scenario,
+        strategy: str,
+        seen: Collection[str],
+        *,
+        is_default: bool,
+        checks_progress: bool = True,
     ) -> None:
         self._scenario, self._strategy, self._is_default = scenario, strategy, is_default
         wanted = list(_allowed_by(scenario, strategy))
         if LEADER not in seen:
             wanted.remove(LEADER_CHANGES)
+        if not checks_progress:
+            wanted.remove(LASTING_FAULTS)
         if len(scenario.roles.servers) == 1:
             wanted = [RESTARTS, PAUSES]
         self._missing = [one for one in wanted if one not in seen]
@@ -80,7 +90,7 @@ class Untried:
             elsewhere = [one for one in elsewhere if one != LASTING_FAULTS]
             advice = _how_to_add_lasting_faults(scenario)
             yield f"faults during the deadline: no node was down or cut off then. {advice}"
-        elif not is_drawn:
+        elif not self._is_default:  # which has long faults, too
             yield from untried_long_faults(scenario, self._strategy)
         if elsewhere:
             yield f"{_listed(elsewhere)}: {self._how_to_try(elsewhere)}"

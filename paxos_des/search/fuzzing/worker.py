@@ -29,6 +29,7 @@ from paxos_des.search.failures.reproducibility import explain, why_not_reproduci
 from paxos_des.search.fuzzing.default_search import default_strategy
 from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, schedule_to_save
 from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
+from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare
 from paxos_des.search.fuzzing.strategies.many_scenarios import DrawnScenarios
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
@@ -165,9 +166,10 @@ class Worker:
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
         is_scheduled = strategy_class(config.strategy).scheduled_runs(config.scenario) == "all"
-        self.watch = SettingsWatch(
-            config.scenario, is_scheduled=is_scheduled, is_drawn=config.is_drawn
-        )
+        # A setting that needs a deadline has an effect if some schedules have one.
+        share = self._strategy if isinstance(self._strategy, LastingShare) else None
+        watched = config.scenario if share is None else share.lasting
+        self.watch = SettingsWatch(watched, is_scheduled=is_scheduled, is_drawn=config.is_drawn)
         self._learner = self._strategy if getattr(self._strategy, "learns", False) else None
         self._next_seed = config.first_seed
         self._longest_round = 1 if self._learner is None else self._learner.round_size

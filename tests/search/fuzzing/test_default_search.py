@@ -327,6 +327,49 @@ def test_a_node_that_the_user_keeps_down_gets_the_deadline_too():
     assert fuzz(protocol=NeedsAll, seeds=12, faults=faults, **slow).stuck > 0
 
 
+class NeedsOne(NeedsAll):
+    """Waits for one fixed node, which may be the one that was asked."""
+
+    params = {"needed": "node-0"}  # noqa: RUF012
+
+    def on_request(self, request):
+        self.send(self.nodes, See(request))
+
+    def on_message(self, sender, message):
+        if isinstance(message, See):
+            self.send(sender, Seen(message.request))
+        elif sender == self.params["needed"]:
+            self.reply(message.request)
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("node", ["node-0", "node-1", "node-2"])
+def test_each_single_point_of_failure_is_found_at_once(node):
+    report = fuzz(protocol=NeedsOne, seeds=16, params={"needed": node})
+
+    assert f"{node} crashed" in report.first_stuck.message
+
+
+class NeedsFour(NeedsAll):
+    nodes_needed = 4
+
+
+def test_nodes_needed_may_exceed_the_usual_number_of_nodes():
+    protocol = Scenario(protocol=NeedsFour, nodes=5).protocol
+    settings = "--protocol", protocol, "--set", "nodes=5", "--set", "requests=2"
+
+    assert in_process("fuzz", *settings, "--seeds", "1", *ALONE)[0] == 0
+    assert in_process("run", *settings)[0] == 0
+    assert fuzz("own", 1, protocol=NeedsFour, nodes=5, requests=2).verdict == "ok"
+    assert_refuses("nodes_needed", in_process("run", "--protocol", protocol, "--set", "drop=0"))
+
+
+@pytest.mark.lengthy
+def test_eventually_gets_no_warning_because_some_schedules_check_it():
+    with warnings.catch_warnings(action="error"):
+        assert fuzz(protocol=Gossip, seeds=10).skipped["converged"] < 10
+
+
 # Both.
 
 SEARCHES = pytest.mark.parametrize("protocol", ["volatile-vote", NeedsAll])

@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.faults.lasting_faults import spare_nodes
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.coverage_guided import START_EVENTS, CoverageGuided
@@ -54,7 +55,7 @@ def with_lasting_faults(scenario: Scenario) -> Scenario | None:
 
 def _shortened(lasting: Scenario) -> Scenario:
     keys: dict[str, object] = {}
-    if "nemesis" not in lasting.given_keys:
+    if lasting.given_keys.isdisjoint(("nemesis", "faults")):  # its end also ends the user's faults
         keys["nemesis.until"] = SHORT_FAULTS
     if "requests" not in lasting.given_keys:
         keys["requests"] = min(lasting.requests, SHORT_REQUESTS)
@@ -63,15 +64,32 @@ def _shortened(lasting: Scenario) -> Scenario:
     return lasting
 
 
+def _with_one_crash(short: Scenario) -> list[Scenario]:
+    """Return, for each node that the protocol can spare, a scenario in which just that one crashes.
+    Random faults would take long to find a node that the others cannot do without.
+    """
+    if not short.given_keys.isdisjoint(("nemesis", "faults", "grace_period")):
+        return []
+    found = []
+    for node in spare_nodes(short):
+        crash = {"at": SHORT_FAULTS, "leave": node, "state": "crash"}
+        with suppress(ScenarioError):  # the user may keep another node down
+            # Without the grace period, the run could end before the crash.
+            found.append(short.replace(nemesis="none", faults=[crash], grace_period=SHORT_FAULTS))
+    return found
+
+
 class LastingShare(Strategy):
     """Gives a share of its work to `with_lasting_faults`, and the rest to `CoverageGuided`."""
 
     learns = True
 
     def __init__(self, scenario: Scenario, lasting: Scenario, checks: tuple[str, ...]) -> None:
-        self._guided = CoverageGuided(scenario, checks)
+        self._guided, self.lasting = CoverageGuided(scenario, checks), lasting
         self._whole = Variation(lasting, seeds_each=1)
-        self._short = Variation(_shortened(lasting), seeds_each=1)
+        short = _shortened(lasting)
+        self._short = Variation(short, seeds_each=1)
+        self._one_crash = _with_one_crash(short)
         self._of_progress = deadline_checks(lasting)
         self._checks = tuple(dict.fromkeys((*checks, *self._of_progress)))
         self.round_size = self._guided.round_size
@@ -93,7 +111,9 @@ class LastingShare(Strategy):
         return self._attempt_lasting(scenario, seed)
 
     def _next_scenario(self, seed: int) -> Scenario:
-        cycles, place = divmod(self._lasting_runs, len(CYCLE))
+        if self._lasting_runs < len(self._one_crash):
+            return self._one_crash[self._lasting_runs]
+        cycles, place = divmod(self._lasting_runs - len(self._one_crash), len(CYCLE))
         if CYCLE[place] == "few requests":  # as the first run of any search has
             return self._whole.scenario_of(seed, earlier_runs=0)
         variation = self._short if CYCLE[place] == "short" else self._whole
