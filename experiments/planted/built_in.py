@@ -12,7 +12,6 @@ from functools import partial
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import in_a_child
 from experiments.planted.trial import SEEDS_APART, interrupted_after
-from paxos_des.names import did_you_mean
 from paxos_des.paxos import MUTANTS
 from paxos_des.search import fuzz
 
@@ -38,7 +37,7 @@ def main(arguments: list[str] | None = None) -> int:
     asked = parser.parse_args(arguments)
     for bug in asked.bugs:
         if bug not in MUTANTS:
-            parser.error(f"unknown bug {bug!r}{did_you_mean(bug, MUTANTS)}")
+            parser.error(f"unknown bug {bug!r}: see `paxos-des mutants`")
     bugs, times_s = asked.bugs or list(MUTANTS), []
     show = partial(print, flush=True)
     for bug in bugs:

@@ -8,6 +8,7 @@ import argparse
 import platform
 import sys
 from collections.abc import Iterator
+from difflib import get_close_matches
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -16,7 +17,6 @@ from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import in_a_child
 from experiments.planted.mistakes import PROTOCOLS, Mistake, mistakes_of, sample_of
 from experiments.planted.trial import Limits, Outcome, Result, try_mistake
-from paxos_des.names import did_you_mean
 
 SIZE, SEARCH_S, SHRINK_S = 16, 5, 5
 SMALL = 12
@@ -104,9 +104,9 @@ def choose(parser: argparse.ArgumentParser, asked: argparse.Namespace) -> list[M
         elif name in known:
             chosen.append(known[name])
         else:
-            parser.error(
-                f"unknown protocol or mistake {name!r}{did_you_mean(name, [*PROTOCOLS, *known])}"
-            )
+            close = get_close_matches(name, [*PROTOCOLS, *known], n=1)
+            hint = f" (did you mean {close[0]!r}?)" if close else ""
+            parser.error(f"unknown protocol or mistake {name!r}{hint}")
     return list(dict.fromkeys(chosen))
 
 

@@ -14,7 +14,6 @@ from typing import NamedTuple
 from experiments.planted.mistakes import Mistake
 from paxos_des import Scenario, simulate
 from paxos_des.search import Failure, FuzzProgress, FuzzReport, fuzz, shrink
-from paxos_des.search.fuzzing.worker import StuckSchedule
 
 SEEDS_APART = 1_000_000
 """Each sample is searched with seeds of its own."""
@@ -119,11 +118,13 @@ def _search(protocol: str, seed: int, limits: Limits) -> tuple[Result, Failure |
         return Result(outcome, search_s, report.schedules), None
     tried = report.first_stuck.seed - first_seed + 1
     stuck_s = min((spent_s[count] for count in spent_s if count >= tried), default=search_s)
-    return Result(Outcome.STUCK, stuck_s, tried), _failure_of(report.first_stuck, limit_s)
+    return Result(Outcome.STUCK, stuck_s, tried), _failure_of_stuck(report, limit_s)
 
 
-def _failure_of(stuck: StuckSchedule, limit_s: float) -> Failure | None:
-    """Repeat a stuck run with its deadline, as the command in the report of `fuzz` does."""
+def _failure_of_stuck(report: FuzzReport, limit_s: float) -> Failure | None:
+    """Repeat the first stuck run with its deadline, as the command in the report of `fuzz` does."""
+    stuck = report.first_stuck
+    assert stuck is not None, report
     scenario = Scenario.from_dict(stuck.scenario, where="scenario")
     with interrupted_after(OVERRUN * limit_s):
         seeds = range(stuck.seed, stuck.seed + 1)

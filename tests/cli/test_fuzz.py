@@ -57,7 +57,7 @@ def test_it_says_why_schedules_have_no_verdict() -> None:
     code, printed, _ = in_process(*RIGHT, "--seeds", "3:6", "--set", "drop=1")
 
     assert code == 3
-    assert "something-chosen in 3 schedules, first with seed 3: no request is answered" in printed
+    assert "something-chosen in 3 schedules, first with seed 3: nothing is learned" in printed
     assert "probability" not in printed
 
 

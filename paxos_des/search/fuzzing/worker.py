@@ -166,9 +166,10 @@ class Worker:
         self._modules = 0
         self._unused = UnusedFunctions(config.scenario)
         is_scheduled = strategy_class(config.strategy).scheduled_runs(config.scenario) == "all"
-        # A setting that needs a deadline has an effect if some schedules have one.
-        share = self._strategy if isinstance(self._strategy, LastingShare) else None
-        watched = config.scenario if share is None else share.lasting
+        watched = config.scenario
+        if isinstance(self._strategy, LastingShare):  # `eventually` has an effect in that share
+            with_deadline = watched.replace(liveness_deadline_us=self._strategy.deadline_us)
+            watched = with_deadline.with_given_keys(watched.given_keys)
         self.watch = SettingsWatch(watched, is_scheduled=is_scheduled, is_drawn=config.is_drawn)
         self._learner = self._strategy if getattr(self._strategy, "learns", False) else None
         self._next_seed = config.first_seed

@@ -16,6 +16,7 @@ from sizes import sized
 from stalls import CandidateNeverRetries, NeverTakesOver, NoBacktracking
 
 from experiments.raft.raft import Raft
+from experiments.time_to_failure.chain import Chain
 from paxos_des import InputError, Node, Scenario, registered
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.paxos import MUTANTS, Accepted, Acceptor, Leader
@@ -77,6 +78,7 @@ class Unchanged(Acceptor):
     pass
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "protocol", [CountsAnySlot, "volatile-vote", "applies-out-of-order", "float-majority"]
 )
@@ -310,6 +312,7 @@ def test_a_fix_of_safety_need_not_meet_the_added_deadline():
     assert replay_failure(replace(bug.failure, scenario=fixed)).verdict == "ok"
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("keys", [{"nemesis": "none"}, {"horizon": "5s"}])
 @pytest.mark.filterwarnings("ignore:the preset gives way")
 def test_no_node_stays_down_against_the_keys_of_the_user(keys):
@@ -354,6 +357,7 @@ class NeedsFour(NeedsAll):
     nodes_needed = 4
 
 
+@pytest.mark.lengthy
 def test_nodes_needed_may_exceed_the_usual_number_of_nodes():
     protocol = Scenario(protocol=NeedsFour, nodes=5).protocol
     settings = "--protocol", protocol, "--set", "nodes=5", "--set", "requests=2"
@@ -365,14 +369,15 @@ def test_nodes_needed_may_exceed_the_usual_number_of_nodes():
 
 
 @pytest.mark.lengthy
-def test_eventually_gets_no_warning_because_some_schedules_check_it():
+def test_the_added_deadline_and_faults_cause_no_warning():
     with warnings.catch_warnings(action="error"):
+        fuzz(protocol=MeantToWait, seeds=10)
         assert fuzz(protocol=Gossip, seeds=10).skipped["converged"] < 10
 
 
 # Both.
 
-SEARCHES = pytest.mark.parametrize("protocol", ["volatile-vote", NeedsAll])
+SEARCHES = pytest.mark.parametrize("protocol", ["volatile-vote", Chain])
 
 
 def results(report):
@@ -393,7 +398,8 @@ def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path
     assert results(fuzz(seeds=150, jobs=2, **keys)) == results(whole)
 
 
-@pytest.mark.parametrize(("protocol", "preset"), [("multi-paxos", "2009"), (MeantToWait, "own")])
+@pytest.mark.lengthy
+@pytest.mark.parametrize(("protocol", "preset"), [("multi-paxos", "2009"), (Raft, "own")])
 def test_a_folder_of_the_last_release_is_searched_again(protocol, preset, tmp_path):
     keys = {"protocol": protocol, "requests": 2, "folder": tmp_path}
     fuzz(preset, 1, **keys)

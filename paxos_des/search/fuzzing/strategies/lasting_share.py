@@ -85,7 +85,8 @@ class LastingShare(Strategy):
     learns = True
 
     def __init__(self, scenario: Scenario, lasting: Scenario, checks: tuple[str, ...]) -> None:
-        self._guided, self.lasting = CoverageGuided(scenario, checks), lasting
+        self.deadline_us = lasting.liveness_deadline_us
+        self._guided = CoverageGuided(scenario, checks)
         self._whole = Variation(lasting, seeds_each=1)
         short = _shortened(lasting)
         self._short = Variation(short, seeds_each=1)
