@@ -24,6 +24,8 @@ def test_only_faults_of_the_schedule_that_have_begun_count():
 def test_faults_at_steps_are_listed_as_injected():
     raft = f"{ROOT}/experiments/raft/raft.py:Raft"
 
-    _, printed, _ = in_process("run", "--protocol", raft, "--seed=17", "--strategy=coverage-guided")
+    _, printed, _ = in_process(
+        "run", "own", "--protocol", raft, "--seed=17", "--strategy=coverage-guided"
+    )
 
     assert re.search(r"^injected +\d", printed, re.MULTILINE)

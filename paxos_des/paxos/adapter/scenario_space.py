@@ -33,7 +33,8 @@ _DEADLINE = 2_000
 _KEYS_THAT_ALLOW_PROGRESS = frozenset((
     "protocol", "name", "params", "acceptors", "leaders", "quorums", "failed_acceptors", "phase1",
     "elections", "check_quorum", "state_machine", "operations", "key_count", "snapshot_interval",
-    "reads", "batch_size", "window", "duplicate", "transport", "disks",
+    "reads", "batch_size", "window", "duplicate", "transport", "disks", "first_contact",
+    "initial_primaries", "standby_acceptors",
 ))  # fmt: skip
 """With any other key of the user's, correct Paxos might miss a deadline, so none is drawn."""
 _STATE_MACHINES = (
@@ -254,8 +255,9 @@ def _leases(fixed: Keys, unit_us: int) -> list[Keys]:
 
 
 def _deadlines(fixed: Keys, unit_us: int) -> list[Keys]:
-    """Return runs in which nodes stay down for good, and the others have to answer: just a quorum
-    and one leader, or all but a primary that had restarted before.
+    """Return runs in which progress is judged. In some, nodes stay down for good: all but a quorum
+    and one leader, or a primary that had restarted before. In the others, all faults end, and
+    leaders have to catch up: with snapshots, or while the acceptors change.
     """
     judged = {
         **_busy_clients(fixed, unit_us, requests=12, think=10),
@@ -273,9 +275,13 @@ def _deadlines(fixed: Keys, unit_us: int) -> list[Keys]:
         {"at": duration(5 * unit_us), "crash": "primary", "duration": "1us"},
         {"at": duration(20 * unit_us), "crash": "primary"},
     ]
+    healed = {**judged, "nemesis": {**nemeses[1], "bounded": "yes"}, "requests": 24}
+    behind = {**_STATE_MACHINES[1], "snapshot_interval": 2, "peer_timeout": duration(5 * unit_us)}
     return [
         *({**judged, "nemesis": {**one, **leaves}} for one in nemeses),
         {**judged, "nemesis": "none", "faults": failover, "leaders": 2},
+        {**healed, **behind, "leaders": 3},
+        {**healed, **_acceptors(fixed, change_every_us=10 * unit_us).options[-1]},
     ]
 
 

@@ -113,7 +113,7 @@ class FuzzReport:
     """Number of schedules in which the cluster stopped for good, although it had the nodes that it
     needs. They are no violations: the default search has added their deadline."""
     first_stuck: StuckSchedule | None = None
-    """The first of these: its `seed`, the keys of its `scenario`, and a `message` on what waited."""
+    """The first of these, with its `seed`, the keys of its `scenario`, and a `message`."""
     situations: Counter[str] = field(default_factory=Counter)
     """By situation, such as "restarts": number of schedules that had it."""
     undecided: dict[str, list[int]] = field(default_factory=dict)

@@ -33,6 +33,7 @@ USERS_KEYS = (
     {"acceptors": 4},
     {"acceptors": 5, "quorums": "flexible 4 2"},
     {"leaders": 1},
+    {"initial_primaries": "none", "first_contact": "leader-0", "standby_acceptors": 2},
     {"failed_acceptors": 1},
     {"failed_acceptors": 3, "acceptors": 5},
     {"phase1": "per-slot"},
@@ -86,9 +87,16 @@ def test_a_short_search_finds_bugs_that_need_other_scenarios(protocol):
     assert fuzz(protocol=protocol, seeds=50, **FIND).verdict == "violated"
 
 
+class NeverCatchesUp(Leader):
+    def on_message(self, sender, message):
+        if type(message).__name__ != "CatchUp":
+            super().on_message(sender, message)
+
+
 @pytest.mark.lengthy
-def test_a_variant_that_never_takes_over_misses_a_drawn_deadline():
-    [bug] = fuzz(protocol=NeverTakesOver, seeds=200, **FIND).bugs
+@pytest.mark.parametrize("protocol", [NeverTakesOver, NeverCatchesUp])
+def test_a_variant_that_stops_misses_a_drawn_deadline(protocol):
+    [bug] = fuzz(protocol=protocol, seeds=200, **FIND).bugs
 
     assert bug.failure.check == "liveness"
 
@@ -278,6 +286,11 @@ def test_a_protocol_that_is_only_slow_is_not_stuck():
 
 
 @pytest.mark.lengthy
+def test_clients_that_wait_long_do_not_make_a_cluster_stuck():
+    assert fuzz(protocol=Raft, seeds=12, requests=6, request_timeout="25s").stuck == 0
+
+
+@pytest.mark.lengthy
 def test_the_report_says_what_was_down_and_its_command_explains_it():
     command = "fuzz", "--protocol", Scenario(protocol=NeedsAll).protocol, "--seeds", "12", *ALONE
 
@@ -308,7 +321,7 @@ def test_a_fix_of_safety_need_not_meet_the_added_deadline():
     [bug] = fuzz(protocol=Impatient, seeds=60, drop=0, **FIND).bugs
     fixed = bug.failure.scenario.replace(protocol=NeedsAll)
 
-    assert bug.failure.scenario.nemesis.leaves
+    assert "leave" in bug.failure.scenario.fault_kinds
     assert replay_failure(replace(bug.failure, scenario=fixed)).verdict == "ok"
 
 

@@ -143,6 +143,9 @@ class LastingShare(Strategy):
         deadline_us = scenario.liveness_deadline_us
         assert deadline_us is not None, seed
         before_us = scenario.horizon_us - deadline_us
+        # A client needs up to two timeouts for each node that it asks in vain.
+        timeout_us = max(scenario.request_timeout_us, scenario.request_timeout_max_us)
+        deadline_us = max(deadline_us, min(2 * timeout_us * len(scenario.names_asked), PATIENT_US))
         while True:
             deadline_us *= PATIENCE
             patient = scenario.replace(
