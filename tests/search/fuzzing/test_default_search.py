@@ -7,16 +7,15 @@ import sys
 import warnings
 from collections import namedtuple
 from dataclasses import replace
+from functools import partial
 
 import pytest
 from converging import Gossip, QuietAfterRestart
-from fuzzing import summary
-from shell import assert_refuses, in_process
+from shell import ROOT, assert_refuses, in_process
 from sizes import sized
 from stalls import CandidateNeverRetries, NeverTakesOver, NoBacktracking
 
 from experiments.raft.raft import Raft
-from experiments.time_to_failure.chain import Chain
 from paxos_des import InputError, Node, Scenario, registered
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.paxos import MUTANTS, Accepted, Acceptor, Leader
@@ -28,6 +27,7 @@ from paxos_des.search.fuzzing.journal import JOURNAL
 from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario, fitter_around
 
 FIND = {"max_failures": 1, "shrink": False}
+CHAIN = f"{ROOT}/experiments/time_to_failure/chain.py:Chain"
 ALONE = ("--jobs", "1")
 USERS_KEYS = (
     {"acceptors": 4},
@@ -390,38 +390,46 @@ def test_the_added_deadline_and_faults_cause_no_warning():
 
 # Both.
 
-SEARCHES = pytest.mark.parametrize("protocol", ["volatile-vote", Chain])
+
+def search_in_a_process(*words):
+    """A search continues only if no imported file has changed, and other tests import many."""
+    command = [sys.executable, "-m", "paxos_des", "fuzz", *map(str, words), "--no-shrink", "--json"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.stdout, done.stderr
+    return json.loads(done.stdout)
 
 
-def results(report):
-    return summary(report), report.stuck, report.first_stuck, report.situations
+def results(document):
+    failures = [(one["check"], one["first_seed"], one["count"]) for one in document["failures"]]
+    keys = document.keys() - {"failures", "before", "jobs", "wall_s"}
+    return failures, {key: document[key] for key in keys}
 
 
 @pytest.mark.slow
-@SEARCHES
+@pytest.mark.parametrize("protocol", ["volatile-vote", CHAIN])
 def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path):
-    keys = {"protocol": protocol, "shrink": False}
-    whole = fuzz(seeds=150, **keys)
+    search = partial(search_in_a_process, "--protocol", protocol, "--seeds")
+    whole = search(150, *ALONE)
 
-    fuzz(seeds=37, folder=tmp_path, **keys)
-    continued = fuzz(seeds=150, folder=tmp_path, **keys)
+    search(37, *ALONE, "--out", tmp_path)
+    continued = search(150, *ALONE, "--out", tmp_path)
 
-    assert continued.before == 37
+    assert whole["violated"] + whole["stuck"] > 1
+    assert continued["before"] == 37
     assert results(continued) == results(whole)
-    assert results(fuzz(seeds=150, jobs=2, **keys)) == results(whole)
+    assert results(search(150, "--jobs", 2)) == results(whole)
 
 
 @pytest.mark.lengthy
-@pytest.mark.parametrize(("protocol", "preset"), [("multi-paxos", "2009"), (Raft, "own")])
+@pytest.mark.parametrize(("protocol", "preset"), [("multi-paxos", "2009"), (CHAIN, "own")])
 def test_a_folder_of_the_last_release_is_searched_again(protocol, preset, tmp_path):
-    keys = {"protocol": protocol, "requests": 2, "folder": tmp_path}
-    fuzz(preset, 1, **keys)
-    with pytest.raises(InputError, match="use another folder"):
-        fuzz(seeds=1, **keys)
+    words = "--protocol", protocol, "--set", "requests=2", "--out", str(tmp_path), *ALONE, "--seeds"
+    search_in_a_process(preset, *words, 1)
+    assert_refuses("use another folder", in_process("fuzz", *words, "1"))
     header, _, rest = (tmp_path / JOURNAL).read_text().partition("\n")
     old = json.loads(header) | {"version": 9, "code": "other"}
     del old["default search"]
     (tmp_path / JOURNAL).write_text(f"{json.dumps(old)}\n{rest}")
 
-    assert fuzz(seeds=1, **keys).before == 0
-    assert fuzz(seeds=2, **keys).before == 1
+    assert search_in_a_process(*words, 1)["before"] == 0
+    assert search_in_a_process(*words, 2)["before"] == 1

@@ -108,7 +108,8 @@ def test_no_smaller_failure_violates_the_same_check() -> None:
         assert result.is_minimal, case
         assert result.before == len(before.schedule) > 4 >= len(schedule), case
         assert failure.replay().digest == failure.digest, case
-        assert (check, failure.found) == (before.check, before.found), case
+        found = {key: note for key, note in failure.found.items() if key != "progress"}
+        assert (check, found) == (before.check, before.found), case
         for place, override in enumerate(schedule):
             rest = schedule[:place] + schedule[place + 1 :]
             assert not violated_by(scenario, rest, check), (case, override)
