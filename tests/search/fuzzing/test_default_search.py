@@ -322,6 +322,7 @@ def test_a_fix_of_safety_need_not_meet_the_added_deadline():
     fixed = bug.failure.scenario.replace(protocol=NeedsAll)
 
     assert "leave" in bug.failure.scenario.fault_kinds
+    assert bug.failure.scenario.liveness_deadline_us is None
     assert replay_failure(replace(bug.failure, scenario=fixed)).verdict == "ok"
 
 
