@@ -19,6 +19,7 @@ from paxos_des.cluster.situations import (
 from paxos_des.errors import ScenarioError
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
 from paxos_des.search.failures.shell_commands import quote_setting
@@ -70,9 +71,9 @@ class Untried:
     @cached_property
     def _in_default_search(self) -> list[str]:
         """Of the situations that this search rules out, those that the protocol itself allows."""
-        if not self._ruled_out:
-            return []
         scenario = self._scenario
+        if not self._ruled_out or scenario.protocol == DEFAULT_PROTOCOL:  # that one allows all
+            return self._ruled_out
         sizes = {"nodes": scenario.nodes} if scenario.definition.kinds else {}
         try:
             usual = Unnamed(None, {"protocol": scenario.protocol, **sizes}).scenario()
