@@ -128,7 +128,7 @@ def test_each_form_of_a_failure_repeats_its_violation_and_digest(project, releas
     assert any(one.get("differs_with_other") for one in repeated), "no draw tells the rules apart"
 
 
-@pytest.mark.parametrize("release", COMPARED)
+@pytest.mark.parametrize("release", ["66b47dc7", "9c2dc33c"])  # later ones have the correction
 def test_a_corrected_mutant_repeats_its_failures_and_seeds(release, tmp_path):
     base = {"phase1": "stable", "state_machine": "kv", "clients": 2, "max_in_flight": 1}
     base |= {"requests": 8, "delay": "uniform 1ms 2ms", "liveness_deadline": "5s", "horizon": "6s"}
