@@ -390,9 +390,8 @@ def _space_of_2009(fixed: Keys) -> Space:
         "delay": f"bimodal {duration(unit_us)} {duration(20 * unit_us)} 0.3",
     }  # fmt: skip
     plain = [one for one in duels if one.get("nemesis", "none") == "none"]
-    space[CONTENTION] = Aspect(
-        [one for one in plain if "state_machine" not in one], further=[stragglers, competing]
-    )
+    options = [one for one in plain if "state_machine" not in one]
+    space[CONTENTION] = Aspect([*options, stragglers, competing])
     return space
 
 
