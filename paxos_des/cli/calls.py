@@ -11,7 +11,8 @@ WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 
 
 def takes_scenario(command: str, params: dict[str, Any]) -> bool:
-    return command == "run" or params.get("seed") is not None
+    has_choices = params.get("seed") is not None or bool(params.get("default_schedule"))
+    return command == "run" or has_choices
 
 
 def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:

@@ -298,7 +298,24 @@ SHOW = LazyCommand(
     [
         options.files("One failure, as for replay, or a saved trace.", "FILE"),
         *_WHAT_IF,
-        Option(["--all", "is_whole"], is_flag=True, help="Add the whole schedule, and a diagram."),
+        Option(
+            ["--default-schedule"],
+            is_flag=True,
+            help="FILE is a scenario: run it without a seed, as `run` does with this option.",
+        ),
+        Option(
+            ["--step"],
+            type=options.step_number,
+            metavar="N",
+            help="Print step N: the lines of code that it runs, with their values.",
+        ),
+        Option(["--node"], metavar="NAME", help="List all steps of this node."),
+        Option(
+            ["--all", "is_whole"],
+            is_flag=True,
+            help="Add the whole schedule, and a diagram. With --node, print its part of the "
+            "diagram. With --step, add the lines that do not run, and shorten nothing.",
+        ),
         Option(["--mermaid", "form"], flag_value="mermaid", help="Print a Mermaid diagram."),
         Option(["--shiviz", "form"], flag_value="shiviz", help="Print a log for ShiViz."),
         Option(["--perfetto", "form"], flag_value="perfetto", help="Print a trace for Perfetto."),

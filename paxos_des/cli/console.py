@@ -104,13 +104,14 @@ def print_command(title: str, command: str) -> None:
 def print_page(text: str) -> None:
     """Print text that has lines already; at a narrow terminal, long ones are wrapped."""
     width = _console().width
-    if any(len(line) > width for line in re.findall(r"(?m)^ .*", text)):
-        text = re.sub(r"\n {15}(?=\S)", " ", text)  # or steps would be wrapped twice
     for line in text.splitlines():
         if len(line) > width and (command := re.fullmatch(r"(\w[\w ]*?) {2,}(paxos-des .*)", line)):
             print_command(*command.groups())  # a shell has to read it as one line
             continue
-        label = re.match(r" *(\S+( [µm]?s)? {2,})?", line)
+        if len(line) > width and line.startswith("paxos-des "):
+            sys.stdout.write(wrap_command(line, width))
+            continue
+        label = re.match(r" *(#\d+ +)?(\S+( [µm]?s)? {2,})?", line)
         indent = " " * (label.end() if label else 0)
         parts = wrap(line, width, subsequent_indent=indent) if len(line) > width else [line]
         sys.stdout.writelines(f"{part}\n" for part in parts)

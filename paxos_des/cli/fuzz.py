@@ -38,13 +38,15 @@ from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.untested import mark_hint, why_skipped
 from paxos_des.errors import InputError, printable
 from paxos_des.node.runtime.roster import ENDS_RECOVERY
+from paxos_des.report.explanation.explain import explanation_of
+from paxos_des.report.failure_text import summary_of_file
 from paxos_des.report.scenario_text import describe_scenario
 from paxos_des.report.story.changes import first_lines
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
-from paxos_des.search.failures.shell_commands import file_command, shell_command
+from paxos_des.search.failures.shell_commands import file_command, is_importable, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
@@ -52,6 +54,7 @@ from paxos_des.search.fuzzing.fuzz import results_folder
 from paxos_des.search.fuzzing.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.sim.describe import MOVED_TIMERS
+from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
 _MEANT_TO_WAIT = (
@@ -145,7 +148,7 @@ def _write(
         failure = bug.failure
         kind = failure.check, failure.violation.cause
         is_short = kind in explained or report.ended == "interrupted"
-        text = "" if is_short else _explanation(failure, texts)
+        text = "" if is_short else _explanation(failure, folder and folder / bug.report.file, texts)
         explained.add(kind)
         print_page(f"\n{text or printable(str(failure.violation))}\n")
         print_table([*(() if text else _causes(failure)), *_origin(bug, folder)])
@@ -321,15 +324,31 @@ def _origin(bug: Bug, folder: Path | None) -> Iterator[Row]:
     yield "found", f"{pluralize(bug.count, 'time')}, first with seed {bug.report.seed}"
 
 
-def _explanation(failure: Failure, texts: dict[str, str]) -> str:
-    """Return the text of `show`; none if the run has no end, or is another one in this process."""
-    if not failure.violation.runaway:
-        if failure.digest in texts:  # its page has it
-            return texts[failure.digest]
-        with suppress(InputError), quiet_nodes():
-            run = failure.replay("trace")
-            return run.explain() if is_same_bug(run.first_violation, failure) else ""
+def _explanation(failure: Failure, file: Path | None, texts: dict[str, str]) -> str:
+    """Return the text of `show`; none if the run has no end, or is another one in this process.
+    A failure without a file gets a temporary one, so that its steps can be opened.
+    """
+    if failure.violation.runaway:
+        return ""
+    if failure.digest in texts:  # its page has it
+        return texts[failure.digest]
+    with suppress(InputError), quiet_nodes():
+        run = failure.replay("trace")
+        if not is_same_bug(run.first_violation, failure):
+            return ""
+        file = file or _saved_for_now(failure)
+        return str(explanation_of(run)) if file is None else summary_of_file(failure, file, run)
     return ""
+
+
+def _saved_for_now(failure: Failure) -> Path | None:
+    """Save a failure where tests save theirs. Return None if no command could open it there."""
+    if is_importable(failure.scenario.protocol):
+        with suppress(OSError, InputError):
+            file = failure_folder() / f"{failure.check}-{failure.digest[:10]}.json"
+            failure.save(file)
+            return file
+    return None
 
 
 def _causes(failure: Failure) -> Iterator[Row]:

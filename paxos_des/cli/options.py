@@ -39,6 +39,10 @@ def count(text: str) -> int:
     return int(text)
 
 
+def step_number(text: str) -> int:
+    return count(text.removeprefix("#"))  # as a summary prints it
+
+
 def seconds(text: str) -> float:
     with suppress(ValueError):
         if 0 < float(text) < inf:

@@ -2,8 +2,9 @@
 
 import json
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from hashlib import sha256
 from itertools import product
 from pathlib import Path
@@ -18,6 +19,7 @@ from paxos_des.cli.files import (
     scenario_of_trace,
     suite_with_code,
     suite_without_code,
+    words_of_scenario,
 )
 from paxos_des.cli.what_if import WhatIf, moved_overrides
 from paxos_des.cluster.corrected_rules import RunInput, rules_of_file
@@ -27,7 +29,8 @@ from paxos_des.cluster.run import Run, require_simulated, simulate
 from paxos_des.cluster.trace_reader import check_lines, read_known_entries, read_trace
 from paxos_des.errors import InputError, NotSimulatedError, mismatch, printable
 from paxos_des.report.ascii_diagram import diagram_of
-from paxos_des.report.explanation.explain import SCREEN, Explanation, explanation_of
+from paxos_des.report.explanation.explain import Explanation, explanation_of
+from paxos_des.report.explanation.opening import known_node, node_text, step_text
 from paxos_des.report.failure_text import failure_page, labelled, variation
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
@@ -36,7 +39,12 @@ from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure, limit_trace
-from paxos_des.search.failures.shell_commands import file_command, replay_as_found
+from paxos_des.search.failures.shell_commands import (
+    file_command,
+    opener,
+    replay_as_found,
+    shell_command,
+)
 from paxos_des.support.file_kinds import JUDGED, kind_of_file
 from paxos_des.support.files import short_path
 from paxos_des.support.text import warn_about_input
@@ -49,7 +57,7 @@ Shown = tuple[
 run and its explanation if it was repeated."""
 
 
-def show(
+def show(  # noqa: PLR0913 - one for each option
     *,
     file: Path | None = None,
     scenario: str | None = None,
@@ -59,14 +67,22 @@ def show(
     trust: bool,
     as_json: bool,
     is_whole: bool = False,
+    step: int | None = None,
+    node: str | None = None,
+    default_schedule: bool = False,
     **options: Any,  # noqa: ANN401 - those of WhatIf
 ) -> int:
     what_if = WhatIf(**options)
+    _refuse_together({"--seed": what_if.seed, "--default-schedule": default_schedule or None})
+    _refuse_together({"--step": step, "--node": node, "--html": html})
+    _refuse_together(
+        {"--step": step, "--node": node, "--svg": svg or None, f"--{form}": None if svg else form}
+    )
     run = None
-    if file is None:  # with --seed
-        given = scenario_of(scenario, what_if.settings, what_if.protocol)
-        run = require_simulated(simulate(given, seed=what_if.seed))
-        file = Path(scenario or given.name)
+    command = partial(shell_command, "show")
+    if file is None:  # with --seed or --default-schedule
+        run, words = _run_of_scenario(scenario, what_if)
+        file, command = Path(scenario or run.scenario.name), partial(command, *words)
     _refuse_changed_trace(file, what_if)
     if html is not None or svg is not None:
         if form is not None:
@@ -74,8 +90,13 @@ def show(
         _save(run or file, html, svg, what_if, trust=trust)
         _print_saved(file, html, svg, as_json=as_json)
         return 0
+    if step is not None or node is not None:
+        with limited_time():
+            run = run or _run_of_file(file, what_if, trust=trust)[0]
+        _print_steps(run, file, step, node, is_whole=is_whole, as_json=as_json)
+        return 0
     found = (
-        _seeded(run, has_text=not form)
+        _seeded(run, command, has_text=not form)
         if run
         else _trace(file, trust=trust, has_text=not form)
         if _is_trace(file)
@@ -92,6 +113,48 @@ def show(
     else:
         _print_with_diagram(heading, picture)
     return 0
+
+
+def _refuse_together(options: dict[str, object]) -> None:
+    given = [name for name, value in options.items() if value is not None]
+    if given[1:]:
+        message = f"{given[0]}: it cannot be combined with {given[1]}"
+        raise InputError(message)
+
+
+def _run_of_scenario(name: str | None, what_if: WhatIf) -> tuple[Run, list[str]]:
+    """Return the run of a seed or of the default schedule, and the arguments that name it."""
+    if what_if.as_found or what_if.exact or what_if.without:
+        message = (
+            "--as-found, --exact and --without are for a failure: leave out --default-schedule"
+        )
+        raise InputError(message)
+    given = scenario_of(name, what_if.settings, what_if.protocol)
+    words = words_of_scenario(name, what_if.settings, what_if.protocol, given)
+    if what_if.seed is None:
+        return require_simulated(simulate(given, schedule=())), [*words, "--default-schedule"]
+    run = require_simulated(simulate(given, seed=what_if.seed))
+    return run, [*words, "--seed", str(what_if.seed)]
+
+
+def _print_steps(
+    run: Run, file: Path, step: int | None, node: str | None, *, is_whole: bool, as_json: bool
+) -> None:
+    if step is not None:
+        text = step_text(run, step, "--step", is_whole=is_whole)
+    elif is_whole:
+        text = diagram_of_run(run, node=known_node(run, node, "--node"))
+    else:
+        text = node_text(run, node, "--node")
+    if as_json:
+        shown = {"node": node} if step is None else {"step": step}
+        print_json(
+            {"file": printable(str(file)), "violation": run.first_violation, **shown, "text": text}
+        )
+    elif step is None and is_whole:
+        print_diagram(text)
+    else:
+        print_page(text)
 
 
 def _picture(found: Shown, form: str | None, *, is_whole: bool) -> str:
@@ -124,26 +187,32 @@ def _print_saved(file: Path, html: Path | None, svg: Path | None, *, as_json: bo
         print_json({key: printable(one) for key, one in {"file": str(file), **saved}.items()})
     else:
         print_text(*(f"Saved {path}: open it in a browser." for path in saved.values()))
+        if html is not None:
+            print_text("The page contains source code of the protocol.")
 
 
 def _save(
     file: Path | Run, html: Path | None, svg: Path | None, what_if: WhatIf, *, trust: bool
 ) -> None:
     with limited_time():
-        if isinstance(file, Run):
-            run, command = file, ""
-        elif _is_trace(file):
-            run, command = _run_of_trace(file, trust=trust), ""
-        else:
-            failure, *_ = what_if.apply(what_if.load(file, trust=trust))
-            _warn_of_moves(failure, run := failure.replay())
-            command = replay_as_found(failure, file)
-            if what_if.words:
-                command = file_command("replay", file, failure.scenario.protocol, *what_if.words)
+        run, command = (
+            (file, "") if isinstance(file, Run) else _run_of_file(file, what_if, trust=trust)
+        )
         if html is not None:
             run.timeline(html, command=command)
         if svg is not None:
             run.picture(svg)
+
+
+def _run_of_file(file: Path, what_if: WhatIf, *, trust: bool) -> tuple[Run, str]:
+    """Return the run of a trace or a failure, and the command that replays a failure."""
+    if _is_trace(file):
+        return _run_of_trace(file, trust=trust), ""
+    failure, *_ = what_if.apply(what_if.load(file, trust=trust))
+    _warn_of_moves(failure, run := failure.replay())
+    if what_if.words:
+        return run, file_command("replay", file, failure.scenario.protocol, *what_if.words)
+    return run, replay_as_found(failure, file)
 
 
 def _refuse_changed_trace(file: Path, what_if: WhatIf) -> None:
@@ -155,10 +224,11 @@ def _is_trace(path: Path) -> bool:
     return kind_of_file(path) == JUDGED
 
 
-def _seeded(run: Run, *, has_text: bool) -> Shown:
+def _seeded(run: Run, command: Callable[..., str], *, has_text: bool) -> Shown:
     with quiet_nodes():
         told = explanation_of(run) if has_text else None
-        return str(told or ""), run.first_violation, run.trace, run.scenario, run, told
+    text = told.with_next_step(command) if told else ""
+    return text, run.first_violation, run.trace, run.scenario, run, told
 
 
 def _run_of_trace(path: Path, *, trust: bool) -> Run:
@@ -208,13 +278,14 @@ def _failure(path: Path, what_if: WhatIf, *, trust: bool, has_text: bool, is_who
     lines = [line for one in (*notes, *moved_overrides(failure, run)) for line in labelled(*one)]
     said = "".join(f"\n{printable(line)}" for line in lines) + "\n" * bool(lines)
     with quiet_nodes():  # they have printed it all in the first replay
-        told = explanation_of(run, max(SCREEN - said.count("\n"), SCREEN // 2))
-        heading = str(told)
+        told = explanation_of(run)
+        heading = told.with_next_step(opener(failure, path, *what_if.words), notes=said)
         if is_whole:
             heading = failure_page(
                 failure, str(path), run=run, numbers=numbers, commands=not what_if.words, told=told
             )
-    return heading + said, run.first_violation, run.trace, run.scenario, run, told
+            heading += said
+    return heading, run.first_violation, run.trace, run.scenario, run, told
 
 
 def _warn_of_moves(failure: Failure, run: Run) -> None:
@@ -239,15 +310,18 @@ def _trace(path: Path, *, trust: bool, has_text: bool) -> Shown:
     verdict = "no check is violated in this run"
     if violation is not None:
         verdict = f"{violation.check} is violated: {violation.message}"
-    heading = [verdict, "", f"{path}: {named}, {choices_of(header)}"]
+    origin = "\n" + printable(f"{path}: {named}, {choices_of(header)}") + "\n"
     entries: Iterable[dict[str, Any]] = read_known_entries(path)
     run = None
     # The file has no attributes, and only the first bytes of what a program sends.
-    if violation is not None or scenario.definition.declared.has_programs:
+    if has_text or violation is not None or scenario.definition.declared.has_programs:
         with suppress(InputError), limited_time(), quiet_nodes():
             again = _run_of_trace(path, trust=trust)
             entries = again.trace
-            run = again if violation is not None and again.stop_at is None else None
-    told = explanation_of(run, SCREEN - 2) if run is not None and has_text else None
-    heading[:1] = told.lines() if told else [verdict]
-    return "\n".join(map(printable, heading)) + "\n", violation, entries, scenario, run, told
+            run = again if again.stop_at is None else None
+    if run is None or not has_text:
+        return f"{printable(verdict)}\n{origin}", violation, entries, scenario, run, None
+    told = explanation_of(run)
+    heading = told.with_next_step(partial(file_command, "show", path, scenario.protocol), origin)
+    # A run without a violation has no steps to show, so it gets the diagram of the whole trace.
+    return heading, violation, entries, scenario, run if violation else None, told

@@ -17,7 +17,7 @@ from paxos_des.cli.console import (
     progress,
 )
 from paxos_des.cli.files import load_failure, save_with_test
-from paxos_des.report.failure_text import replay_rows
+from paxos_des.report.failure_text import replay_rows, summary_of_file
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.saved_scenario import protocol_for
@@ -88,7 +88,7 @@ def shrink(
             }
         )
         return 0
-    print_page("\n".join((small.explain(), *replay_rows(small, str(out)))))
+    print_page("\n".join((summary_of_file(small, out), *replay_rows(small, str(out)))))
     replays = out.name in test.read_text(errors="replace")
     about_test = f"and {test}, a regression test" if replays else f"but no test: {test} exists"
     after = pluralize(len(small.schedule), "override")

@@ -366,13 +366,14 @@ class Run:
         why = self.gap or next(iter(reasons), None)
         return f"{said}: {why}" if why else said
 
-    def explain(self) -> str:
+    def explain(self, step: int | None = None, *, node: str | None = None) -> str:
         """Return what `paxos-des show` prints: the verdict, and the steps that lead to the first
-        violation.
+        violation. With the number of a `step`, return its code with its values. With the name of a
+        `node`, return all its steps.
         """
-        from paxos_des.report.explanation.explain import explanation_of  # noqa: PLC0415 - few runs need it
+        from paxos_des.report.explanation.explain import explain  # noqa: PLC0415 - few runs need it
 
-        return _Lines(explanation_of(self))
+        return _Lines(explain(self, step, node))
 
     @cached_property
     def words(self) -> Words:

@@ -4,8 +4,6 @@
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from decimal import Decimal
-from enum import Enum
 from functools import cached_property
 from itertools import takewhile
 from typing import Any
@@ -13,24 +11,12 @@ from typing import Any
 from paxos_des.node import Request
 from paxos_des.node.runtime.commands import Command
 from paxos_des.node.values import fields_of
-from paxos_des.report.snapshots import ObjectCopy, opened
+from paxos_des.report.snapshots import ABSENT as ABSENT  # noqa: PLC0414 - it was released here
+from paxos_des.report.snapshots import TOO_LARGE, FieldName, ObjectCopy, is_same, opened
 from paxos_des.report.value_text import describe_data
 
 _LISTED, _TEXT_SHOWN = 3, 40
 """A longer set or text is shown only where it differs."""
-
-
-class _Absent(Enum):
-    ABSENT = "absent"
-
-
-ABSENT = _Absent.ABSENT
-
-
-class FieldName(str):
-    """A part of a path that is no key of a dict."""
-
-    __slots__ = ()
 
 
 @dataclass(frozen=True)
@@ -42,27 +28,17 @@ class Update:
     new: Any
 
     @cached_property
-    def fields(self) -> tuple[str, ...]:
-        return tuple(one for one in self.path if type(one) is FieldName)
-
-    @cached_property
     def keys(self) -> tuple[Any, ...]:
         return tuple(one for one in self.path if type(one) is not FieldName)
 
     @cached_property
-    def container(self) -> tuple[Any, ...]:
-        """The path up to its first key."""
-        return tuple(takewhile(lambda one: type(one) is FieldName, self.path))
+    def attribute(self) -> str:
+        """The path up to its first key, such as `proposer.in_flight`."""
+        return ".".join(takewhile(lambda one: type(one) is FieldName, self.path))
 
     @cached_property
     def is_stored(self) -> bool:
         return bool(self.path[0].startswith("storage["))
-
-    @cached_property
-    def words(self) -> tuple[str, ...]:
-        """The names by which code gets at the value: of "proposer's ballot", the last."""
-        names = (one if one.endswith("]") else one.rpartition("'s ")[2] for one in self.fields)
-        return tuple(one.removeprefix("storage[").removesuffix("]") for one in names)
 
     @cached_property
     def is_growth(self) -> bool:
@@ -105,17 +81,8 @@ def _of_items(
 ) -> Iterator[Update]:
     for key in old | new:
         before, after = old.get(key, ABSENT), new.get(key, ABSENT)
-        if before is not after and _differ(before, after):
+        if not is_same(before, after):
             yield from _updates((*path, part(key)), before, after)
-
-
-def _differ(one: Any, other: Any) -> bool:
-    """Tell 1 from True, but not NaN from NaN."""
-    return (
-        repr(one) != repr(other)
-        if type(one) in (bool, float, Decimal) or type(other) is bool
-        else one != other
-    )
 
 
 def _updates(path: tuple[Any, ...], old: Any, new: Any) -> Iterator[Update]:
@@ -136,9 +103,15 @@ def overlap(path: tuple[Any, ...], other: tuple[Any, ...]) -> bool:
 
 
 def value_at(value: Any, path: tuple[Any, ...]) -> Any:
+    """Return a part of a snapshot, or why it is `Missing`."""
     for part in path:
-        items = dict(enumerate(value)) if type(value) is list else getattr(value, "fields", value)
-        value = items.get(part, ABSENT) if isinstance(items, dict) else ABSENT
+        if value is TOO_LARGE:
+            break
+        if type(part) is int and isinstance(value, list | tuple):
+            value = value[part] if part < len(value) else ABSENT
+        else:
+            items = getattr(opened(value), "fields", value)
+            value = items.get(part, ABSENT) if type(items) is dict else ABSENT
     return value
 
 
@@ -147,11 +120,15 @@ def describe_path(path: tuple[Any, ...]) -> str:
     return "".join(parts)[1:]
 
 
-def describe_update(update: Update, describe: Callable[[Any], str] = describe_data) -> str:
-    """Return `term: 1 → 2`. Of a list, only the end that differs is shown: `log[7:]: … → …`."""
+def describe_update(
+    update: Update, describe: Callable[[Any], str] = describe_data, sets: str = "="
+) -> str:
+    """Return `term: 1 → 2`. Of a list, only the end that differs is shown: `log[7:]: … → …`.
+    `sets` stands before a value that has no old one.
+    """
     name, old, new = describe_path(update.path), update.old, update.new
     if old is ABSENT:
-        return f"{name} = {describe(new)}"
+        return f"{name} {sets} {describe(new)}"
     if new is ABSENT:
         return f"{name}: {describe(old)} is deleted"
     if type(old) is type(new) and _is_record(type(old)):
@@ -166,8 +143,8 @@ def describe_update(update: Update, describe: Callable[[Any], str] = describe_da
     if type(old) is type(new) and type(old) in (list, tuple) and len(old) != len(new):
         start = _common_length(old, new)
         if start == len(old) == len(new) - 1:
-            return f"{name}[{start}] = {describe(new[start])}"
-        if new and old[-len(new) :] == new and not start:
+            return f"{name}[{start}] {sets} {describe(new[start])}"
+        if new and is_same(old[-len(new) :], new) and not start:
             name, old, new = f"{name}[:{len(old) - len(new)}]", old[: -len(new)], []
         elif start:
             name, old, new = f"{name}[{start}:]", old[start:], new[start:]
@@ -181,6 +158,4 @@ def _is_record(kind: Any) -> bool:
 
 def _common_length(one: Any, other: Any) -> int:
     size = min(len(one), len(other))
-    if one[:size] == other[:size]:
-        return size
-    return next(index for index in range(size) if one[index] != other[index])
+    return next((index for index in range(size) if not is_same(one[index], other[index])), size)

@@ -6,11 +6,11 @@ from pathlib import Path
 from textwrap import wrap
 from typing import Any
 
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.narrator import Narrator
 from paxos_des.cluster.run import Run
 from paxos_des.errors import describe_input, printable, short_repr
 from paxos_des.report.explanation.explain import Explanation, explanation_of
-from paxos_des.report.explanation.tables import tables_of
 from paxos_des.report.scenario_text import code_settings
 from paxos_des.report.story.story import NO_FAULTS
 from paxos_des.scenario.own_protocol import short_name
@@ -26,6 +26,7 @@ from paxos_des.search.failures.failure import (
 from paxos_des.search.failures.shell_commands import (
     as_found,
     file_command,
+    opener,
     path_word,
     replay_as_found,
 )
@@ -59,9 +60,7 @@ def failure_page(
     overrides = pluralize(len(failure.schedule), "override")
     told = told or explanation_of(run)
     lines = [
-        *replace(
-            told, tables=tuple(tables_of(told.story)) if told.story else (), foot=told.foot[:1]
-        ).lines(),
+        *replace(told, foot=told.foot[:1]).lines(),
         "",
         *labelled("scenario", variation(failure.scenario, has_faults=False)),
         *labelled("", failure.scenario.summary_of_run(has_seed=False)),
@@ -101,6 +100,13 @@ def _overrides(run: Run, numbers: Sequence[int]) -> Iterator[str]:
         count = len(unused.intersection(more))
         note = f"; {count:,} unused" if count else ""
         yield f"  … and {len(more):,} more, none of them a fault{note}"
+
+
+def summary_of_file(failure: Failure, file: str | Path, run: Run | None = None) -> str:
+    """Return the summary of a saved failure's replay, with the command that opens a step."""
+    with quiet_nodes():
+        told = explanation_of(run or failure.replay("trace"))
+    return told.with_next_step(opener(failure, file))
 
 
 def replay_rows(failure: Failure, file: str) -> Iterator[str]:

@@ -46,7 +46,9 @@ def picture_of(
     violation, steps = run.first_violation, None
     if violation is not None:
         told = told or explanation_of(run)
-        steps = StepsChart(told.moments) if any(one.call for one in told.moments) else None
+        if any(one.call for one in told.moments):
+            has_programs = run.scenario.definition.declared.has_programs  # they send bytes
+            steps = StepsChart(told.moments, has_fields=not has_programs)
         if told.story is not None:
             overview, violation = told.story.overview, told.story.run.first_violation
     if overview is None:

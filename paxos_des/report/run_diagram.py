@@ -22,8 +22,12 @@ from paxos_des.sim.link_words import join_names
 EVENTS_MAX = 250
 
 
-def diagram_of_run(run: Run, lines_max: int = EVENTS_MAX, steps: Collection[int] = ()) -> str:
-    """Return a diagram that has the rows of some `steps`, too. The run is simulated again."""
+def diagram_of_run(
+    run: Run, lines_max: int = EVENTS_MAX, steps: Collection[int] = (), node: NodeId | None = None
+) -> str:
+    """Return a diagram that has the rows of some `steps`, too; with a `node`, all rows in which it
+    takes part. The run is simulated again.
+    """
     wording, violation = view_of(run.scenario).wording, run.first_violation
     story = None if violation is not None and violation.runaway else try_to_tell(run)
     if story is None:
@@ -31,6 +35,9 @@ def diagram_of_run(run: Run, lines_max: int = EVENTS_MAX, steps: Collection[int]
     violation, first = story.run.first_violation, story.first_broken
     if first is not None:  # its earlier evidence is shown too, but breaks no rule
         first = msgspec.structs.replace(first, evidence=tuple(sorted(first.evidence)[-1:]))
+    if node is not None:
+        own = [row for row in _explained(story) if node in row.nodes]
+        return draw(list(own), wording, violation, first)
     needed, noise = {*steps, *_needed(story)}, set(_noise(story))
     rows = {at: row for at, row in enumerate(_explained(story)) if at in needed or at not in noise}
 

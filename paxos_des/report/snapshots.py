@@ -1,34 +1,68 @@
-"""Copies of whatever a node holds, which stay as they are while the run goes on."""
+"""Copies of whatever a node holds, which stay as they are while the run goes on.
+
+Making and comparing them calls no method that a user has written, except the hash of a key.
+"""
 
 # ruff: noqa: ANN401 - data of any protocol
 
-import linecache
 import re
 import sys
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
+from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
 from itertools import chain, repeat
+from math import inf
 from operator import is_
-from types import CodeType, FrameType
-from typing import Any, NamedTuple
-from weakref import ref
+from types import (
+    FrameType,
+    FunctionType,
+    MappingProxyType,
+    MemberDescriptorType,
+    ModuleType,
+    SimpleNamespace,
+)
+from typing import Any
 
 from paxos_des.errors import raise_if_from_outside
-from paxos_des.node import Node
+from paxos_des.node import Node, Receive, Sleep
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.values import fields_of
 from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.user_code import is_installed
 
 DEPTH_MAX = 8
 _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params", "random"))
 _MANGLED = re.compile(r"^_[A-Z]\w*?(?=__)")
 _OF_HANDLES = ("asyncio", "io", "logging", "selectors", "socket")
 """Modules whose objects have a long `repr` that changes often, and hold no state of a protocol."""
+_AWAITS = (Receive.__await__.__code__, Sleep.__await__.__code__)
+
+ValuePath = tuple[Any, ...]
+"""Where a value is in a node: the name of an attribute, and then names of fields and keys."""
+Places = dict[int, tuple[ValuePath, object]]
+"""The paths of objects that can change, by their `id`. Each is kept, so that its id stays."""
+
+
+class FieldName(str):
+    """A part of a path that is no key of a dict."""
+
+    __slots__ = ()
+
+
+class Missing(Enum):
+    """Why a snapshot has no value in some place."""
+
+    ABSENT = "absent"
+    TOO_LARGE = "too large"
+
+
+ABSENT, TOO_LARGE = Missing.ABSENT, Missing.TOO_LARGE
 
 
 @dataclass(slots=True)
@@ -40,61 +74,68 @@ class ObjectCopy:
 
 
 def node_attributes(node: Node) -> dict[str, Any]:
-    """Return the attributes of a node, the variables of its processes, and what it stores under
-    other names. Of a `Program`, return its public attributes and its files.
+    """Return the attributes of a node, and what it stores. Of a `Program`, return its public
+    attributes and its files.
     """
-    known = {
-        _MANGLED.sub("", name): one for name, one in vars(node).items() if name not in _OF_ANY_NODE
-    }
+    known = {}
+    for name, value in vars(node).items():
+        if name not in _OF_ANY_NODE:
+            known[unmangled(name)] = value
     if shown := program_hooks().files_and_threads(node):
         return {name: one for name, one in known.items() if not name.startswith("_")} | shown[0]
-    variables = {name: one for name, one, _ in _variables(node)}
-    known = (
-        {name: one for name, one in variables.items() if name.isidentifier()} | known | variables
-    )
-    containers = {id(one) for one in known.values() if isinstance(one, list | dict)}
-    return known | {
-        f"storage[{key}]": one
-        for key, one in node.storage.items()
-        if key not in known and id(one) not in containers
-    }
+    containers = {id(one) for one in known.values() if issubclass(type(one), list | dict)}
+    for key, value in node.storage.items():
+        if id(value) not in containers:
+            known[stored_name(key)] = value
+    return known
 
 
-def frames_of(steps: Any) -> Iterator[tuple[Any, FrameType]]:
-    """Yield a generator or coroutine, and those that it waits for, each with its frame."""
+def stored_name(key: object) -> str:
+    return f"storage[{key}]"
+
+
+@lru_cache(maxsize=1024)
+def unmangled(name: str) -> str:
+    """Return the name of a private attribute as its class writes it: `__pages`."""
+    return _MANGLED.sub("", name)
+
+
+def frames_of(steps: Any) -> Iterator[FrameType]:
+    """Yield the frame of a generator or coroutine, and of those that it waits for."""
     while frame := getattr(steps, "gi_frame", None) or getattr(steps, "cr_frame", None):
-        yield steps, frame
+        if frame.f_code not in _AWAITS:
+            yield frame
         steps = getattr(steps, "gi_yieldfrom", None) or getattr(steps, "cr_await", None)
 
 
-def _variables(node: Node) -> Iterator[tuple[str, Any, Any]]:
-    """Yield the name, the value and the generator of each local variable of a node's processes."""
+def process_frames(node: Node) -> dict[FrameType, str]:
+    """Return the frames of a node's waiting processes, each with a name that no other one has."""
     inbox = node.host.inbox if isinstance(node.host, Runtime) else None
-    for process, outer in (("", inbox.run), *inbox.started.items()) if inbox else ():
-        for steps, frame in frames_of(outer):
-            for name, one in frame.f_locals.items():
-                is_hidden = (callable(one) or one is node) if process else name in vars(node)
-                if not is_hidden and name not in _inputs(frame.f_code):
-                    yield f"{process}'s {name}" if process else name, one, steps
+    names: dict[FrameType, str] = {}
+    for process, steps in (("run", inbox.run), *inbox.started.items()) if inbox else ():
+        name = ""
+        for frame in frames_of(steps):
+            name = names[frame] = f"{name}.{frame.f_code.co_name}" if name else process
+    return names
 
 
-class Scopes:
-    """The functions to which the variables of a node's processes belong at one moment."""
+def process_variables(node: Node, frames: Mapping[FrameType, str]) -> dict[str, Any]:
+    """Return the local variables of a node's processes, under names such as `proposer's ballot`."""
+    variables = {}
+    for frame, owner in frames.items():
+        for name, value in frame.f_locals.items():
+            # pytest adds variables such as `@py_assert1`.
+            if name.isidentifier() and name != "self" and not (value is node or callable(value)):
+                variables[variable_name(owner, name)] = value
+    return variables
 
-    def __init__(self, node: Node) -> None:
-        self._owners = {name: ref(steps) for name, _, steps in _variables(node)}
 
-    def ended(self) -> frozenset[str]:
-        """Return the variables whose function has returned since. They are no lost state."""
-        return frozenset(name for name, one in self._owners.items() if not any(frames_of(one())))
+def variable_name(owner: str, name: str) -> str:
+    return f"{owner}'s {name}"
 
 
-@lru_cache(maxsize=64)
-def _inputs(code: CodeType) -> frozenset[str]:
-    """Return `self`, and the variables that take a message and its sender: they are no state."""
-    lines = {linecache.getline(code.co_filename, at or 0) for _, _, at in code.co_lines()}
-    targets = (line.partition("=")[0] for line in lines if re.search(r"=.*\.receive\(", line))
-    return frozenset(("self", *re.findall(r"\w+", " ".join(targets))))
+def is_variable(name: str) -> bool:
+    return "'s " in name
 
 
 def opened(value: Any) -> Any:
@@ -116,84 +157,207 @@ def parts_of(value: Any) -> Iterable[Any]:
     return value if isinstance(value, list | tuple | set | frozenset) else ()
 
 
-class _Path(NamedTuple):
-    ids: tuple[int, ...]  # of the objects that contain a value
-    has_private: bool
+def is_same(one: Any, other: Any) -> bool:
+    """Return whether two snapshots read the same. Unlike `==`, this tells 1 from True, takes NaN
+    for NaN, and compares all fields of a class that has its own `__eq__`.
+    """
+    if one is other:
+        return True
+    one, other = opened(one), opened(other)
+    kind = type(one)
+    if kind is not type(other):
+        return False
+    if kind is ObjectCopy:
+        return one.name == other.name and is_same(one.fields, other.fields)
+    if kind is dict:
+        return one.keys() == other.keys() and all(is_same(one[key], other[key]) for key in one)
+    if kind is list or kind is tuple:
+        return len(one) == len(other) and all(map(is_same, one, other))
+    return repr(one) == repr(other) if kind in (float, Decimal) else bool(one == other)
 
 
 def snapshot_of(value: Any, earlier: Any = None, *, has_private: bool = False) -> Any:
-    """Return a copy of a value. What cannot change is not copied, and is not even looked at if the
-    `earlier` snapshot has it in the same place. What cannot be copied becomes a text. `has_private`
-    is for the objects of the user and of libraries.
+    """Return a copy of a value: see `Copier`."""
+    return Copier(has_private=has_private).copy(value, earlier)
+
+
+class Copier:
+    """Makes snapshots. What cannot change is not copied, and what cannot be copied becomes a text.
+
+    `has_private` adds the private attributes of objects. A collection with more than `items_max`
+    items becomes `TOO_LARGE`. The classes of the installed `package` count as the user's own.
     """
-    try:
-        return _copy(value, earlier, _Path((), has_private))
-    except Exception as error:  # noqa: BLE001 - of the user's class
-        raise_if_from_outside(error)
-        return f"<{type(value).__name__}: {type(error).__name__}>"
+
+    def __init__(self, *, has_private: bool, items_max: float = inf, package: str = "") -> None:
+        self.places: Places = {}
+        self.items = 0  # that it has looked at
+        self._has_private, self._items_max, self._package = has_private, items_max, package
+        self._attribute_names: dict[int, str] = {}
+        self._outer: list[int] = []  # the ids of the objects that contain the present one
+
+    def copy(self, value: Any, earlier: Any = None, path: ValuePath = ()) -> Any:
+        """Return a snapshot. It shares all unchanged parts with the `earlier` one."""
+        try:
+            return self._copy(value, earlier, path)
+        except Exception as error:  # noqa: BLE001 - of the user's class
+            raise_if_from_outside(error)
+            self._outer.clear()
+            return f"<{type(value).__name__}: {type(error).__name__}>"
+
+    def copy_attributes(
+        self, attributes: dict[str, Any], earlier: Mapping[str, Any]
+    ) -> dict[str, Any]:
+        self._attribute_names = {id(value): name for name, value in reversed(attributes.items())}
+        copies = {}
+        for name, value in attributes.items():
+            old = earlier.get(name)
+            copies[name] = value if value is old else self.copy(value, old, (FieldName(name),))
+        return copies
+
+    def key(self, key: Any) -> Any:
+        """Return a key that can be compared after the run, when a library no longer works."""
+        if type(key) in SCALARS or IS_CONSTANT[type(key)](key):
+            return key
+        copy = self._copy(key, None, ())
+        if isinstance(copy, ObjectCopy):
+            return f"{copy.name}({', '.join(map(str, copy.fields.values()))})"
+        return copy if copy is key else str(copy)
+
+    def _copy(self, value: Any, earlier: Any, path: ValuePath) -> Any:
+        kind = type(value)
+        if kind in SCALARS or value is earlier or issubclass(kind, Enum):
+            return value
+        if len(self._outer) >= DEPTH_MAX or id(value) in self._outer:
+            return "…"
+        self._outer.append(id(value))
+        copy = self._copy_parts(value, earlier, path)
+        self._outer.pop()
+        if path and copy is not value and type(copy) is not str:
+            self.places.setdefault(id(value), (path, value))
+        return copy
+
+    def _copy_parts(self, value: Any, earlier: Any, path: ValuePath) -> Any:
+        kind: Any = type(value)
+        names, is_frozen = fields_of(kind)
+        if names is not None:
+            fields = {name: getattr(value, name) for name in names}
+            copy = self._copy_fields(kind.__name__, fields, earlier, path)
+            is_constant = is_frozen and all(map(is_, fields.values(), copy.fields.values()))
+            return value if is_constant else copy
+        base = built_in_base(kind)
+        if base is None:
+            return self._copy_object(value, earlier, path)
+        if base in (str, int, float, bytes):
+            return base.__getnewargs__(value)[0]
+        return self._copy_collection(value, base, earlier, path)
+
+    def _copy_collection(self, value: Any, base: Any, earlier: Any, path: ValuePath) -> Any:
+        size = base.__len__(value)
+        if size > self._items_max:
+            return TOO_LARGE
+        self.items += size
+        if base in (dict, OrderedDict, MappingProxyType):
+            items = {self.key(key): one for key, one in base.items(value)}
+            return self._copy_items(items, earlier, path)
+        if base in (set, frozenset):
+            members = frozenset(map(self.key, base.__iter__(value)))
+            return earlier if type(earlier) is frozenset and members == earlier else members
+        return self._copy_sequence(value, base, earlier, path)
+
+    def _copy_sequence(self, value: Any, base: Any, earlier: Any, path: ValuePath) -> Any:
+        items = list(base.__iter__(value))
+        kind = tuple if base is tuple else list
+        before = earlier if type(earlier) is kind else ()
+        if not _are_identical(items, before):
+            pairs = zip(items, chain(before, repeat(None)), strict=False)
+            for index, (one, old) in enumerate(pairs):
+                if one is not old:
+                    items[index] = self._copy(one, old, path and (*path, index))
+        if type(value) is tuple and _are_identical(items, value):
+            return value
+        return earlier if before is earlier and _are_identical(items, before) else kind(items)
+
+    def _copy_items(
+        self, items: dict[Any, Any], earlier: Any, path: ValuePath, *, are_fields: bool = False
+    ) -> dict[Any, Any]:
+        before = earlier if type(earlier) is dict else {}
+        copies = {}
+        for key, one in items.items():
+            old = before.get(key)
+            if one is old:
+                copies[key] = one
+            else:
+                part = FieldName(key) if are_fields else key
+                copies[key] = self._copy(one, old, path and (*path, part))
+        is_unchanged = list(copies) == list(before) and all(
+            map(is_, copies.values(), before.values())
+        )
+        return before if is_unchanged else copies
+
+    def _copy_fields(
+        self, name: str, fields: dict[str, Any], earlier: Any, path: ValuePath
+    ) -> ObjectCopy:
+        self.items += len(fields)
+        before = earlier if type(earlier) is ObjectCopy and earlier.name == name else None
+        copies = self._copy_items(fields, before and before.fields, path, are_fields=True)
+        return before if before and copies is before.fields else ObjectCopy(name, copies)
+
+    def _copy_object(self, value: Any, earlier: Any, path: ValuePath) -> Any:
+        """Return the attributes of an object, or the `repr` that its library gives it."""
+        kind: Any = type(value)
+        name, package = kind.__name__, kind.__module__.partition(".")[0]
+        if issubclass(kind, Node | Runtime):
+            return value.name
+        if path[1:] and type(path[-1]) is FieldName and id(value) in self._attribute_names:
+            return f"<{self._attribute_names[id(value)]}>"  # one helper of the node knows another
+        if package.lstrip("_") in _OF_HANDLES or kind is ModuleType:
+            return f"<{name}>"
+        is_of_python = package in sys.stdlib_module_names
+        if issubclass(kind, type) or (is_of_python and callable(value)):
+            return f"<{getattr(value, '__name__', name)}>"
+        if package not in (self._package, "paxos_des") and _has_repr_of_library(kind):
+            text = repr(value)
+            return f"<{name}>" if " at 0x" in text else text  # an address differs in each process
+        has_private = self._has_private and not is_of_python
+        fields = {}
+        for field, one in attributes_of(value).items():
+            if has_private or not field.startswith("_"):
+                fields[unmangled(field)] = one
+        return self._copy_fields(name, fields, earlier, path)
 
 
-def _copy(value: Any, earlier: Any, path: _Path) -> Any:  # noqa: PLR0911 - one for each kind
-    kind: Any = type(value)
-    if kind in SCALARS or value is earlier or isinstance(value, Enum):
-        return value
-    if (
-        kind is type(earlier) is list
-        and len(value) == len(earlier)
-        and all(map(is_, value, earlier))
-    ):
-        return earlier
-    if len(path.ids) >= DEPTH_MAX or id(value) in path.ids:
-        return "…"
-    path = _Path((*path.ids, id(value)), path.has_private)
-    names, is_frozen = fields_of(kind)
-    if names is not None:
-        fields = {name: getattr(value, name) for name in names}
-        copies = _copy_items(fields, getattr(earlier, "fields", None), path)
-        is_same = is_frozen and all(map(is_, fields.values(), copies.values()))
-        return value if is_same else ObjectCopy(kind.__name__, copies)
-    if isinstance(value, Mapping):
-        return _copy_items(value, earlier, path)
-    if isinstance(value, set | frozenset):
-        return frozenset(_copy_key(one, path) for one in value)
-    if isinstance(value, list | tuple | deque):
-        before = earlier if isinstance(earlier, list | tuple) else ()
-        pairs = zip(value, chain(before, repeat(None)), strict=False)
-        items = [one if one is old else _copy(one, old, path) for one, old in pairs]
-        return value if kind is tuple and all(map(is_, value, items)) else items
-    return _copy_object(value, earlier, path)
+def _are_identical(items: Any, others: Any) -> bool:
+    return len(items) == len(others) and all(map(is_, items, others))
 
 
-def _copy_items(items: Mapping[Any, Any], earlier: Any, path: _Path) -> dict[Any, Any]:
-    old = earlier.get if isinstance(earlier, dict) else {}.get
-    pairs = ((_copy_key(key, path), one) for key, one in items.items())
-    return {key: one if one is old(key) else _copy(one, old(key), path) for key, one in pairs}
+@lru_cache(maxsize=1024)
+def built_in_base(kind: Any) -> Any:
+    """Return the built-in class whose methods read an object, whatever its own class overrides."""
+    bases = (OrderedDict, dict, MappingProxyType, list, tuple, deque, set, frozenset)
+    return next((one for one in (*bases, str, int, float, bytes) if issubclass(kind, one)), None)
 
 
-def _copy_key(key: Any, path: _Path) -> Any:
-    """Return a key that can be compared after the run, when a library's code no longer works."""
-    if type(key) in SCALARS or IS_CONSTANT[type(key)](key):
-        return key
-    copy = _copy(key, None, path)
-    if isinstance(copy, ObjectCopy):
-        return f"{copy.name}({', '.join(map(str, copy.fields.values()))})"
-    return str(copy) if isinstance(copy, list | dict) else copy
+@lru_cache(maxsize=1024)
+def _has_repr_of_library(kind: Any) -> bool:
+    """Return whether a class has a `repr` of Python or of an installed package. That of a container
+    does not count, because it calls the `repr` of each item.
+    """
+    method = kind.__repr__
+    if method is object.__repr__ or issubclass(kind, SimpleNamespace):
+        return False
+    if not isinstance(method, FunctionType):
+        return True
+    return is_installed(method.__code__.co_filename) and method.__module__ != "collections"
 
 
-def _copy_object(value: Any, earlier: Any, path: _Path) -> Any:
-    """Return an object's own `repr`, or else its attributes. An address differs in each process."""
-    name, package = type(value).__name__, type(value).__module__.partition(".")[0]
-    if isinstance(value, Node | Runtime):
-        return value.name
-    if package.lstrip("_") in _OF_HANDLES:
-        return f"<{name}>"
-    text = repr(value)
-    if " at 0x" not in text:
-        return text
-    if callable(value) or text != object.__repr__(value):
-        return f"<{getattr(value, '__name__', name)}>"
-    names = (*getattr(value, "__dict__", ()), *getattr(value, "__slots__", ()))
-    if not path.has_private or package == "paxos_des" or package in sys.stdlib_module_names:
-        names = tuple(one for one in names if not one.startswith("_"))
-    fields = {_MANGLED.sub("", one): getattr(value, one, None) for one in names}
-    return ObjectCopy(name, _copy_items(fields, getattr(earlier, "fields", None), path))
+def attributes_of(value: object) -> dict[str, Any]:
+    """Return what an object has in its `__dict__` and in its slots."""
+    found = {}
+    with suppress(AttributeError):
+        found.update(object.__getattribute__(value, "__dict__"))
+    for kind in type(value).__mro__:
+        for name, slot in vars(kind).items() if "__slots__" in vars(kind) else ():
+            if type(slot) is MemberDescriptorType:
+                with suppress(AttributeError):  # it has no value yet
+                    found[name] = slot.__get__(value)
+    return found

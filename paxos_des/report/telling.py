@@ -1,6 +1,7 @@
 """Simulates a run again, to tell its story."""
 
-from collections.abc import Callable, Iterator, Sequence
+import sys
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -9,11 +10,10 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, raise_if_from_outside
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
 from paxos_des.search.failures import limit_trace
-
-Watch = Callable[[Cluster], object]
 
 
 def tell(
@@ -21,7 +21,7 @@ def tell(
     schedule: Sequence[Any] | None = None,
     until_us: int | None = None,
     *,
-    watch: Watch | None = None,
+    attention: Attention = NO_ATTENTION,
     from_us: int = 0,
 ) -> Story:
     """Simulate a run again: with another schedule if one is given, and up to a certain time if the
@@ -29,7 +29,8 @@ def tell(
     """
     violation, checks = run.first_violation, run.checks
     view = view_of(run.scenario)
-    recorder = view.recorder(has_all_checks=violation is not None and len(checks) == 1)
+    has_all_checks = violation is not None and len(checks) == 1
+    recorder = view.recorder(has_all_checks=has_all_checks, attention=attention)
     recorder.from_us = from_us
     if until_us is None and violation is None:
         checks = ()  # it is known to pass them
@@ -42,8 +43,6 @@ def tell(
         if run.extend is not None:
             run.extend(cluster)
         recorder.watch(cluster)
-        if watch is not None:
-            watch(cluster)
         if until_us is not None and not is_final:
             cluster.env.call_at(until_us, stop, cluster)
 
@@ -52,14 +51,22 @@ def tell(
         cluster.roster.undecided.clear()
         cluster.env.stop()
 
-    again = simulate(
-        run.scenario,
-        seed=run.seed,
-        schedule=run.overrides if schedule is None else schedule,
-        record="trace",
-        checks=checks,
-        extend=extend,
-    )
+    # The tracer of coverage.py pairs calls with returns, so it has to stop and go on in one frame.
+    tracer = sys.gettrace()
+    if attention.code is not None:
+        sys.settrace(None)
+    try:
+        again = simulate(
+            run.scenario,
+            seed=run.seed,
+            schedule=run.overrides if schedule is None else schedule,
+            record="trace",
+            checks=checks,
+            extend=extend,
+        )
+    finally:
+        if attention.code is not None:
+            sys.settrace(tracer)
     return Story(again, recorder, view.wording, view.reader, until_us)
 
 
@@ -73,11 +80,11 @@ def without_each_override(
             yield number, tell(run, others, until_us, from_us=from_us)
 
 
-def try_to_tell(run: Run, watch: Watch | None = None, from_us: int = 0) -> Story | None:
+def try_to_tell(run: Run, attention: Attention = NO_ATTENTION, from_us: int = 0) -> Story | None:
     """Return the story of a run; None if it cannot be told, or is that of another run."""
     try:
         with quiet_nodes():
-            story = tell(run, watch=watch, from_us=from_us)
+            story = tell(run, attention=attention, from_us=from_us)
     except Exception as error:  # noqa: BLE001 - a text without it is better than nothing
         raise_if_from_outside(error)
         return None

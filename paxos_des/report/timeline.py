@@ -55,6 +55,8 @@ _OUTCOMES = {
     "down": "not received: the node is down", "stopped": "ignored: the node has failed",
     "reset": "lost: the connection is reset",
 }  # fmt: skip
+_LinkFaults = dict[tuple[NodeId, NodeId, bool], Entry]
+"""The last entry on a cut (False) and on a filter (True) of each link."""
 _LEGEND = {
     "o": "sent", "*": "arrived", "x": "lost", "L": "learned", "!": "fault", "t": "timer",
     "?": "request", ":": "note", "E": "error",
@@ -206,11 +208,12 @@ def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
 
     The events `deliver` and `drop` have three more fields here: `peer`, the sender; `message`; and
     `sent_us`. On a link with a bandwidth, they also have `size` and `wire_us`; of a copy,
-    `is_duplicate`.
+    `is_duplicate`; and of a message that a filter has lost, `is_filtered`.
     """
     entries = list(entries._for_reports() if isinstance(entries, RunTrace) else entries)
     exceptions = {(one["message_id"], one["node"]) for one in entries if "message_id" in one}
     sent: dict[int, Entry] = {}
+    faults: _LinkFaults = {}
     due: list[tuple[int, int, NodeId]] = []  # the time, the number of the message, and the receiver
     for entry in entries:
         # Messages that are handled before: earlier ones, and one for the same node at the same
@@ -232,7 +235,21 @@ def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
             for receiver, delay_us in zip(entry["to"], entry["delays_us"], strict=False):
                 if delay_us is not None and (number, receiver) not in exceptions:
                     heappush(due, (now_us + delay_us, number, receiver))
-        yield _with_message(entry, sent) if entry["event"] in ("deliver", "drop") else entry
+        if entry.get("action") in ("cut", "heal", "filter"):
+            faults[node, entry.get("peer", ""), entry["action"] == "filter"] = entry
+        if entry["event"] in ("deliver", "drop"):
+            yield _with_filter(_with_message(entry, sent), faults)
+        else:
+            yield entry
+
+
+def _with_filter(entry: Entry, faults: _LinkFaults) -> Entry:
+    """Mark a message that a filter has lost. In the trace, its reason is that of a cut link."""
+    link = entry["peer"], entry["node"]
+    is_cut = faults.get((*link, False), {}).get("action") == "cut"
+    if entry.get("reason") == "partition" and (*link, True) in faults and not is_cut:
+        return {**entry, "is_filtered": True}
+    return entry
 
 
 def _with_message(entry: Entry, sent: Mapping[int, Entry]) -> Entry:
@@ -280,6 +297,8 @@ def _add_message(event: TimelineEvent, entry: Entry) -> None:
     reason = entry.get("reason")
     event.peer, event.label = entry["peer"], message_type(entry["message"])
     event.outcome = _OUTCOMES.get(str(reason), "")
+    if "is_filtered" in entry:
+        event.outcome = f"lost: a filter on the link drops {event.label}"
     if reason in ("loss", "partition"):
         event.is_lost = True
         event.node, event.peer = entry["peer"], event.node

@@ -82,14 +82,11 @@ def as_json(value: object) -> Any:
 def describe_data(
     value: object, size: int = DATA_MAX, matters: Callable[[Any], bool] | None = None
 ) -> str:
-    """Return a value in at most so many characters. If it is too long, objects lose the names of
-    their fields. Then collections keep each item that `matters` and their last ones, because they
-    grow there, and say how many are left out.
+    """Return a value in at most so many characters. If it is too long, collections keep each item
+    that `matters` and their last ones, because they grow there, and say how many are left out.
     """
-    styles = [_Style(items, matters) for items in _ITEMS_SHOWN]
-    if matters is None or isinstance(opened(value), ObjectCopy):
-        styles.insert(0, styles[0]._replace(has_names=True))
-    for style in styles:
+    for items in (size, *_ITEMS_SHOWN) if size > DATA_MAX else _ITEMS_SHOWN:
+        style = _Style(items, matters)
         text = printable(_describe(value, style, DEPTH_MAX))
         if len(text) <= size:
             return text
@@ -100,7 +97,6 @@ def describe_data(
 class _Style(NamedTuple):
     items: int
     matters: Callable[[Any], bool] | None
-    has_names: bool = False
 
     def some(self, parts: Sequence[Any], describe: Callable[[Any], str]) -> str:
         places = range(len(parts))
@@ -146,15 +142,16 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
         return describe_request(*asked, inner)
     match value:
         case {"$type": "set" | "dict" as kind, "items": list(parts)}:
-            return f"{{{last(parts, describe=pair if kind == 'dict' else inner)}}}"
+            if kind == "set":
+                return _describe_set(list(map(inner, parts)), items)
+            return f"{{{last(parts, describe=pair)}}}"
         case {"$type": _, "member": str(member), **rest} if not rest:
             return member
         case ObjectCopy(name, named) | {"$type": name, **named}:
             named = {key: one for key, one in named.items() if not (is_ours and one is None)}
-            if named and ((is_ours and is_tuple) or not style.has_names):  # such as a ballot
-                is_named = not is_ours and (depth == DEPTH_MAX or len(named) == 1)
-                return f"{name if is_named else ''}({', '.join(map(inner, named.values()))})"
-            return f"{name}({', '.join(f'{key}={inner(one)}' for key, one in named.items())})"
+            if named and is_ours and is_tuple:  # such as a ballot
+                return f"({', '.join(map(inner, named.values()))})"
+            return f"{name}({', '.join(f'{key} {inner(one)}' for key, one in named.items())})"
         case dict() if len(value) <= _VECTOR_MAX and all(
             type(one) is int and isinstance(key, str) and NODE_NAME.fullmatch(key)
             for key, one in value.items()
@@ -162,16 +159,18 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
             return f"{{{', '.join(map(pair, value.items()))}}}"
         case dict():
             return f"{{{last(list(value.items()), describe=pair)}}}"
-        case set() | frozenset():  # it has no last items
-            few = (
-                sorted(map(inner, value))
-                if len(value) <= max(items, _RECORD_MAX)
-                else [f"{len(value):,} items"]
-            )
-            return f"{{{', '.join(few)}}}"
-        case tuple((int(), _, *_) | (str(), int(), *_)):
-            return f"({last(value)})"
-        case list() | tuple():
+        case set() | frozenset():
+            return _describe_set(list(map(inner, value)), items)
+        case tuple():
+            return f"({last(value)}{',' * (len(value) == 1)})"
+        case list():
             return f"[{last(value)}]"
     copy = snapshot_of(value)
     return repr(value) if copy is value else inner(copy)
+
+
+def _describe_set(members: list[str], items_max: int) -> str:
+    """Return all members or their number, because a set has no last ones."""
+    if len(members) > max(items_max, _RECORD_MAX):
+        return f"{{{len(members):,} items}}"
+    return f"{{{', '.join(sorted(members))}}}" if members else "set()"

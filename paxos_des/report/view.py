@@ -26,8 +26,10 @@ class View:
     wording: Wording = field(default_factory=Wording)
     reader: type[Reader] = Reader
     recorder: type[Recorder] = AttributeRecorder
+    roles: tuple[str, ...] = ()
+    """The files of this package with the correct protocol. Steps show their lines."""
     folders_with_bugs: tuple[str, ...] = ()
-    """Folders of this package whose lines an explanation names, as it does a user's."""
+    """Likewise, the folders with its variants."""
     round_name: str = "round"
     """What a row is in the table of a slot."""
     round_help: str = ""

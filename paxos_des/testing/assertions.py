@@ -11,6 +11,7 @@ from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact
 from paxos_des.errors import InputError, NotSimulatedError, SimulatorError, describe_input, mismatch
+from paxos_des.report.failure_text import summary_of_file
 from paxos_des.report.page.page import save_page
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
@@ -73,7 +74,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         except (OSError, InputError) as error:
             return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
         run = failure.replay("trace")
-        text = run.explain()
+        text = summary_of_file(failure, file, run)
         is_same = self.run.seed is None and len(failure.schedule) == len(self.run.overrides)
         if not (is_same and failure.message == self.violation.message):
             text += "Shrinking has made the run smaller.\n"

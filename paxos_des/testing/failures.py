@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 from paxos_des.cluster.run import Run
-from paxos_des.report.failure_text import replay_rows
+from paxos_des.report.failure_text import replay_rows, summary_of_file
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.shell_commands import path_word, shell_command
@@ -41,7 +41,9 @@ def _assert_fixed(failure: Failure, name: str | None) -> None:
         message = f"{replayed.reason}\n\n{stuck.run().explain()}{command}"
         raise AssertionError(message)
     commands = "\n".join(replay_rows(failure, name) if name else ())
-    more = f"\n\n{(replayed.similar or replayed.other or failure).explain()}\n{commands}"
+    shown = replayed.similar or replayed.other or failure
+    text = summary_of_file(failure, name) if name and shown is failure else shown.explain()
+    more = f"\n\n{text}\n{commands}"
     if name and replayed.verdict == "unknown" and replayed.other is None:
         more = f". To search for the failure again: {shell_command('shrink', path_word(name))}"
     raise AssertionError(replayed.reason + more)

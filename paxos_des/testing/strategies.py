@@ -293,6 +293,6 @@ class DrawnRun(Run):
         with unwatched(self):  # to print a run is not to test it
             return super().__str__()
 
-    def explain(self) -> str:
+    def explain(self, step: int | None = None, *, node: str | None = None) -> str:
         with unwatched(self), untimed():
-            return super().explain()
+            return super().explain(step, node=node)

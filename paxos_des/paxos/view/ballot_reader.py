@@ -1,7 +1,7 @@
 """Reads from a trace what the acceptors did in each slot, and what leaders made of it."""
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 import msgspec
@@ -11,11 +11,13 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.paxos.checks.counting import counted_acceptors, describe_counted
 from paxos_des.paxos.checks.votes import QuorumsBySlot
+from paxos_des.paxos.messages import Accept, Nack, Prepare
 from paxos_des.paxos.view.paxos_wording import VOTES_SHOWN, format_ballot
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import Reader, as_value
 from paxos_des.report.value_text import format_value
 from paxos_des.report.wording import Entry
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.link_words import join_names
 
 _ELECTION = ("Prepare", "Promise", "Nack")
@@ -57,6 +59,23 @@ class BallotReader(Reader):
         match entry.get("message"):
             case {"type": "Promise", "votes": votes}:
                 yield from (value for _, _, value in votes)
+
+    def obstacles(self, calls: Sequence[HandlerCall]) -> Iterator[str]:
+        """Yield how often one leader's Prepare makes acceptors refuse another's Accept."""
+        preparers: dict[tuple[NodeId, str], NodeId] = {}  # by acceptor and ballot
+        refusals = Counter[tuple[NodeId, NodeId]]()
+        for call in calls:
+            if type(call.message) is Prepare:
+                preparers[call.node, repr(call.message.ballot)] = call.sender
+            for sent in call.sent if type(call.message) is Accept else ():
+                if type(sent.message) is Nack:
+                    preparer = preparers.get((call.node, repr(sent.message.promised)), call.sender)
+                    refusals[call.sender, preparer] += preparer != call.sender
+        for (leader, preparer), count in sorted((+refusals).items()):
+            yield (
+                f"The acceptors refuse {pluralize(count, 'Accept')} of {leader}, because "
+                f"{preparer}'s Prepare with a higher ballot has come first."
+            )
 
     def _read_message(self, row: int, entry: Entry) -> None:
         message = entry.get("message")

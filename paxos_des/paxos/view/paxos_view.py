@@ -12,6 +12,7 @@ PAXOS_VIEW = View(
     wording=PaxosWording(),
     reader=BallotReader,
     recorder=SlotRecorder,
+    roles=tuple(map(str, Path(__file__).parents[1].glob("*.py"))),
     folders_with_bugs=(str(Path(__file__).parents[1] / "mutants"),),
     round_name="ballot",
     round_help="A ballot is (round, leader): the higher round wins.",

@@ -10,6 +10,7 @@ from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.leader import Leader
 from paxos_des.paxos.messages import Accept, Accepted, Nack, Prepare, Promise
 from paxos_des.paxos.view.node_state import lines_of_role
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.story.recorder import Line, Recorder
 from paxos_des.sim.events import DeliverEvent, DuplicateEvent, SendEvent
 
@@ -17,8 +18,8 @@ from paxos_des.sim.events import DeliverEvent, DuplicateEvent, SendEvent
 class SlotRecorder(Recorder):
     """Records what the roles know, by slot."""
 
-    def __init__(self, *, has_all_checks: bool) -> None:
-        super().__init__(has_all_checks=has_all_checks)
+    def __init__(self, *, has_all_checks: bool, attention: Attention = NO_ATTENTION) -> None:
+        super().__init__(has_all_checks=has_all_checks, attention=attention)
         self._slots: dict[int, Slot | None] = {}  # of each message
 
     def watch(self, cluster: Cluster) -> None:

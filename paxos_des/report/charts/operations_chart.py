@@ -160,13 +160,8 @@ def operation_label(one: ClientOperation) -> str:
     return request_of(one) + outcome
 
 
-def chart_of_violation(
-    exchanges: Sequence[Exchange], violation: Violation | None, scenario: Scenario
-) -> OperationsChart | None:
-    """Return the chart for the requests of a trace; None unless they violate linearizability."""
-    model = make_check_context(scenario).replica
-    if violation is None or violation.check != "linearizability" or model == "none":
-        return None
+def operations_of(exchanges: Sequence[Exchange], scenario: Scenario) -> list[ClientOperation]:
+    """Return the requests of a trace. Their times are the indexes of its entries."""
     operations = []
     for one in exchanges:
         client, number, operation = one.request["command"]
@@ -179,6 +174,17 @@ def chart_of_violation(
                 client, number, operation, one.request["index"], end, result, given_up=given_up
             )
         )
+    return operations
+
+
+def chart_of_violation(
+    exchanges: Sequence[Exchange], violation: Violation | None, scenario: Scenario
+) -> OperationsChart | None:
+    """Return the chart for the requests of a trace; None unless they violate linearizability."""
+    model = make_check_context(scenario).replica
+    if violation is None or violation.check != "linearizability" or model == "none":
+        return None
+    operations = operations_of(exchanges, scenario)
     proof = [index for index, one in enumerate(operations) if one.invoked in violation.evidence]
     keys = [parse_operation(model, one.operation)[0] for one in operations]
     return OperationsChart(operations, proof, keys) if proof else None

@@ -1,25 +1,27 @@
 """The explanation of a run: its verdict, and a few steps with the faults between them."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.run import Run
-from paxos_des.errors import printable, raise_if_from_outside
-from paxos_des.report.explanation.findings import Findings, watched_story
-from paxos_des.report.explanation.moments import Moment, moments_of, wrapped
-from paxos_des.report.explanation.tables import rounds_table, tables_of
-from paxos_des.report.explanation.waits import describe_waits
+from paxos_des.errors import InputError, mismatch, printable, raise_if_from_outside
+from paxos_des.report.explanation.findings import Findings
+from paxos_des.report.explanation.moments import Moment, moments_of
+from paxos_des.report.explanation.opening import NO_STEPS, node_text, step_text
+from paxos_des.report.explanation.step_words import StepWords
+from paxos_des.report.explanation.tables import tables_of
+from paxos_des.report.explanation.watching import add_details, is_stalled, story_for_summary
 from paxos_des.report.scenario_text import code_settings, describe_scenario
+from paxos_des.report.steps.waits import describe_waits
 from paxos_des.report.story.story import Story
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import MOVED_TIMERS
 from paxos_des.support.own_errors import own_error
 
-SCREEN = 45
 _PARAGRAPH_MAX = 1_000
 _NO_STEPS = "The steps cannot be shown"
 
@@ -33,6 +35,7 @@ class Explanation:
     moments: tuple[Moment, ...] = ()
     tables: tuple[list[str], ...] = ()
     story: Story | None = None
+    most_telling: int | None = None  # the number of a step
 
     def lines(self) -> list[str]:
         """Return a line for each paragraph, so that a sentence can be searched for."""
@@ -40,49 +43,94 @@ class Explanation:
         parts = head, [line for one in self.moments for line in one.lines()], *self.tables, foot
         return [printable(line) for part in parts if part for line in ("", *part)][1:]
 
-    @property
-    def height(self) -> int:
-        return sum(len(wrapped(one, most=SCREEN)) or 1 for one in self.lines())
-
     def __str__(self) -> str:
         return "".join(f"{line}\n" for line in self.lines())
+
+    def with_next_step(self, command: Callable[..., str] | None = None, notes: str = "") -> str:
+        """Return the text, some `notes`, and how to open a step: in Python, or with a `command`
+        that shows this run with further options.
+        """
+        calls = self.story.recorder.calls if self.story else ()
+        node = next((call.node for call in calls if not call.is_of_client), None)
+        if self.most_telling is not None:
+            title, key = "To see the code and the values of a step", "step"
+        elif node is not None:
+            title, key = "To list the steps of a node", "node"
+        else:
+            return f"{self}{notes}"
+        value = self.most_telling or node
+        how = f"explain({key}={value!r})" if command is None else command(f"--{key}", str(value))
+        return f"{self}{notes}\n{title}:\n{printable(how)}\n"
 
     def to_json(self) -> dict[str, list[dict[str, Any]]]:
         steps, faults = [], []
         for one in self.moments:
-            said = {"time_us": one.time_us, "text": "; ".join(one.texts)}
+            said = {"time_us": one.time_us, "text": ". ".join(one.texts)}
             if one.call is None:
                 faults.append(said)
             else:
-                steps.append(said | {"node": one.call.node, "line": one.line and str(one.line)})
+                steps.append(
+                    said | {"node": one.call.node, "line": one.line, "step": one.call.number}
+                )
         return {"why": steps, "faults": faults}
 
 
-def explanation_of(run: Run, screen: int = SCREEN) -> Explanation:
-    """Return what fits into so many lines. The run is simulated again."""
+def explain(run: Run, step: object = None, node: object = None) -> str:
+    """Carry out `Run.explain`."""
+    if step is not None and node is not None:
+        raise InputError(mismatch("explain", "a step or a node", "both"))
+    if step is not None:
+        return step_text(run, step, "step")
+    if node is not None:
+        return node_text(run, node, "node")
+    return explanation_of(run).with_next_step()
+
+
+def explanation_of(run: Run, story: Story | None = None) -> Explanation:
+    """Return the summary of a run. The run is simulated again, unless there is a `story` that was
+    told with its `attention_for_summary`.
+    """
     try:
-        return _fitted(run, *watched_story(run), screen)
+        return _explained(run, story or story_for_summary(run))
     except Exception as error:  # noqa: BLE001 - a user's class may raise one when it is compared
         raise_if_from_outside(error)
-        plain = _fitted(run, None, None, screen)
-        return replace(
-            plain, head=(plain.head[0], f"{_NO_STEPS}: {own_error(error) or repr(error)}")
-        )
+        head = _outcome(run)[0], f"{_NO_STEPS}: {own_error(error) or repr(error)}"
+        return replace(_explained(run, None), head=head)
 
 
-def _fitted(run: Run, story: Story | None, found: Findings | None, screen: int) -> Explanation:
-    head = *_head(run, story), *filter(None, [describe_waits(found.waits if found else ())])
-    plain = Explanation(head, tuple(_foot(run, 1, 1)), story=story)
+def _explained(run: Run, story: Story | None) -> Explanation:
+    head = tuple(_head(run, story))
     if story is None or not story.rows:
-        return replace(plain, foot=tuple(_foot(run, 0, len(run.overrides))))
-    room = screen - replace(plain, tables=(rounds_table(story),)).height - 1
-    moments, faults = moments_of(story, found, room)
-    overrides = len(run.overrides) - sum(one.is_override for one in (*moments, *faults))
-    whole = replace(plain, moments=tuple(moments), foot=tuple(_foot(run, len(faults), overrides)))
-    for table in tables_of(story):
-        longer = replace(whole, tables=(*whole.tables, table))
-        whole = longer if longer.height <= screen else whole
-    return whole
+        return Explanation(head, tuple(_foot(run, 0, len(run.overrides))), story=story)
+    found = Findings(story) if run.first_violation or is_stalled(run) else None
+    if found is not None:
+        head += tuple(_diagnosis(found))
+        add_details(story, run, [call for call in found.calls if call in found.losses])
+    moments, faults = moments_of(story, found)
+    told = sum(one.is_override for one in (*moments, *faults))
+    foot = tuple(_foot(run, len(faults), len(run.overrides) - told))
+    most_telling = found.most_telling.number if found and found.most_telling else None
+    return Explanation(head, foot, tuple(moments), tuple(tables_of(story)), story, most_telling)
+
+
+def _diagnosis(found: Findings) -> Iterator[str]:
+    """Yield what the steps have in common: who waits, what is refused, what is executed twice."""
+    if found.waits:
+        yield describe_waits(found.waits)
+    yield from found.obstacles
+    if found.twice:
+        first, second, needs_retries = found.twice
+        command = first.message.command
+        request = StepWords(found.story).request(command.client, command.sequence)
+        yield (
+            f"{request} reached {first.node} in #{first.number} and {second.node} in "
+            f"#{second.number}. The results are right if it is executed twice."
+        )
+        if needs_retries:
+            yield (
+                "If the protocol need not recognise repeated requests, use --set "
+                "client_retries=off. With it, this schedule passes."
+            )
 
 
 def _cut(text: str) -> str:
@@ -102,7 +150,7 @@ def _outcome(run: Run) -> tuple[str, str]:
 def _head(run: Run, story: Story | None) -> Iterator[str]:
     yield _outcome(run)[0]
     if story is None:
-        yield f"{_NO_STEPS}: the run is too long, is not reproducible, or has unprintable values."
+        yield f"{_NO_STEPS}: {NO_STEPS}."
     elif story.first_broken is not None:
         yield f"First broken rule: {story.first_broken}"
     elif run.first_violation is None:

@@ -1,31 +1,27 @@
-"""The steps and faults of an explanation, and how many of them fit on a screen."""
+"""The steps of a summary, and the faults between them."""
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from math import inf
 from textwrap import wrap
 
 from paxos_des.errors import printable
-from paxos_des.report.explanation.call_effects import CallEffects
-from paxos_des.report.explanation.code_lines import CodeLine
 from paxos_des.report.explanation.findings import Findings
-from paxos_des.report.explanation.handler_calls import HandlerCall
 from paxos_des.report.explanation.step_text import StepWriter
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.story import Story
-from paxos_des.report.value_text import truncate
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import STEP
 
 COLUMNS = 110
-_INDENT = 13
-_ROOM = COLUMNS - _INDENT
-_FAULT_LINES = 6
-"""Faults get up to twice as many if the steps leave room."""
-_WHOLE = re.compile(r"client-\d+ #\d+( [\w:]+){,3}|\(\d+, [\w-]+\)|\d [µm]?s\b|; …")
+_FAULTS_MAX, _OVERRIDES_MAX = 12, 6
+"""Of more faults, those shortly before a step are shown. Of more other overrides, none is."""
+_REPEATS_MIN = 3
+_WHOLE = re.compile(r"client-\d+ #\d+( [\w:]+){,3}|\(\d+, [\w-]+\)|\d [µm]?s\b")
 """Requests, ballots and times, within which no line ends."""
-_BRIEF_SIZE, _VALUE_SIZE = 32, 80
 
 
 @dataclass(frozen=True)
@@ -36,44 +32,54 @@ class Moment:
     row: int
     texts: tuple[str, ...]
     call: HandlerCall | None = None
-    line: CodeLine | None = None
-    code: str = ""
-    gist: str = ""  # for a picture, which shows the node and the message
+    line: str | None = None  # that raises the exception, or drops the value
     is_proof: bool = False
     is_override: bool = False
 
     def lines(self) -> list[str]:
-        first, *rest = (line for text in (*self.texts, self.code) for line in wrapped(text, _ROOM))
-        time = f"{format_duration(self.time_us):>{_INDENT - 2}}  "
-        return [time + first, *(" " * len(time) + text for text in rest)]
+        heading = step_heading(self.time_us, self.call.number if self.call else None)
+        return [heading + self.texts[0], *(" " * len(heading) + text for text in self.texts[1:])]
 
 
-def moments_of(
-    story: Story, found: Findings | None, room: int
-) -> tuple[list[Moment], list[Moment]]:
-    """Return what fits into so many lines, in the order of time, and the faults that do not."""
-    calls_us = sorted(one.at_us for one in found.calls) if found else []
+def step_heading(time_us: int, number: int | None) -> str:
+    return f"{'' if number is None else f'#{number}':>6} {format_duration(time_us):>11}  "
+
+
+def moments_of(story: Story, found: Findings | None) -> tuple[list[Moment], list[Moment]]:
+    """Return the steps and faults of a summary in the order of time, and the other faults."""
+    writer, calls = StepWriter(story, found), found.calls if found else []
+    steps = [_step(call, writer, found) for call in calls] if found else []
+    calls_us = sorted(call.at_us for call in calls)
 
     def distance(fault: Moment) -> tuple[bool, float]:
         """Rank faults of nodes and links first, and those shortly before a step."""
         next_us = next((one for one in calls_us if one >= fault.time_us), inf)
         return story.rows[fault.row].peer is not None, next_us - fault.time_us
 
-    faults = sorted(_faults(story), key=distance)
-    steps = _steps(found, room - _size(_first(faults, _FAULT_LINES))) if found else []
-    shown = _first(faults, min(room - _size(steps), 2 * _FAULT_LINES))
-    # Requests and the times of other overrides can be seen in the steps.
-    timed = [
-        one for one in story.steps if one.kind == "override" and story.rows[one.row].mark != "?"
+    faults = sorted(_without_repeats(list(_faults(story))), key=distance)
+    slow = {step.row for step in steps if step.call and writer.is_slow(step.call)}
+    overrides = [_of_step(story, step) for step in story.steps if step.kind == "override"]
+    # The steps show requests, and say how long a slow message has taken.
+    overrides = [
+        one for one in overrides if story.rows[one.row].mark != "?" and one.row not in slow
     ]
-    others = [_of_step(story, one) for one in timed[: _FAULT_LINES + 1]]
-    if others != _first(others, min(_FAULT_LINES, room - _size(steps)) - _size(shown)):
-        others = []
-    moments = sorted(
-        (*shown, *others, *steps),
-        key=lambda one: (one.time_us, one.row, one.call.number if one.call else -1),
-    )
-    return moments, faults[len(shown) :]
+    if len(overrides) > _OVERRIDES_MAX:
+        overrides = []
+    moments = [*steps, *faults[:_FAULTS_MAX], *overrides]
+    moments.sort(key=lambda one: (one.time_us, one.row, one.call.number if one.call else -1))
+    return moments, faults[_FAULTS_MAX:]
+
+
+def _without_repeats(faults: list[Moment]) -> Iterator[Moment]:
+    """Yield a fault that happens again and again only once."""
+    counts, told = Counter(fault.texts for fault in faults), set()
+    for fault in faults:
+        count = counts[fault.texts]
+        if count < _REPEATS_MIN or fault.is_override:
+            yield fault
+        elif fault.texts not in told:
+            told.add(fault.texts)
+            yield replace(fault, texts=(f"{fault.texts[0]} (the first of {count:,} times)",))
 
 
 def _faults(story: Story) -> Iterator[Moment]:
@@ -96,79 +102,16 @@ def _of_step(story: Story, step: Step) -> Moment:
     return Moment(at_us, step.row, (f"{step.kind}: {text}",), is_override=step.override is not None)
 
 
-def _steps(found: Findings, room: int) -> list[Moment]:
-    """Return steps that fit into so many lines. The most telling ones get the spare lines."""
-    effects = {call: CallEffects(call, found) for call in found.calls}
-    while True:
-        steps = [_step(effects[it], is_brief=it is not found.calls[0]) for it in found.calls]
-        if not steps or _size(steps) <= room:
-            break
-        found.calls.pop()
-    for place, call in enumerate(found.calls):
-        longer = [*steps[:place], _step(effects[call], is_brief=False), *steps[place + 1 :]]
-        if found.is_notable(call) and _size(longer) <= room:
-            steps = longer
-    return steps
-
-
-def _step(effects: CallEffects, *, is_brief: bool) -> Moment:
-    call, found = effects.call, effects.found
-    writer = StepWriter(effects, _BRIEF_SIZE if is_brief else _VALUE_SIZE)
-    main, further = writer.effects()
-    kept = _fitting(main, _ROOM if is_brief else 2 * _ROOM - _INDENT)
-    does = _packed(kept, "; ")
-    last = _fitting([*does[-1:], *further], _ROOM)
-    is_whole = len(kept) + len(last) - bool(does) == len(main) + len(further)
-    does[-1:] = ["; ".join(last + ["…"] * (not is_whole))]
-    if context := writer.context() if found.is_notable(call) else ():
-        room = _ROOM - len("; it has") - is_brief * len(does[-1])
-        has = _packed([does[-1], f"it has {', '.join(_fitting(context, room))}"], "; ")
-        does[-1:] = has[:1] if is_brief else has
-    lines = _packed([writer.cause(), *writer.answers()], ", ")
-    lines[-1:] = _packed([lines[-1], does[0]], ": ")
-    own = [one for one in (*main, *further) if not one.startswith("sends ")] or main
+def _step(call: HandlerCall, writer: StepWriter, found: Findings) -> Moment:
+    texts = writer.cause(call), writer.effects(call)
     return Moment(
         call.at_us,
         found.story.row_of(call.event),
-        texts=tuple(map(printable, (*lines, *does[1:]))),
+        texts=tuple(printable(text) for text in texts if text),
         call=call,
-        line=effects.line,
-        code=truncate(printable(writer.code()), _ROOM),
-        gist=": ".join([writer.cause()] * (not call.sender) + _packed(own[:2], "; ")[:1]),
-        is_proof=found.proof.get(call, 0) > 1,
+        line=writer.line(call),
+        is_proof=any(output.index in found.evidence for output in call.outputs),
     )
-
-
-def _fitting(texts: Sequence[str], size: int) -> list[str]:
-    """Return the first text, and those of the others that fit."""
-    kept = list(texts[:1])
-    for text in texts[1:]:
-        kept += [text] * (len("; ".join((*kept, text, "…"))) <= size)
-    return kept
-
-
-def _packed(texts: Iterable[str], separator: str) -> list[str]:
-    """Join texts where that takes no further line."""
-    lines: list[str] = []
-    for text in filter(None, texts):
-        if lines and len(wrapped(lines[-1], _ROOM)[-1] + separator + text) <= _ROOM:
-            lines[-1] += separator + text
-        else:
-            lines.append(text)
-    return lines
-
-
-def _first(moments: Iterable[Moment], room: int) -> list[Moment]:
-    kept = []
-    for one in moments:
-        if (room := room - len(one.lines())) < 0:
-            break
-        kept.append(one)
-    return kept
-
-
-def _size(moments: Iterable[Moment]) -> int:
-    return sum(len(one.lines()) for one in moments)
 
 
 def wrapped(text: str, width: int = COLUMNS, most: int = 3) -> list[str]:

@@ -1,10 +1,13 @@
-"""Says what happens in one call: its cause, its changes and outputs, and what the node has."""
+"""Says in two lines what happens in a step: its cause, and what the node does."""
 
 # ruff: noqa: ANN401 - data of any protocol
 
 from collections import defaultdict
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
+from itertools import islice
+from statistics import median_low
+from typing import Any, NamedTuple
 
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime import messages
@@ -16,236 +19,352 @@ from paxos_des.report.differences import (
     describe_update,
     overlap,
     updates_between,
-    value_at,
 )
-from paxos_des.report.explanation.call_effects import MAIN, CallEffects
-from paxos_des.report.explanation.dependencies import (
-    earlier_answers,
-    is_decision,
-    keys_of,
-    tally_of,
-    used_updates,
-)
-from paxos_des.report.explanation.handler_calls import CHECK, OTHER, RESTART, START, HandlerCall
-from paxos_des.report.explanation.oddities import REMARKABLE
-from paxos_des.report.explanation.subject import RequestId
-from paxos_des.report.snapshots import opened
-from paxos_des.report.story.changes import whole_message
-from paxos_des.report.value_text import describe_data
+from paxos_des.report.explanation.findings import Findings
+from paxos_des.report.explanation.step_words import StepWords, error_words, name_for
+from paxos_des.report.explanation.subject import RequestId, Subject, Tokens
+from paxos_des.report.snapshots import is_same, is_variable, stored_name
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
+from paxos_des.report.story.story import Story
+from paxos_des.report.value_text import message_type
+from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent, LearnEvent, RecoveredEvent, RecoveringEvent, SendEvent
 from paxos_des.sim.link_words import join_names
 
-_CAUSES = {START: "starts", RESTART: "restarts", OTHER: "goes on", CHECK: "is checked"}
 _RECOVERY = {RecoveringEvent: "begins to recover", RecoveredEvent: "has recovered"}
-_HELD_SIZE, _TAKEN_MAX = 44, 5
+_TEXT_SIZE, _MESSAGE_SIZE, _VALUE_SIZE = 120, 120, 60
+"""The text of a step gets details while it has room. What it has to say can make it longer."""
+_NAMED_MAX = 5
+_VERBS = ("ends ", "learns ", "installs ", "emits ", "stops")
+"""The first words of the sentences of a protocol's reader whose subject is the node."""
+_SLOW = 2
+"""A message is slow if it takes more than so many times the median delay of the run."""
+_QUESTION_STEPS_MAX = 200
+"""So many steps back, a node is searched for a newer question than the one that is answered."""
 
-Weighted = Iterator[tuple[float, str]]
+
+class Clause(NamedTuple):
+    """A part of a sentence, with its details and without them."""
+
+    long: str
+    short: str = ""
 
 
 class StepWriter:
-    """Writes a step whose values have about `size` characters at most."""
+    """Writes the steps of one story. `found` says what they explain, if anything."""
 
-    def __init__(self, effects: CallEffects, size: int) -> None:
-        self._effects, self._call, self._found = effects, effects.call, effects.found
-        self._size = size
+    def __init__(self, story: Story, found: Findings | None) -> None:
+        self._story, self._found = story, found
+        self._subject = found.subject if found else Subject(())
+        self.words = StepWords(story, self._subject.is_in)
 
-    def cause(self) -> str:
-        call, found = self._call, self._found
-        odd = [one for one in found.oddities[call] if one.weight >= REMARKABLE]
-        remarks = [one.remark for one in odd if one.update is None and one.remark][:1]
-        if call in found.repeated:
-            remarks = [f"the last of {found.repeated[call]:,} without progress"]
-        if call is found.progress:
-            remarks.append("the last progress")
-        if call.envelope is None:
-            text = _CAUSES.get(call.kind, f"on {call.kind}")
-        else:
-            text = f"gets {self._received(call)}"
-        return f"{call.node} {text}" + "".join(f" ({one})" for one in remarks)
+    def cause(self, call: HandlerCall) -> str:
+        return ", ".join((self.words.cause(call, _MESSAGE_SIZE), *self._remarks(call)))
 
-    def answers(self) -> Iterator[str]:
-        """Yield the earlier answers that a decision rests on."""
-        call, found = self._call, self._found
-        if not call.outputs or found.has_programs or call in found.sentences:
-            return
-        answers = [(one.sender, one.message) for one in earlier_answers(call)]
-        for _, update in self._effects.counted[:1]:  # also those of another type, and its own
-            tally = value_at(call.before, tally_of(call, update))
-            if isinstance(tally, dict) and found.message_types >= set(map(type, tally.values())):
-                answers = [one for one in tally.items() if one[0] != call.sender]
-        senders = defaultdict[str, list[str]](list)
-        for node, one in answers:
-            is_same = type(one) is type(call.message) and one == call.message
-            senders["the same" if is_same else self._message(one)].append(self._name(node))
-        yield from (f"after {text} from {join_names(names)}" for text, names in senders.items())
-
-    def effects(self) -> tuple[list[str], list[str]]:
-        """Return what the call does, the most telling first: the main part, and the rest."""
-        updates = ((self._effects.weight_of(it), self._update(it)) for it in self._effects.updates)
-        ranked = sorted((*self._outputs(), *self._sends(), *updates), key=lambda one: -one[0])
-        call = self._call
-        if call.is_watched and not (ranked or call.updates or self._found.has_programs):
-            return ["changes no value, and sends nothing"], []
-        main = [text for weight, text in ranked if weight >= MAIN]
-        return main, [text for _, text in ranked[len(main) :]]
-
-    def context(self) -> list[str]:
-        """Return values that the call leaves as they are: first those that its lines name. Other
-        numbers and texts follow, because a bug may be that it does not look at one.
+    def effects(self, call: HandlerCall, size: int = _TEXT_SIZE) -> str:
+        """Return what a step does, as a sentence. It names all changes, and gives the values of the
+        most telling ones as far as there is room.
         """
-        call, found, line = self._call, self._found, self._effects.line
-        names = call.names | (found.names if call in found.proof else frozenset())
-        plain = {name for name, one in call.after.items() if isinstance(one, int | str | tuple)}
-        plain = set() if found.story.reader.voters or found.has_programs else plain
-        ranks: dict[tuple[Any, ...], tuple[Any, ...]] = {}
-        for _, update in used_updates(call, names | plain, found.subject):
-            path = update.path if keys_of(call).issuperset(update.keys) else update.container
-            value, is_named = value_at(call.after, path), names.issuperset(update.words)
-            is_in_line = line is not None and line.words.issuperset(update.words)
-            is_state = update.fields in found.varying and (is_named or path[0] in plain)
-            is_told = any(overlap(path, one) for one in (*ranks, *(it.path for it in call.updates)))
-            is_copy = update.is_stored and any(it[-1] == update.words[0] for it in ranks)
-            if (is_in_line or (is_state and value != {})) and not (
-                is_told or is_copy or value is ABSENT
-            ):
-                text = describe_data(value, _HELD_SIZE, found.subject.is_in)
-                ranks[path] = (
-                    not is_in_line,
-                    not found.subject.is_in(value),
-                    not is_named,
-                    len(text),
-                    text,
-                )
-        return [
-            f"{describe_path(it)} = {ranks[it][-1]}" for it in sorted(ranks, key=ranks.__getitem__)
-        ]
+        results = list(self._results(call))
+        sends, updates = list(self._sends(call)), self._updates(call)
+        subject = "The restart" if call.kind == RESTART else "It"
+        spelled: list[Update] = []
+        sending = [clause.short for clause in sends]
 
-    def code(self) -> str:
-        line = self._effects.line
-        if line is None:
-            return ""
-        source, remark = line.source.partition("  #")[0], ""
-        if not all(outcomes := line.outcomes_in(self._call.lines)):
-            remark = f"  # {', then '.join(map(str, outcomes)).lower()}"
-        elif source.startswith(("return", "pass")):
-            remark = f"  # in {line.function}"
-        if (resumed := self._effects.resumed) and resumed != line:
-            where = f"line {resumed.number}" if resumed.file == line.file else resumed
-            remark += f"{';' if remark else '  #'} resumed at {where}"
-        return f"{line}  {source}{remark}"
+        def text() -> str:
+            clauses = [*results, *map(self._change, spelled), *sending]
+            named = _names_of([update for update in updates if update not in spelled])
+            sentences = [f"{subject} {_joined(clauses)}."] if clauses else []
+            if named:
+                sentences.append(f"{'It also' if clauses else subject} changes {named}.")
+            return " ".join(sentences)
 
-    def _received(self, call: HandlerCall) -> str:
-        assert call.envelope is not None, call.kind
-        if type(call.message) is messages.Request:
-            return self._value(call.message.command)
-        return f"{self._sent(call.envelope)} from {self._name(call.sender)}"
+        for index, update in enumerate(updates[:_NAMED_MAX] if size == _TEXT_SIZE else updates):
+            spelled.append(update)
+            if len(text()) > size and (index or results or len(self._change(update)) > size // 2):
+                spelled.pop()
+        for index, clause in enumerate(sends):
+            sending[index] = clause.long
+            if len(text()) > size:
+                sending[index] = clause.short
+        sentences = [*filter(None, [text()]), *self._own_sentences(call)]
+        if not sentences and call.is_watched and not (call.updates or self.words.has_programs):
+            return f"{subject} changes no value, and sends nothing."
+        return " ".join(sentences)
 
-    def _sent(self, envelope: SendEvent) -> str:
-        story = self._found.story
-        if self._found.has_programs:  # the story has decoded its bytes
-            return whole_message(story.entries[envelope.index]["message"], story.rows[0])
-        return self._message(envelope.message)
+    def line(self, call: HandlerCall) -> str | None:
+        """Return the line that raises the exception of the violation, or that drops its value."""
+        found = self._found
+        if found is None:
+            return None
+        for violation in found.broken:
+            raises = any(one.index in violation.evidence for one in call.outputs)
+            if raises and violation.check == "no-exceptions" and violation.line:
+                return f"{violation.line.file.rpartition('/')[2]}:{violation.line.number}"
+        return self._dropping_line(call)
 
-    def _message(self, message: Any) -> str:
-        fields = opened(message).fields
-        if isinstance(message, messages.Message):
-            fields = {name: one for name, one in fields.items() if one is not None}
-        said = ", ".join(f"{name} {self._value(one)}" for name, one in fields.items())
-        return f"{type(message).__name__}({said})"
+    def _dropping_line(self, call: HandlerCall) -> str | None:
+        loss = self._found.losses.get(call) if self._found else None
+        if loss is None:
+            return None
+        for line in call.code.lines():
+            for update in line.updates:
+                is_dropped = not loss.tokens.isdisjoint(self._subject.removed(update))
+                if is_dropped and overlap(update.path, loss.update.path):
+                    return line.statement.place
+        return None
 
-    def _name(self, node: NodeId) -> str:
-        return "itself" if node == self._call.node else str(node)
+    # Facts about the cause.
+
+    def _remarks(self, call: HandlerCall) -> Iterator[str]:
+        if call.message_id is not None:
+            yield from self._remarks_on_message(call)
+        found = self._found
+        if found and call in found.repeated:
+            yield f"one of {found.repeated[call]:,} times without progress"
+        if found and call is found.progress:
+            yield "the last progress"
+
+    def _remarks_on_message(self, call: HandlerCall) -> Iterator[str]:
+        origins, message = self._story.origins, call.message
+        if self.is_slow(call):
+            yield f"sent {format_duration(self._took_us(call))} earlier"
+        earlier = origins.receivers(call.message_id, call.node)[0]
+        if type(message) is messages.Request:
+            earlier = origins.arrivals(message.command.client, message.command.sequence)[0]
+        if earlier is not call:
+            who = "it" if earlier.node == call.node else earlier.node
+            yield f"which {who} also got in #{earlier.number}"
+        elif question := _old_question(call):
+            yield question
+
+    def is_slow(self, call: HandlerCall) -> bool:
+        return call.message_id is not None and self._took_us(call) > _SLOW * self._usual_us
+
+    def _took_us(self, call: HandlerCall) -> int:
+        return call.at_us - int(self._story.entries[call.message_id or 0]["time_us"])
+
+    @cached_property
+    def _usual_us(self) -> float:
+        delays_us: list[int] = []
+        for entry in self._story.entries:
+            for to, delay_us in zip(entry.get("to", ()), entry.get("delays_us", ()), strict=False):
+                if delay_us is not None and to != entry["node"]:
+                    delays_us.append(delay_us)
+        return median_low(delays_us or [0])
+
+    # What a step does.
+
+    def _results(self, call: HandlerCall) -> Iterator[str]:
+        """Yield the clauses that are never left out."""
+        found = self._found
+        for event in call.outputs:
+            if type(event) is ErrorEvent and (found is None or event.index in found.evidence):
+                line = self.line(call) if event.check == "no-exceptions" else None
+                yield _with_line(error_words(event), line)
+            elif type(event) in _RECOVERY:
+                yield _RECOVERY[type(event)]
+        if found and (loss := found.losses.get(call)):
+            dropped = f"drops {self._token(loss.tokens)} from {loss.update.attribute}"
+            yield _with_line(dropped, self._dropping_line(call))
+        yield from self._decisions(call)
+        if call.kept:
+            yield "keeps it in the inbox, where no process waits for it"
+        for kept in call.taken[:1]:
+            assert kept.envelope is not None, kept.number
+            message = self.words.message(kept.envelope, _VALUE_SIZE)
+            yield f"takes {message} from its inbox, which it got in #{kept.number}"
+
+    def _decisions(self, call: HandlerCall) -> Iterator[str]:
+        """Yield what a step learns and answers. Of several, it names the most telling one."""
+        found, words = self._found, self.words
+        evidence = found.evidence if found else ()
+        sentences = found.sentences.get(call, []) if found else []
+        yield from (text for text in sentences[:_NAMED_MAX] if text.startswith(_VERBS))
+        if call.learned and not any(text.startswith("learns") for text in sentences):
+            event = self._most_telling(call.learned, evidence)
+            yield words.learning(event, _VALUE_SIZE) + self._remark_on_learning(event)
+            if call.learned[1:]:
+                yield f"learns {pluralize(len(call.learned) - 1, 'other value')}"
+        if call.replies:
+            yield words.answer(self._most_telling(call.replies, evidence), _VALUE_SIZE)
+            if call.replies[1:]:
+                yield f"sends {pluralize(len(call.replies) - 1, 'other answer')}"
+
+    def _token(self, tokens: Tokens) -> str:
+        """Return one of some values; a request, if there is one."""
+        requests = sorted(token for token in tokens if type(token) is RequestId)
+        return self.words.request(*requests[0]) if requests else self._value(min(tokens, key=repr))
+
+    def _own_sentences(self, call: HandlerCall) -> Iterator[str]:
+        """Yield what the reader of a protocol, or the host of a `Program`, has to say."""
+        sentences = self._found.sentences.get(call, []) if self._found else []
+        others = [text for text in sentences if not text.startswith(_VERBS)]
+        for text in others[:1]:
+            yield f"{text}." if text[0].isupper() else f"Now {text}."
+        if call.lost_output_us is not None and not self.words.has_programs:
+            crash = format_duration(call.lost_output_us)
+            yield f"Some output waits for the disk, and is lost in the crash at {crash}."
+        for text in self.words.remarks(call)[:1]:
+            yield f"Also: {text}."
+
+    def _most_telling(self, events: Sequence[Any], evidence: Collection[int]) -> Any:
+        def rank(event: Any) -> tuple[bool, bool]:
+            is_reply = type(event) is SendEvent
+            value = RequestId(event.to[0], event.message.sequence) if is_reply else event.value
+            return event.index in evidence, self._subject.is_in(value)
+
+        return max(reversed(events), key=rank)
+
+    def _remark_on_learning(self, event: LearnEvent) -> str:
+        """Return in which other slot the node has learned the same request, or else where the value
+        differs from an earlier one of its slot that reads the same.
+        """
+        requests = {one for one in self._subject.decided_in(event) if type(one) is RequestId}
+        text = self.words.value(event.value, _VALUE_SIZE)
+        for other in self._learned_events if self._found else ():
+            if other.index >= event.index:
+                break
+            if other.slot != event.slot:
+                if other.node == event.node and requests & self._subject.decided_in(other):
+                    return f", as it did in {describe_slot(other.slot)}"
+            elif self.words.value(other.value, _VALUE_SIZE) == text:
+                for update in updates_between({"value": other.value}, {"value": event.value}):
+                    return f" (unlike {other.node}, in {describe_update(update)})"
+        return ""
+
+    @cached_property
+    def _learned_events(self) -> list[LearnEvent]:
+        learned = (event for call in self._story.recorder.calls for event in call.learned)
+        return sorted(learned, key=lambda event: event.index)
+
+    def _updates(self, call: HandlerCall) -> list[Update]:
+        """Return the changes of a step: first those of the subject and those that later steps of
+        the summary read. Copies of its message and of its attributes are left out.
+        """
+        found, read = self._found, []
+        for later in found.calls if found else ():
+            places = later.code.places(of_checks=True) if later.number >= call.number else []
+            places += later.code.places() if later.number > call.number else []
+            read += [place.path for place in places if place.node == call.node]
+        loss = found.losses.get(call) if found else None
+        all_updates = call.updates if call.kind == RESTART else call.lasting_updates
+        stored = {stored_name(update.path[0]) for update in all_updates}
+        updates = []
+        for update in all_updates:
+            is_told = update.path[0] in stored or (loss is not None and update == loss.update)
+            if not (is_told or _is_copy(call, update)):
+                updates.append(update)
+
+        def rank(update: Update) -> tuple[bool, bool, bool]:
+            is_read = any(overlap(update.path, path) for path in read)
+            return update.is_stored, not self._subject.is_about(update), not is_read
+
+        return sorted(updates, key=rank)
+
+    def _change(self, update: Update) -> str:
+        name, (old, new) = describe_path(update.path), update.rests
+        if update.old is ABSENT:
+            return f"sets {name} to {self._value(new)}"
+        if update.new is ABSENT:
+            return f"deletes {name}"
+        if update.is_growth:
+            added = new if type(new) is list else new - old
+            return f"adds {self._value(next(iter(added)) if len(added) == 1 else added)} to {name}"
+        if type(new) is list and type(old) is list and len(old) < len(update.old):
+            name = f"{name}[{len(update.old) - len(old)}:]"
+        if self._value(old) == self._value(new):  # they differ in a part that is left out
+            return f"changes {name}"
+        return f"changes {name} from {self._value(old)} to {self._value(new)}"
 
     def _value(self, value: Any) -> str:
-        return describe_data(value, self._size, self._found.subject.is_in)
+        return self.words.value(value, _VALUE_SIZE)
 
-    def _update(self, update: Update) -> str:
-        """Return a change. Long values keep the items in which they differ."""
-        call, subject = self._call, self._found.subject
-        differing = subject.gained(update) | subject.removed(update)
-        tokens = differing & subject.tokens or differing
+    def _sends(self, call: HandlerCall) -> Iterator[Clause]:
+        """Yield a clause for each type of message. Its fields are given if they are all alike."""
+        by_type = defaultdict[str, list[SendEvent]](list)
+        for sent in call.sent:
+            if type(sent.message) is not messages.Reply:
+                by_type[message_type(self._story.entries[sent.index]["message"])].append(sent)
+        for kind, events in by_type.items():
+            texts = {self.words.message(sent, _MESSAGE_SIZE) for sent in events}
+            targets = self._targets(call, events)
+            whole = texts.pop() if len(texts) == 1 else kind
+            yield Clause(f"sends {whole} to {targets}", f"sends {kind} to {targets}")
 
-        def describe(value: Any) -> str:
-            if value is call.message and call.is_from_peer:
-                return "this message"
-            return describe_data(value, self._size, lambda it: bool(tokens & subject.tokens_in(it)))
-
-        is_hidden = describe(update.rests[0]) == describe(update.rests[1])
-        remarks = (it.remark for it in self._found.oddities[call] if it.update is update)
-        text = describe_update(update, describe_data if is_hidden else describe)
-        return ": ".join((*filter(None, remarks), text))
-
-    def _outputs(self) -> Weighted:
-        call, evidence, subject = self._call, self._found.evidence, self._found.subject
-        for one in call.outputs:
-            if type(one) is ErrorEvent and one.index in evidence:
-                is_raised = one.check == "no-exceptions"
-                yield (
-                    5,
-                    f"raises {one.error}" if is_raised else f"{one.check} fails after this step",
-                )
-        yield from ((2, _RECOVERY[type(one)]) for one in call.outputs if type(one) in _RECOVERY)
-        sentences = self._found.sentences.get(call, [])
-        yield from ((4, text) for text in sentences)
-        learned = sorted(
-            call.learned, key=lambda it: (it.index in evidence, subject.is_in(it.value))
-        )
-        for one in () if sentences else learned:
-            weight = 3 if one.index in evidence else 1 if one is learned[-1] else 0.35
-            yield weight, f"learns {self._value(one.value)} in {describe_slot(one.slot)}"
-            yield from ((weight, text) for text in self._hidden_difference(one))
-        for one in call.replies:
-            request, result = RequestId(one.to[0], one.message.sequence), one.message.result
-            weight = 3 if one.index in evidence else 0.65 if subject.is_in(request) else 0.3
-            yield weight, f"answers {subject.spelled(request)} with {self._value(result)}"
-        if call.loses_output and not self._found.has_programs:
-            yield MAIN, "some output waits for its disk, and is lost in its next crash"
-        if call.kept:
-            yield 2, f"keeps it in the inbox ({call.kept:,} of this type): no process waits for it"
-        for place, kept in enumerate(call.taken[:_TAKEN_MAX]):
-            since = format_duration(kept.at_us)
-            yield 0.5 if place else 2, f"takes {self._received(kept)}, in its inbox since {since}"
-        if call.takes_lead:
-            yield 0.5, "believes that it leads"
-        story = self._found.story
-        change = (story.differences or {}).get(story.row_of(call.event))
-        yield from ((0.5, text) for text in (change.remarks if change else ()))
-
-    def _hidden_difference(self, learned: LearnEvent) -> Iterator[str]:
-        """Yield where a value differs from an earlier one of its slot that reads the same."""
-        for one in (it for call in self._found.calls for it in call.learned):
-            is_earlier = one.index < learned.index and one.slot == learned.slot
-            if is_earlier and self._value(one.value) == self._value(learned.value):
-                for update in updates_between({"value": one.value}, {"value": learned.value})[:1]:
-                    yield f"unlike {one.node}, in {describe_update(update)}"
-
-    def _sends(self) -> Weighted:
-        """Yield the messages. One that only passes a value on leaves its fields to a later step."""
-        found, alike = self._found, defaultdict[str, list[SendEvent]](list)
-        for one in self._call.sent:
-            if one not in self._call.replies:
-                alike[self._sent(one)].append(one)
-        arrivals = [one.envelope for one in found.calls if not found.has_programs]
-        for place, (text, sent) in enumerate(alike.items()):
-            is_telling = (
-                sent[0].to == (self._call.sender,) or is_decision(self._call) or len(alike) > 1
-            )
-            if any(one in arrivals for one in sent) and not (
-                is_telling and len(text) <= self._size
-            ):
-                yield 0.9, f"sends {type(sent[0].message).__name__} to {self._targets(sent)}"
-            else:
-                yield 0.1 if place else MAIN, f"sends {text} to {self._targets(sent)}"
-
-    def _targets(self, sent: list[SendEvent]) -> str:
-        story, nodes = self._found.story, [to for one in sent for to in one.to]
-        text = join_names(list(map(self._name, dict.fromkeys(nodes))))
+    def _targets(self, call: HandlerCall, events: list[SendEvent]) -> str:
+        story = self._story
+        copies = [(sent, node) for sent in events for node in sent.to]
+        nodes = list(dict.fromkeys(node for _, node in copies))
+        text = join_names([name_for(call, node) for node in nodes])
         if set(nodes) == set(story.reader.voters):
             text = f"all {group_of(nodes[0])}s"
-        elif nodes[1:] and {self._call.node, *nodes} == set(story.overview.nodes):
-            text = "all" if self._call.node in nodes else "all others"
-        for word, copies in (("lost", self._found.lost), ("delayed", self._found.delayed)):
-            if some := [to for one in sent for to in one.to if (one.index, to) in copies]:
-                text += f" ({word})" if some == nodes else f" ({word} to {join_names(some)})"
+        elif nodes[1:] and {call.node, *nodes} == set(story.overview.nodes):
+            text = "all" if call.node in nodes else "all others"
+        fates = defaultdict[str, list[NodeId]](list)
+        for sent, node in copies:
+            fates[self._fate(sent, node)].append(node)
+        for fate in ("lost", "delayed"):
+            if len(fates[fate]) == len(copies):
+                text += f" ({fate})"
+            elif fates[fate]:
+                text += f" ({fate} to {join_names(dict.fromkeys(fates[fate]))})"
         return text
+
+    def _fate(self, sent: SendEvent, node: NodeId) -> str:
+        """Return "lost", "delayed" for a slow message that is not there at the violation, or ""."""
+        receivers = self._story.origins.receivers(sent.index, node)
+        if not receivers and self.words.losses(sent, node):
+            return "lost"
+        end_us = self._found.end_us if self._found else self._story.run.stats.simulated_us
+        is_missing = not receivers or receivers[0].at_us > end_us
+        return "delayed" if is_missing and end_us - sent.time_us > _SLOW * self._usual_us else ""
+
+
+def _with_line(text: str, line: str | None) -> str:
+    return text if line is None else f"{text} ({line})"
+
+
+def _is_copy(call: HandlerCall, update: Update) -> bool:
+    """Return whether a variable of a process only takes the message, its sender, or an argument."""
+    if len(update.path) > 1 or not is_variable(update.path[0]):
+        return False
+    originals = [call.message, call.sender] if call.envelope else []
+    if update.old is ABSENT:
+        originals += (one for name, one in call.before.items() if is_variable(name))
+    return any(is_same(update.new, one) for one in originals)
+
+
+def _old_question(call: HandlerCall) -> str:
+    """Return a remark if the sender has sent a message when it got one of this node, and this node
+    has since restarted, or sent it a different one of that type.
+    """
+    peer = call.source
+    asking = peer.source if peer and call.is_from_peer else None
+    if peer is None or asking is None or asking.node != call.node:
+        return ""
+    if any(type(one.message) is type(call.message) and one.to != (call.node,) for one in peer.sent):
+        return ""
+    for between in islice(call.earlier(), _QUESTION_STEPS_MAX):
+        if between is asking:
+            break
+        if between.kind == RESTART:
+            return f"in answer to its {peer.kind} of #{asking.number}, before its crash"
+        for sent in between.sent:
+            is_alike = type(sent.message) is type(peer.message) and peer.node in sent.to
+            if is_alike and not is_same(sent.message, peer.message):
+                return f"in answer to its earlier {peer.kind} of #{asking.number}"
+    return ""
+
+
+def _names_of(updates: Sequence[Update]) -> str:
+    """Return the names of the attributes of some changes."""
+    names = list(dict.fromkeys(update.attribute for update in updates))
+    if len(names) > _NAMED_MAX:
+        names[_NAMED_MAX - 1 :] = [f"{len(names) - _NAMED_MAX + 1:,} more values"]
+    return f"{', '.join(names[:-1])} and {names[-1]}" if names[1:] else "".join(names)
+
+
+def _joined(clauses: Sequence[str]) -> str:
+    return ", and ".join(filter(None, (", ".join(clauses[:-1]), clauses[-1])))

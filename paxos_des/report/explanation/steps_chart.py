@@ -1,28 +1,35 @@
 """Draws the steps of an explanation: a line for each node, arrows for messages, and their text."""
 
+import re
 from collections.abc import Sequence
 from itertools import accumulate
 
+from paxos_des.node.runtime import messages
 from paxos_des.report.ascii_diagram import sort_nodes
 from paxos_des.report.charts.drawing import LETTER, LINE, MARGIN, Drawing
-from paxos_des.report.explanation.dependencies import earlier_answers
-from paxos_des.report.explanation.handler_calls import HandlerCall
 from paxos_des.report.explanation.moments import Moment, wrapped
-from paxos_des.report.value_text import truncate
+from paxos_des.report.snapshots import opened
+from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.value_text import describe_data, truncate
 from paxos_des.sim.describe import format_duration
 
-_TIME, _LANE, _DOT, _LETTERS = 84, 110, 4, 76
+_TIME, _LANE, _DOT, _LETTERS = 120, 110, 4, 76
+_LABEL_SIZE, _TEXT_LINES = 34, 4
 
 
 class StepsChart:
     """Time goes down, with as much room for each step as its text needs."""
 
-    def __init__(self, moments: Sequence[Moment]) -> None:
+    def __init__(self, moments: Sequence[Moment], *, has_fields: bool) -> None:
         self._moments = moments
         calls = [one.call for one in moments if one.call]
-        senders = (one.sender for call in calls for one in _messages(call))
-        nodes = sort_nodes((*(one.node for one in calls), *senders))
-        lane = max(_LANE, (max(map(len, nodes)) + 1) * LETTER)
+        self._labels = {
+            call: _label_of(call) if has_fields else call.kind
+            for call in calls
+            if call.source is not None and call.sender != call.node
+        }
+        nodes = sort_nodes((*(one.node for one in calls), *(one.sender for one in self._labels)))
+        lane = max(_LANE, (max(map(len, (*nodes, *self._labels.values()))) + 1) * LETTER)
         self._lanes = {node: _TIME + (place + 0.5) * lane for place, node in enumerate(nodes)}
         self._left = _TIME + len(nodes) * lane
         self.width = round(self._left + _LETTERS * LETTER)
@@ -35,6 +42,8 @@ class StepsChart:
             drawing.text(x, drawing.y, node, anchor="middle")
             drawing.box(x - 1, x + 1, drawing.y + LINE, bottom - drawing.y - LINE, "line")
         for moment, lines, top in zip(self._moments, texts, tops, strict=True):
+            if moment.call is not None:
+                drawing.text(MARGIN, top, f"#{moment.call.number}")
             drawing.text(_TIME - MARGIN, top, format_duration(moment.time_us), "quiet", "end")
             for place, line in enumerate(lines):
                 drawing.text(self._left, top + place * LINE, *line)
@@ -58,19 +67,37 @@ class StepsChart:
             )
             return complex(self._lanes[call.node], next(later))
 
-        calls = (it for one in self._moments if one.call for it in _messages(one.call))
-        for call in dict.fromkeys(calls):
-            if call.source is not None and call.sender != call.node:
-                drawing.arrow(point(call.source, LINE + _DOT), point(call, LINE - _DOT), call.kind)
+        for call, label in self._labels.items():
+            assert call.source is not None, call.number
+            drawing.arrow(point(call.source, LINE + _DOT), point(call, LINE - _DOT), label)
 
 
 def _text_of(moment: Moment) -> list[tuple[str, str]]:
     """Return the lines beside a step or a fault, each with its colour."""
     colour = "slow" if moment.call is None else "bad" if moment.is_proof else "text"
-    lines = [(line, colour) for line in wrapped(moment.gist or moment.texts[0], _LETTERS)]
-    return lines + [(truncate(moment.code, _LETTERS), "good")] * bool(moment.code)
+    return [
+        (line, colour) for text in moment.texts for line in wrapped(text, _LETTERS, _TEXT_LINES)
+    ]
 
 
-def _messages(call: HandlerCall) -> list[HandlerCall]:
-    """Return the calls whose messages a step names."""
-    return [*(earlier_answers(call) if call.outputs else ()), call] if call.sender else []
+def _label_of(call: HandlerCall) -> str:
+    """Return the type of a step's message with the fields that fit: first those that it reads."""
+    if type(call.message) is messages.Request:
+        return truncate(describe_data(call.message.command), _LABEL_SIZE)
+    read = set[str]()
+    for line in call.code.lines():
+        for one in line.reads:
+            read.update(re.findall(r"\.(\w+)", one.expression.text) if one.place is None else ())
+    fields = opened(call.message).fields
+    texts = {
+        name: f"{name} {describe_data(one)}" for name, one in fields.items() if one is not None
+    }
+    shown, room = set[str](), _LABEL_SIZE - len(call.kind)
+    for name in sorted(texts, key=lambda name: name not in read):
+        if len(texts[name]) <= room or (not shown and len(texts[name]) <= _LABEL_SIZE):
+            shown.add(name)
+            room -= len(texts[name]) + len(", ")
+    parts = [text for name, text in texts.items() if name in shown]
+    if len(parts) < len(texts):
+        parts.append("…")
+    return f"{call.kind}({', '.join(parts)})"

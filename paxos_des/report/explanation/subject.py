@@ -7,10 +7,10 @@ from typing import Any, NamedTuple
 
 from paxos_des.names import NODE_NAME, group_of
 from paxos_des.report.differences import ABSENT, Update
-from paxos_des.report.explanation.handler_calls import HandlerCall
 from paxos_des.report.snapshots import parts_of
-from paxos_des.report.value_text import describe_data
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.wording import Entry
+from paxos_des.sim.events import LearnEvent
 
 Tokens = frozenset[Hashable]
 _NONE: Tokens = frozenset()
@@ -28,8 +28,7 @@ class Subject:
     none, because equal numbers mean different things.
     """
 
-    def __init__(self, evidence: Sequence[Entry], commands: Iterable[Any]) -> None:
-        self._commands = {RequestId(*one[:2]): one for one in commands}
+    def __init__(self, evidence: Sequence[Entry]) -> None:
         self._known: dict[int, tuple[Tokens, object]] = {}  # by the identity of the value
         self._known_sides: dict[int, tuple[list[Tokens], Update]] = {}
         self.slots: set[Hashable] = set()
@@ -46,9 +45,6 @@ class Subject:
         if "command" in entry:  # of an operation, the last word tends to be its own
             self.tokens |= self.tokens_in(_of_json(entry.get("result")))
             self.tokens |= self.tokens_in(scalars_in(entry["command"][2])[2:])
-
-    def spelled(self, request: RequestId) -> str:
-        return describe_data(self._commands.get(request, tuple(request)))
 
     def tokens_in(self, value: Any) -> Tokens:
         if isinstance(value, str):
@@ -100,7 +96,10 @@ class Subject:
 
     def decided_by(self, call: HandlerCall) -> Tokens:
         answered = (RequestId(one.to[0], one.message.sequence) for one in call.replies)
-        return self.tokens_in([_of_json(one.value) for one in call.learned]).union(answered)
+        return _NONE.union(answered, *map(self.decided_in, call.learned))
+
+    def decided_in(self, event: LearnEvent) -> Tokens:
+        return self.tokens_in(_of_json(event.value))
 
 
 def scalars_in(value: Any) -> list[Hashable]:

@@ -191,7 +191,7 @@ function showSteps() {
     const [first = [], ...more] = linesOf(text);
     const button = element("button", "step", element("span", "when", `at ${duration(run.time[row] || 0)}`), " ",
       element("span", "words", ...first.map(shown)), ...more.map((line) => element("span", "detail", ...line.map(shown))));
-    button.onclick = () => reveal(row);
+    button.onclick = () => openRow(row);
     const item = element("li", kind, element("span", "number", String(start + place + 1)), button);
     if (alternative !== null) {
       const other = element("button", "link", "what if not?");
@@ -388,7 +388,7 @@ function drawItem(place) {
       parts.length > PARTS_IN_ROW ? "…" : ""));
   row.classList.toggle("broken", broken.has(item));
   row.ariaHidden = "true"; // the steps say the same
-  row.onclick = () => moveTo(item);
+  row.onclick = () => openRow(item);
   return row;
 }
 
@@ -531,6 +531,7 @@ function step(by) {
   const next = by > 0 || !isBetween ? place + by : place;
   const isThere = next >= 0 && next < shown.length;
   if (isThere) moveTo(shown[next]);
+  followCursor();
   return isThere;
 }
 
@@ -546,6 +547,7 @@ function play() {
 
 function showRun(number) {
   run = page.runs[number];
+  if (number) closeStep();
   byId("title").replaceChildren(element("bdi", "", number ? `Without: ${run.without}` : page.title));
   byId("alternative").hidden = !number;
   for (const id of ["repeat", "why"]) byId(id)?.toggleAttribute("hidden", Boolean(number));
@@ -639,9 +641,12 @@ function onKey(event) {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   const target = event.target;
   if (target.matches("input, select")) return;
+  if (byId("debugger").contains(target) && !/^(Escape|ArrowLeft|ArrowRight)$/.test(event.key)) return;
+  if (event.key === "Enter" && target === byId("diagram")) openRow(cursor);
   const actions = {
     ArrowRight: () => step(1), ArrowDown: () => step(1), ArrowLeft: () => step(-1),
     ArrowUp: () => step(-1), Home: () => moveTo(0), End: () => moveTo(run.size - 1), " ": play,
+    Escape: closeStep,
   };
   if (event.key === " " && target.matches("button, summary")) return;
   if (actions[event.key]) {
@@ -662,8 +667,14 @@ load().then(() => {
     byId(`without-${number}`)?.focus();
   };
   for (const button of document.querySelectorAll("#why button")) {
-    button.onclick = () => { reveal(Number(button.dataset.row)); byId("run").scrollIntoView(); };
+    button.onclick = () => {
+      reveal(Number(button.dataset.row));
+      if (button.dataset.step) goToStep(button.dataset.step);
+      else byId("run").scrollIntoView();
+    };
   }
+  byId("close").onclick = closeStep;
+  addEventListener("hashchange", showAddress);
   byId("only-main").onchange = () => { showSteps(); markSteps(); };
   byId("choose-steps").hidden = page.runs[0].steps.length < MANY_STEPS;
   byId("whole").ontoggle = () => layOut();
@@ -678,6 +689,7 @@ load().then(() => {
   addEventListener("beforeprint", () => layOut(items.length <= MANY_ROWS));
   addEventListener("afterprint", () => layOut());
   showRun(0);
-  if (location.hash) moveTo(Number(location.hash.slice(1)) || 0);
+  if (/^#\d/.test(location.hash)) moveTo(Number(location.hash.slice(1)) || 0);
+  showAddress();
   document.body.dataset.ready = "yes";
 });

@@ -26,6 +26,8 @@ from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
+from paxos_des.report.explanation.watching import is_stalled
+from paxos_des.report.page.opened_steps import attention_for_page, opened_steps
 from paxos_des.report.page.still import step_buttons, still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Decisions, Step, round_order
@@ -36,10 +38,10 @@ from paxos_des.report.value_text import Text, ValueText, as_json, format_value
 from paxos_des.report.view import view_of
 from paxos_des.scenario.protocol.history import FORGOTTEN
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.shell_commands import replay_as_found
+from paxos_des.search.failures.shell_commands import opener, replay_as_found
 from paxos_des.support.files import write_text
 
-COMPRESSION = 4
+COMPRESSION = 6
 ALTERNATIVES_MAX = 40
 EVENTS_IN_NOTEBOOK = 5_000
 EVENTS_IN_PICTURE = 300_000
@@ -73,7 +75,7 @@ def save_page(failure: Failure, file: Path, texts: dict[str, str] | None = None)
         page, _, told = _page_and_still(run, title_of(run), command)
         write_text(file.with_suffix(".html"), page)
         if texts is not None and told and run.digest:
-            texts[run.digest] = str(told)
+            texts[run.digest] = told.with_next_step(opener(failure, file))
     except Exception as error:  # noqa: BLE001 - see above
         raise_if_from_outside(error)
         return False
@@ -89,19 +91,23 @@ def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str, 
     is_collecting = gc.isenabled()
     gc.disable()  # it would look at a million objects that all stay in use
     try:
-        story = tell(run)
-        data = msgspec.json.encode(_Encoder().document(title, run, story))
+        story = tell(run, attention=attention_for_page(run))
+        is_same = outcome_of(story.run)[0] == outcome_of(run)[0]
+        told = None
+        if run.first_violation or is_stalled(run):
+            told = explanation_of(run, story if is_same else None)
+        steps = opened_steps(run, story, told if is_same else None)
+        data = msgspec.json.encode(_Encoder().document(title, run, story) | {"steps": steps})
     finally:
         if is_collecting:
             gc.enable()
     encoded = b64encode(compress(data, COMPRESSION, mtime=0)).decode()
-    told = explanation_of(run) if run.first_violation else None
     picture = picture_of(story.run, story.overview, told)
     label = "To repeat the run before shrinking" if "--as-found" in command else "To repeat it"
     parts = {
         "style": _code_of("page.css"),
         "data": encoded,
-        "script": _code_of("page.js") + _code_of("charts.js"),
+        "script": _code_of("page.js") + _code_of("charts.js") + _code_of("debugger.js"),
         "title": escape(title),
         "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
         "why": step_buttons(told),

@@ -8,8 +8,11 @@ from paxos_des.report.picture import Picture
 
 def still_of(picture: Picture, told: Explanation | None) -> str:
     """Return HTML that stands for the page in a notebook that runs no scripts."""
-    text = "" if told is None else f'<pre style="white-space: pre-wrap">{escape(str(told))}</pre>'
-    return text + picture.image
+    if told is None:
+        return picture.image
+    return (
+        f'<pre style="white-space: pre-wrap">{escape(told.with_next_step())}</pre>{picture.image}'
+    )
 
 
 def step_buttons(told: Explanation | None) -> str:
@@ -17,10 +20,11 @@ def step_buttons(told: Explanation | None) -> str:
     if told is None or not told.moments:
         return ""
     items = (
-        f'<li><button data-row="{one.row}" class="{"call" if one.call else "fault"}">'
+        f'<li><button data-row="{one.row}" '
+        + (f'data-step="{one.call.number}" class="call">' if one.call else 'class="fault">')
         + escape("\n".join(one.lines()))
         + "</button></li>"
         for one in told.moments
     )
-    summary = "<summary>Why <small>Click a step to go there.</small></summary>"
+    summary = "<summary>Why <small>Click a step to open it.</small></summary>"
     return f'<details id="why" open>{summary}<ol>{"".join(items)}</ol></details>\n'

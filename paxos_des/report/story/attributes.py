@@ -10,7 +10,9 @@ from paxos_des.node import Node
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.program_hooks import ThreadState, program_hooks
 from paxos_des.report.differences import updates_between
-from paxos_des.report.snapshots import ObjectCopy, Scopes, node_attributes, snapshot_of
+from paxos_des.report.snapshots import Copier, ObjectCopy, is_same, node_attributes, stored_name
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
+from paxos_des.report.steps.node_states import Attributes, NodeState
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
 from paxos_des.report.value_text import describe_data
 
@@ -26,11 +28,11 @@ class AttributeRecorder(Recorder):
 
     differences: list[AttributeChange]
 
-    def __init__(self, *, has_all_checks: bool) -> None:
-        super().__init__(has_all_checks=has_all_checks)
+    def __init__(self, *, has_all_checks: bool, attention: Attention = NO_ATTENTION) -> None:
+        super().__init__(has_all_checks=has_all_checks, attention=attention)
         self.differences = []
         self._last: dict[NodeId, tuple[Node, dict[str, _Attribute]]] = {}
-        self._scopes: dict[NodeId, Scopes] = {}
+        self._snapshots: dict[NodeId, NodeState] = {}
         self._file_changes: defaultdict[NodeId, list[str]] = defaultdict(list)  # not yet told
 
     def watch(self, cluster: Cluster) -> None:
@@ -43,15 +45,9 @@ class AttributeRecorder(Recorder):
             return super().state_of(node, slot)
         _, threads = program_hooks().files_and_threads(node) or ({}, [])
         life, old = self._last.get(node.name, (None, {}))
-        for name in self._scopes[node.name].ended() if life is node else ():
-            old.pop(name, None)
-        self._scopes[node.name] = Scopes(node)
-        none = _Attribute()
-        new = {
-            name: _read(value, old.get(name, none))
-            for name, value in node_attributes(node).items()
-            if not name.startswith("_")
-        }
+        new = {}
+        for name, value in self._public_values(node, old if life is node else {}).items():
+            new[name] = _read(value, old.get(name, _Attribute()))
         self._last[node.name] = node, new
         file_changes = self._file_changes.pop(node.name, [])
         stalls = self._note_threads(node.name, threads)
@@ -71,6 +67,24 @@ class AttributeRecorder(Recorder):
         names = sorted(new, key=lambda name: isinstance(new[name].value, list | dict | ObjectCopy))
         lines = [f"{name} = {new[name].text}" for name in names if new[name].text]
         return tuple((line, None) for line in (*lines, *map(str, threads)))
+
+    def _public_values(self, node: Node, old: dict[str, _Attribute]) -> Attributes:
+        """Return a snapshot of a node, and remove from the `old` values the variables of functions
+        that have returned. That of a `Program` has nothing that is private to its library.
+        """
+        if program_hooks().is_program(node):
+            earlier = {name: one.value for name, one in old.items()}
+            return Copier(has_private=False).copy_attributes(node_attributes(node), earlier)
+        state = self.calls.states.of(node)
+        for name in self._snapshots.get(node.name, state).ended_in(state):
+            old.pop(name, None)
+        self._snapshots[node.name] = state
+        copies = set(map(stored_name, state.values))  # the diagram has their writes
+        return {
+            name: value
+            for name, value in state.values.items()
+            if not name.startswith("_") and name not in copies
+        }
 
     def _note_threads(self, node: NodeId, threads: list[ThreadState]) -> list[str]:
         """Return which stalls have ended since the node's last event. The trace has their start."""
@@ -96,9 +110,8 @@ class AttributeRecorder(Recorder):
         return frozenset(set.intersection(*states)) if states else frozenset()
 
 
-def _read(value: object, old: _Attribute) -> _Attribute:
-    copy = snapshot_of(value, old.value)
-    if copy is old.value or copy == old.value:
+def _read(copy: object, old: _Attribute) -> _Attribute:
+    if is_same(copy, old.value):
         return _Attribute(copy, old.text)
     is_empty = copy is None or (isinstance(copy, Collection) and not copy)
     return _Attribute(copy, "" if is_empty else describe_data(copy))

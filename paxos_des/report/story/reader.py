@@ -1,7 +1,7 @@
 """Reads the events of a trace: which of them mattered, and what the nodes decided."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
@@ -10,6 +10,7 @@ import msgspec
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.node.runtime.logs import describe_slot, slot_from_json
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.timeline import FAULTS, TimelineEvent, describe_entry
 from paxos_des.report.value_text import Text, format_value
 from paxos_des.report.wording import Entry
@@ -96,6 +97,10 @@ class Reader:
 
     def _add(self, row: int, kind: StepKind, *text: str, slot: Slot | None = None) -> None:
         self.steps.append(Step(row, kind, text, slot, entry=self._entry))
+
+    def obstacles(self, calls: Sequence[HandlerCall]) -> Iterator[str]:  # noqa: ARG002 - for subclasses
+        """Yield sentences on why these steps make no progress."""
+        yield from ()
 
     def values_in(self, entry: Entry) -> Iterator[Any]:
         """Yield the values of an entry that the text of a violation may name."""

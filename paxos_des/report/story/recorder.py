@@ -16,6 +16,7 @@ from paxos_des.node.runtime.client import Client
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.program_hooks import ThreadState
 from paxos_des.report.differences import Update, describe_update
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder
 from paxos_des.sim.choices import ChoiceKey
 from paxos_des.sim.events import (
     CONTINUES,
@@ -77,10 +78,11 @@ class Recorder:
     run.
     """
 
-    def __init__(self, *, has_all_checks: bool) -> None:
+    def __init__(self, *, has_all_checks: bool, attention: Attention = NO_ATTENTION) -> None:
         self.changes: list[StateChange] = []  # of the states of all nodes, in order
         # For each override, the number of the trace event at which it was used.
         self.used: dict[ChoiceKey, int] = {}
+        self.calls = CallRecorder(attention)
         self._has_all_checks = has_all_checks
         self._suite: Suite | None = None
         self._machines: dict[NodeId, Machine] = {}
@@ -100,6 +102,7 @@ class Recorder:
         cluster.choices.on_used = lambda key: self.used.setdefault(key, trace.events - 1)
         self.narrator = Narrator(cluster.scenario)
         self.narrator.watch(cluster)
+        self.calls.watch(cluster)
         self._machines = cluster.machines
         for name, machine in cluster.machines.items():
             machine.trace_each_delivery()

@@ -230,10 +230,10 @@ class Failure:
         overrides = pluralize(len(self.schedule), "override")
         return f"Failure of {self.scenario.name}, with {overrides}: {self.violation}"
 
-    def explain(self) -> str:
+    def explain(self, step: int | None = None, *, node: str | None = None) -> str:
         """Return `Run.explain` of a replay."""
         with quiet_nodes():
-            return self.replay("trace").explain()
+            return self.replay("trace").explain(step, node=node)
 
     def timeline(self, path: str | Path) -> None:
         """Write `Run.timeline` of a replay."""

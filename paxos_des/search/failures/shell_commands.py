@@ -6,8 +6,9 @@ values, and each word is quoted.
 
 import json
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 
@@ -57,6 +58,11 @@ def file_command(name: str, file: str | Path, protocol: str, *options: str) -> s
     folder = Path(os.path.realpath(file)).parent if os.path.isfile(file) else None  # noqa: PTH113 - never raises
     trust = ["--trust"] if needs_trust(protocol, folder) else []
     return shell_command(name, path_word(file), *plugin_options(protocol), *trust, *options)
+
+
+def opener(failure: Failure, file: str | Path, *options: str) -> Callable[..., str]:
+    """Return a function that makes the `show` command for a failure, with further options."""
+    return partial(file_command, "show", file, failure.scenario.protocol, *options)
 
 
 def as_found(failure: Failure) -> Failure | None:

@@ -2,16 +2,15 @@
 
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from paxos_des.node import Receive
 from paxos_des.node.runtime.inbox import TIMEOUT, Inbox
-from paxos_des.report.explanation.code_lines import CodeLine
 from paxos_des.report.snapshots import frames_of
 from paxos_des.sim.describe import format_duration
 
 if TYPE_CHECKING:
-    from paxos_des.report.explanation.handler_calls import HandlerCall
+    from paxos_des.report.steps.handler_calls import HandlerCall
 
 _SHOWN = 3
 
@@ -49,12 +48,8 @@ class InboxWatcher:
         for timer, entry in self.inbox.waiting.items():
             name = "run" if timer == TIMEOUT else str(timer.name).removesuffix(" (process)")
             if name not in self._waits or self._waits[name][0] is not entry:
-                *_, frame = (
-                    one
-                    for _, one in frames_of(self.inbox.started.get(name, self.inbox.run))
-                    if one.f_code is not Receive.__await__.__code__
-                )
-                line = CodeLine(frame.f_code.co_filename, frame.f_lineno, name)
+                *_, frame = frames_of(self.inbox.started.get(name, self.inbox.run))
+                line = f"{Path(frame.f_code.co_filename).name}:{frame.f_lineno}"
                 kinds = " or ".join(getattr(one, "__name__", str(one)) for one in entry[0].types)
                 text = f"{name} waits for {kinds or 'any message'} at {line}"
                 is_idle = self._first.setdefault(name, text) == text

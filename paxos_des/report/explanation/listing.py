@@ -1,0 +1,466 @@
+"""An opened step: its cause, the lines that it runs with their values, and what the node has."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+import ast
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Literal, NamedTuple, TypeVar
+
+from paxos_des.errors import printable
+from paxos_des.node import Receive, Sleep
+from paxos_des.node.runtime import messages
+from paxos_des.report.differences import (
+    Update,
+    describe_path,
+    describe_update,
+    overlap,
+    value_at,
+)
+from paxos_des.report.explanation.step_words import StepWords, error_words, name_for, timer_words
+from paxos_des.report.snapshots import ABSENT, FieldName, ObjectCopy, ValuePath
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall, HeldOutput, TimerSetting
+from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.statements import Function
+from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
+from paxos_des.report.timeline import describe_entry
+from paxos_des.report.view import view_of
+from paxos_des.sim.describe import format_duration
+from paxos_des.sim.events import DuplicateEvent, ErrorEvent, LearnEvent, SendEvent
+
+Note = tuple[str | int, ...]
+"""A text in parts. An integer is the number of a step."""
+_Round = TypeVar("_Round")
+
+WHOLE = 1_000_000
+_VALUE_SIZE = 400
+_REPEATED_SIZE = 30
+"""A longer message is spelled only in the first line of its step."""
+_ROUNDS_AT_ENDS, _ROUNDS_MAX = 2, 6
+"""Of a loop with more rounds, the first and last ones are shown, and each that goes a new way."""
+_ITEMS_MAX = 30
+_NOTES_COLUMN, _COLUMNS = 64, 120
+
+
+class Row(NamedTuple):
+    """A line of an opened step. `depth` counts the calls around it."""
+
+    kind: Literal["heading", "text", "code", "unused"]
+    text: Note
+    notes: Sequence[Note] = ()
+    depth: int = 0
+    number: int | None = None  # in the file
+
+
+@dataclass(frozen=True)
+class Detail:
+    """How much an opened step has: the lines that did not run, and all rounds and items."""
+
+    has_unused: bool = False
+    is_whole: bool = False
+
+
+class Listing:
+    """Makes the rows of one step, which was recorded in detail."""
+
+    def __init__(self, call: HandlerCall, words: StepWords, detail: Detail) -> None:
+        self._call, self._words, self._detail = call, words, detail
+        self._story, self._origins = words.story, words.story.origins
+        self._size = WHOLE if detail.is_whole else _VALUE_SIZE
+        self._told: set[int] = set()  # the indexes of the outputs that a line has
+
+    def rows(self) -> Iterator[Row]:
+        call = self._call
+        yield Row("heading", self._cause())
+        for function in call.code.calls:
+            if not function.is_check:
+                yield from self._function(function, 0)
+        yield from self._section("Not shown:", self._gaps())
+        further = "It also" if call.code.calls else "It"
+        yield from self._section(f"{further} does this:", self._other_effects())
+        yield from self._section(self._title_of_changes(), self._changes())
+        for function in call.code.calls:
+            if function.is_check:
+                yield from self._function(function, 0)
+        yield from self._section(f"{call.node} leaves these values as they are:", self._others())
+        yield Row("heading", self._neighbours())
+
+    # The text around the code.
+
+    def _cause(self) -> Note:
+        call = self._call
+        cause = self._words.cause(call, WHOLE)
+        note: Note = (call.number, f"  {format_duration(call.at_us)}  {cause}")
+        if call.source is not None and call.message_id is not None:
+            sent_us = self._story.entries[call.message_id]["time_us"]
+            note += (", sent in ", call.source.number, f" at {format_duration(sent_us)}")
+        if type(call.envelope) is DuplicateEvent:
+            note += (", and duplicated by the network",)
+        if call.timer is not None:
+            note += (", as set in ", call.timer.set_in)
+        if type(call.message) is messages.Request:
+            command = call.message.command
+            for other in self._origins.arrivals(command.client, command.sequence)[:_ROUNDS_MAX]:
+                if other is not call:
+                    note += (f". It also reaches {other.node} in ", other.number)
+        return note
+
+    def _section(self, title: str, notes: Iterable[Note]) -> Iterator[Row]:
+        items = list(notes)
+        if len(items) > _ITEMS_MAX + 1 and not self._detail.is_whole:
+            items[_ITEMS_MAX:] = [(f"and {len(items) - _ITEMS_MAX:,} more",)]
+        if items:
+            yield Row("heading", (title,))
+            yield from (Row("text", item) for item in items)
+
+    def _gaps(self) -> Iterator[Note]:
+        call = self._call
+        if call.is_of_client:
+            return
+        if self._words.has_programs:
+            yield ("the lines of a Program, because a library may notice that it is traced",)
+        for name in call.code.without_source:
+            yield (f"{name}, whose source is missing, or has changed since it was imported",)
+        if not call.code.is_complete:
+            yield ("the further lines of this step, which is very long",)
+
+    def _other_effects(self) -> Iterator[Note]:
+        call = self._call
+        for event in call.outputs:
+            if event.index not in self._told:
+                yield from self._output(event)
+        if call.lost_output_us is not None and not call.code.calls:
+            yield from self._output(HeldOutput(call, lost_us=call.lost_output_us))
+        if call.kept:
+            yield ("keeps the message in its inbox, because no process waits for it",)
+        for kept in call.taken:
+            yield ("takes the message of ", kept.number, " from its inbox")
+        for remark in self._words.remarks(call):
+            yield (remark,)
+
+    def _title_of_changes(self) -> str:
+        if self._call.kind == RESTART:
+            return f"Compared with {self._call.node} before its crash:"
+        return f"In all, {self._call.node} changes:"
+
+    def _changes(self) -> Iterator[Note]:
+        call = self._call
+        for update in call.updates if call.kind == RESTART else call.lasting_updates:
+            note: Note = (self._update(update),)
+            if update.old is not ABSENT:
+                origin = self._origin(Place(call.node, update.path), call.number)
+                note += (" (the old value was ", *origin, ")") if origin else ()
+            yield note
+
+    def _others(self) -> Iterator[Note]:
+        """Yield the unchanged values, because a bug may be that a step does not look at one."""
+        call = self._call
+        for path, value in _flattened((), call.after):
+            if any(overlap(path, update.path) for update in call.updates):
+                continue
+            place = Place(call.node, path)
+            if self._detail.is_whole or self._is_varying(place):
+                origin = self._origin(place, call.number)
+                text = f"{describe_path(path)} = {self._value(value)}"
+                yield (text, " (", *origin, ")") if origin else (text,)
+
+    def _is_varying(self, place: Place) -> bool:
+        """Return False for settings: values that the node has before its first step, and keeps."""
+        return self._origins.setter(place, self._call.number) is not None or (
+            isinstance(value_at(self._call.after, place.path), list | dict | frozenset)
+        )
+
+    def _neighbours(self) -> Note:
+        call = self._call
+        own = self._origins.of_node[call.node]
+        following = next((one for one in own if one.number > call.number), None)
+        note: Note = (f"This is the first step of {call.node}",)
+        if call.previous is not None:
+            note = (f"The step of {call.node} before this one is ", call.previous.number)
+        return (*note, ". Its next is ", following.number, ".") if following else (*note, ".")
+
+    # The code.
+
+    def _function(self, call: FunctionCall, depth: int) -> Iterator[Row]:
+        function = call.function
+        title = f"{function.file_name}, {function.name}{self._ending(call)}"
+        if call.is_check and not depth:
+            title = f"After this step, a check fails: {function.file_name}, {function.name}"
+        yield Row("heading", (title,), depth=depth)
+        source = _Source(function, call.lines, depth, has_unused=self._detail.has_unused)
+        for line in self._folded(call.lines):
+            if isinstance(line, int):
+                yield Row("text", (f"… {line:,} more rounds of this loop",), depth=depth)
+                continue
+            yield from source.rows_of(line, list(self._notes(line, is_check=call.is_check)))
+            for called in self._some(line.calls, lambda one: _way_of(one.lines)):
+                if isinstance(called, int):
+                    yield Row("text", (f"… {called:,} more calls",), depth=depth + 1)
+                else:
+                    yield from self._function(called, depth + 1)
+        yield from source.unused_before(function.last + 1)
+
+    def _ending(self, call: FunctionCall) -> str:
+        result = call.result
+        if type(result) in (Receive, Sleep) and call.ends == "yields":
+            return ", waits"
+        if call.ends in ("returns", "yields") and (result is not None or _has_return(call)):
+            return f", {call.ends} {self._value(result)}"
+        return ""
+
+    def _folded(self, lines: Sequence[RanLine]) -> Iterator[RanLine | int]:
+        """Yield the lines that are shown, and the number of rounds that each gap stands for."""
+        start = 0
+        while start < len(lines):
+            rounds = _rounds_from(lines, start)
+            start += sum(map(len, rounds))
+            for one in self._some(rounds, _way_of):
+                if isinstance(one, int):
+                    yield one
+                    continue
+                if one is rounds[0] or not _is_end_of_for(one):
+                    yield one[0]
+                yield from self._folded(one[1:])
+
+    def _some(
+        self, rounds: Sequence[_Round], way_of: Callable[[_Round], Hashable]
+    ) -> Iterator[_Round | int]:
+        is_short = len(rounds) <= _ROUNDS_MAX or self._detail.is_whole
+        ways, left_out = set(), 0
+        for index, one in enumerate(rounds):
+            is_at_end = not _ROUNDS_AT_ENDS <= index < len(rounds) - _ROUNDS_AT_ENDS
+            if is_short or is_at_end or way_of(one) not in ways:
+                if left_out:
+                    yield left_out
+                yield one
+                left_out = 0
+            else:
+                left_out += 1
+            ways.add(None if is_short else way_of(one))
+
+    def _notes(self, line: RanLine, *, is_check: bool) -> Iterator[Note]:
+        if line.is_resumed:
+            yield ("goes on here",)
+        if line.outcome is not None:
+            is_case = isinstance(line.statement.node, ast.match_case)
+            yield (("no match", "matches")[line.outcome] if is_case else str(line.outcome).lower(),)
+        reads = (
+            self._read(one, is_check=is_check) for one in line.reads if one.expression.is_shown
+        )
+        yield from dict.fromkeys(reads)
+        for update in (*line.variables, *line.updates):
+            yield (self._update(update),)
+        for output in line.outputs:
+            yield from self._output(output)
+        if line.error is not None:
+            name, arguments = line.error
+            yield (f"raises {name}({', '.join(map(self._value, arguments or ()))})",)
+
+    def _read(self, read: Read, *, is_check: bool) -> Note:
+        call, name = self._call, read.expression.text
+        text = (
+            f"{name} is missing" if read.value is ABSENT else f"{name} = {self._value(read.value)}"
+        )
+        if read.place is None or not read.place.path:
+            return (text,)
+        if is_check:
+            origin = self._origin(read.place, call.number + 1)
+        elif read.is_changed:
+            origin = ("set in this step",)
+        elif call.kind == RESTART and any(overlap(read.place.path, it.path) for it in call.updates):
+            origin = ()  # the crash has changed it
+        else:
+            origin = self._origin(read.place, call.number)
+        return (text, " (", *origin, ")") if origin else (text,)
+
+    def _origin(self, place: Place, number: int) -> Note:
+        origin = self._origins.setter(place, number)
+        if origin is None:
+            return ()
+        return "set in " if origin.is_exact else "set before ", origin.call.number
+
+    def _update(self, update: Update) -> str:
+        return describe_update(update, self._value, sets="becomes")
+
+    def _value(self, value: Any) -> str:
+        text = self._words.value(value, self._size)
+        return "the message" if text == self._long_message else text
+
+    @cached_property
+    def _long_message(self) -> str | None:
+        if not self._call.is_from_peer:
+            return None
+        text = self._words.value(self._call.message, self._size)
+        return text if len(text) > _REPEATED_SIZE else None
+
+    # Outputs.
+
+    def _output(self, output: Any) -> Iterator[Note]:
+        if type(output) is TimerSetting:
+            yield _timer_note(output)
+        elif type(output) is HeldOutput and output.event is None:
+            end = "the end of the run"
+            if output.lost_us is not None:
+                end = f"the crash at {format_duration(output.lost_us)}, and is lost"
+            yield (f"an output waits for the disk until {end}",)
+        else:
+            event = output.event if type(output) is HeldOutput else output
+            self._told.add(event.index)
+            when = ""
+            if event.time_us > self._call.at_us and type(event) is not ErrorEvent:
+                when = f"waits for the disk until {format_duration(event.time_us)}, and "
+            yield (when, *self._event(event)) if when else self._event(event)
+
+    def _event(self, event: Any) -> Note:
+        words = self._words
+        if type(event) is SendEvent and type(event.message) is messages.Reply:
+            return f"{words.answer(event, self._size)} (", *self._fate(event, event.to[0]), ")"
+        if type(event) is SendEvent:
+            note: Note = (f"sends {words.message(event, self._size)}",)
+            for index, node in enumerate(event.to):
+                target = f"{',' if index else ''} to {name_for(self._call, node)} ("
+                note += (target, *self._fate(event, node), ")")
+            return note
+        if type(event) is LearnEvent:
+            return (words.learning(event, self._size),)
+        if type(event) is ErrorEvent:
+            detail = "" if event.check == "no-exceptions" else f": {event.error}"
+            where = () if self._call.code.calls else event.traceback
+            return ("; ".join((error_words(event) + detail, *where)),)
+        wording = view_of(self._story.run.scenario).wording
+        return (describe_entry(self._story.entries[event.index], wording),)
+
+    def _fate(self, sent: SendEvent, node: str) -> Note:
+        note: Note = ()
+        for receiver in self._origins.receivers(sent.index, node):
+            note += (" and " if note else "handled in ", receiver.number)
+        for loss in self._words.losses(sent, node):
+            note += (f"; a copy is {loss}" if note else loss,)
+        return note or ("not handled when the run ends",)
+
+
+class _Source:
+    """Makes the rows for the lines of one call of a function."""
+
+    def __init__(
+        self, function: Function, lines: Sequence[RanLine], depth: int, *, has_unused: bool
+    ) -> None:
+        self._function, self._depth = function, depth
+        self._next = function.first if has_unused else function.last + 1  # no row has it yet
+        self._ran = {number for line in lines for number in _numbers_of(line)}
+        shown = (
+            [function.first]
+            if has_unused
+            else [one.statement.first for one in function.instructions.values()]
+        )
+        self._indent = min((_indent_of(function.source[number - 1]) for number in shown), default=0)
+
+    def rows_of(self, line: RanLine, notes: list[Note]) -> Iterator[Row]:
+        numbers = _numbers_of(line)
+        yield from self.unused_before(numbers[0])
+        for number in numbers:
+            yield self._row("code", number, notes if number == numbers[-1] else [])
+
+    def unused_before(self, end: int) -> Iterator[Row]:
+        for number in range(self._next, end):
+            if number not in self._ran:
+                yield self._row("unused", number, [])
+        self._next = max(self._next, end)
+
+    def _row(self, kind: Literal["code", "unused"], number: int, notes: list[Note]) -> Row:
+        text = self._function.source[number - 1].expandtabs(4).rstrip()
+        return Row(kind, (text[min(self._indent, _indent_of(text)) :],), notes, self._depth, number)
+
+
+def _indent_of(text: str) -> int:
+    text = text.expandtabs(4)
+    return len(text) - len(text.lstrip())
+
+
+def _numbers_of(line: RanLine) -> list[int]:
+    statement = line.statement
+    keyword = [] if statement.keyword is None else [statement.keyword]
+    return [*keyword, *range(statement.first, statement.last + 1)]
+
+
+def _rounds_from(lines: Sequence[RanLine], start: int) -> list[list[RanLine]]:
+    """Return the rounds of the loop that begins at a line; for any other line, only that."""
+    head, rounds = lines[start].statement, [[lines[start]]]
+    for line in lines[start + 1 :] if head.is_loop else ():
+        if line.statement is head:
+            rounds.append([line])
+        elif head.has_in_body(line.statement):
+            rounds[-1].append(line)
+        else:
+            break
+    return rounds
+
+
+def _is_end_of_for(lines: Sequence[RanLine]) -> bool:
+    head = lines[0]
+    is_empty = not (lines[1:] or head.variables or head.calls or head.error)
+    return is_empty and not isinstance(head.statement.node, ast.While)
+
+
+def _way_of(lines: Sequence[RanLine]) -> Hashable:
+    """Return which statements have run, also in the functions that they call."""
+    inner = (_way_of(call.lines) for line in lines for call in line.calls)
+    return frozenset((*(line.statement for line in lines), *inner))
+
+
+def _has_return(call: FunctionCall) -> bool:
+    node = call.lines[-1].statement.node if call.lines else None
+    return isinstance(node, ast.Return) and node.value is not None
+
+
+def _timer_note(timer: TimerSetting) -> Note:
+    if timer.fires_in is None:
+        return (f"sets timer {timer.name}, which does not fire in this run",)
+    return f"{timer_words(timer.name)} in ", timer.fires_in
+
+
+def _flattened(path: ValuePath, values: dict[str, Any]) -> Iterator[tuple[ValuePath, Any]]:
+    """Yield the attributes of a node, with those of its helper objects in place of these."""
+    for name, value in values.items():
+        if type(value) is ObjectCopy and value.fields:
+            yield from _flattened((*path, FieldName(name)), value.fields)
+        else:
+            yield (*path, FieldName(name)), value
+
+
+def text_of(note: Note) -> str:
+    return printable("".join(f"#{part}" if type(part) is int else str(part) for part in note))
+
+
+def lines_of(rows: Iterable[Row]) -> Iterator[str]:
+    """Yield the rows for a terminal. Notes stand beside their line if they fit, and else below."""
+    for index, row in enumerate(rows):
+        text = text_of(row.text)
+        if row.kind == "heading" and not row.depth:
+            yield from ("", text) if index else (text,)
+            continue
+        if row.kind == "text" and not row.depth:
+            yield f"  {text}"
+            continue
+        bars = "│ " * row.depth
+        mark = "-" if row.kind == "unused" else " "
+        line = f"{row.number or '':>5}{mark} {bars}{text}".rstrip()
+        notes = [text_of(note) for note in row.notes]
+        beside = f"{line:{_NOTES_COLUMN - 2}}  {'; '.join(notes)}".rstrip()
+        if len(beside) <= _COLUMNS and len(line) <= _NOTES_COLUMN - 2:
+            yield beside
+        else:
+            yield line
+            margin = f"{'':7}{bars}{'':{_indent_of(text) + 4}}· "
+            yield from (margin + some for some in _packed(notes, _COLUMNS - len(margin)))
+
+
+def _packed(notes: list[str], width: int) -> list[str]:
+    lines: list[str] = []
+    for note in notes:
+        if lines and len(f"{lines[-1]}; {note}") <= width:
+            lines[-1] += f"; {note}"
+        else:
+            lines.append(note)
+    return lines

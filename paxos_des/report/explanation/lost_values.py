@@ -1,0 +1,46 @@
+"""Finds the steps in which a node loses something: a decided value, or state in a crash.
+
+Correct protocols do both, too. So this proves no bug, and only makes a step worth showing.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from paxos_des.report.differences import ABSENT, Update
+from paxos_des.report.explanation.subject import Subject, Tokens
+from paxos_des.report.snapshots import parts_of
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
+
+
+class Loss(NamedTuple):
+    """A change after which an attribute no longer has these `tokens` of the violation's subject."""
+
+    call: HandlerCall
+    update: Update
+    tokens: Tokens
+
+
+def lost_values(calls: Sequence[HandlerCall], subject: Subject) -> Iterator[Loss]:
+    """Yield where a node drops a value in question. It is no loss if the node passes the value on
+    in the same step, or only deletes the answers that it has collected.
+    """
+    for call in calls:
+        for update in call.lasting_updates if call.kind != RESTART else ():
+            lost = subject.removed(update) & subject.tokens
+            if lost:
+                lost -= subject.tokens_in(call.after.get(update.path[0])) | subject.output_of(call)
+            if lost and not _has_answers(call, update):
+                yield Loss(call, update, lost)
+
+
+def _has_answers(call: HandlerCall, update: Update) -> bool:
+    return call.is_from_peer and type(call.message) in map(
+        type, (update.old, *parts_of(update.old))
+    )
+
+
+def lossy_restarts(calls: Sequence[HandlerCall]) -> Iterator[HandlerCall]:
+    """Yield the restarts after which a node has other values than before its crash."""
+    for call in calls:
+        if call.kind == RESTART and any(update.old is not ABSENT for update in call.updates):
+            yield call

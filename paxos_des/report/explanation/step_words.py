@@ -1,0 +1,97 @@
+"""The words for the messages and outputs of steps, in the summary and in an opened step."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections import defaultdict
+from collections.abc import Callable
+from typing import Any
+
+from paxos_des.names import NodeId
+from paxos_des.node.runtime import messages
+from paxos_des.node.runtime.logs import describe_slot
+from paxos_des.report.steps.handler_calls import OTHER, RESTART, START, HandlerCall
+from paxos_des.report.story.changes import whole_message
+from paxos_des.report.story.story import Story
+from paxos_des.report.value_text import describe_data
+from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
+
+_CAUSES = {START: "starts", RESTART: "restarts", OTHER: "goes on"}
+_PROCESS = " (process)"
+
+
+class StepWords:
+    """Describes the parts of a story's steps. Long collections keep each item that `matters`."""
+
+    def __init__(self, story: Story, matters: Callable[[Any], bool] | None = None) -> None:
+        self.story, self._matters = story, matters
+        self.has_programs = story.run.scenario.definition.declared.has_programs
+        self._commands = {}
+        for exchange in story.overview.exchanges:
+            command = exchange.request["command"]
+            self._commands[command[0], command[1]] = command
+        self._losses = defaultdict[tuple[int, NodeId], list[str]](list)
+        for row in story.rows:
+            entry = row.entries[0]
+            if entry["event"] == "drop":
+                sent = story.entries[entry["message_id"]]
+                self._losses[sent.get("message_id", sent["index"]), entry["node"]].append(
+                    row.outcome
+                )
+
+    def value(self, value: Any, size: int) -> str:
+        return describe_data(value, size, self._matters)
+
+    def request(self, client: NodeId, number: int) -> str:
+        return describe_data(self._commands.get((client, number), (client, number)))
+
+    def message(self, envelope: SendEvent, size: int) -> str:
+        if self.has_programs:  # the story has decoded its bytes
+            return whole_message(self.story.entries[envelope.index]["message"], self.story.rows[0])
+        if type(envelope.message) is messages.Request:
+            return self.value(envelope.message.command, size)
+        return self.value(envelope.message, size)
+
+    def cause(self, call: HandlerCall, size: int) -> str:
+        """Return why a step happens, as a sentence without its full stop."""
+        if call.envelope is not None:
+            text = f"{call.node} gets {self.message(call.envelope, size)}"
+            if type(call.message) is messages.Request:
+                return text
+            return f"{text} from {name_for(call, call.sender)}"
+        if call.kind in _CAUSES:
+            return f"{call.node} {_CAUSES[call.kind]}"
+        return f"{call.node}'s {timer_words(call.kind.removeprefix('timer '))}"
+
+    def losses(self, sent: SendEvent, node: NodeId) -> list[str]:
+        """Return why a node does not handle a message, for each of its copies that is lost."""
+        return self._losses.get((sent.index, node), [])
+
+    def learning(self, event: LearnEvent, size: int) -> str:
+        value = self.story.recorder.learned_values.get(event.index, event.value)
+        return f"learns {self.value(value, size)} in {describe_slot(event.slot)}"
+
+    def answer(self, reply: SendEvent, size: int) -> str:
+        request = self.request(reply.to[0], reply.message.sequence)
+        return f"answers {request} with {self.value(reply.message.result, size)}"
+
+    def remarks(self, call: HandlerCall) -> list[str]:
+        """Return what a step does to the files and threads of a `Program`."""
+        change = (self.story.differences or {}).get(self.story.row_of(call.event))
+        return change.remarks if change and change.node == call.node else []
+
+
+def name_for(call: HandlerCall, node: NodeId) -> str:
+    return "itself" if node == call.node else node
+
+
+def timer_words(name: str) -> str:
+    """Return what happens when a timer is due. That of a process ends a `sleep` or a `receive`."""
+    if name.endswith(_PROCESS):
+        return f"process {name.removesuffix(_PROCESS)} wakes up"
+    return f"timer {name} fires"
+
+
+def error_words(event: ErrorEvent) -> str:
+    return (
+        f'raises "{event.error}"' if event.check == "no-exceptions" else f"violates {event.check}"
+    )

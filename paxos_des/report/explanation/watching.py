@@ -1,0 +1,97 @@
+"""Repeats a run, and watches the steps that a summary or an opened step needs."""
+
+from bisect import bisect
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from paxos_des.cluster.run import Run
+from paxos_des.errors import InputError, NotReproducibleError
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
+from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.steps.protocol_code import ProtocolCode
+from paxos_des.report.steps.tracer import CHECKS, INVARIANTS
+from paxos_des.report.story.story import Story
+from paxos_des.report.telling import try_to_tell
+from paxos_des.report.view import view_of
+
+WATCHED_BEFORE, WATCHED_AFTER = 1_500, 500
+"""Entries of the trace around each piece of evidence in which steps are watched."""
+WATCHED_STEPS = 2_000
+"""Steps before an opened one that get whole snapshots. Earlier ones get outlines."""
+
+
+def attention_for_summary(run: Run) -> Attention | None:
+    """Return which steps a summary needs; None if the run is too long for a trace."""
+    violation, end_us = run.first_violation, run.stats.simulated_us
+    if violation is None and not is_stalled(run):
+        return NO_ATTENTION
+    try:
+        evidence = run.violations[0].evidence if violation else ()
+        periods = _periods(run, evidence, violation.time_us if violation else end_us)
+    except NotReproducibleError:  # as the depth of a recursion; the violation may still repeat
+        periods = [range(end_us + 1)]
+    except InputError:
+        return None
+    return replace(_attention_to_code(run), periods=periods)
+
+
+def is_stalled(run: Run) -> bool:
+    """Return whether a run has no verdict, and requests without an answer."""
+    return run.verdict == "unknown" and run.gap is None and run.stats.unanswered > 0
+
+
+def story_for_summary(run: Run) -> Story | None:
+    attention = attention_for_summary(run)
+    if attention is None:
+        return None
+    has_programs = run.scenario.definition.declared.has_programs
+    from_us = attention.periods[-1].start if has_programs and attention.periods else None
+    return try_to_tell(run, attention, run.stats.simulated_us if from_us is None else from_us)
+
+
+def story_for_steps(run: Run, watched: range, detailed: Collection[int]) -> Story | None:
+    """Return a story in which some steps have whole snapshots, and all before them outlines."""
+    attention = replace(
+        _attention_to_code(run), watched=watched, outlined=range(watched.start), detailed=detailed
+    )
+    has_programs = run.scenario.definition.declared.has_programs
+    return try_to_tell(run, attention, 0 if has_programs else run.stats.simulated_us)
+
+
+def add_details(story: Story, run: Run, calls: Collection[HandlerCall]) -> bool:
+    """Repeat a run, and give some steps of its story the values of their lines. Return whether that
+    has worked.
+    """
+    attention = replace(_attention_to_code(run), detailed={call.number for call in calls})
+    if attention.code is None or not calls:
+        return True
+    again = try_to_tell(run, attention, run.stats.simulated_us)
+    if again is None or len(again.recorder.calls) != len(story.recorder.calls):
+        return False
+    for call in calls:
+        call.code = again.recorder.calls[call.number - 1].code
+    return True
+
+
+def _attention_to_code(run: Run) -> Attention:
+    scenario, violation = run.scenario, run.first_violation
+    declared, view = scenario.definition.declared, view_of(scenario)
+    if declared.has_programs:  # a library may notice a tracer
+        return NO_ATTENTION
+    is_late = violation is not None and violation.check in declared.eventually_names
+    return Attention(
+        code=ProtocolCode(scenario.protocol, (*view.roles, *view.folders_with_bugs)),
+        checks=CHECKS if is_late else (INVARIANTS,),
+        checked_us=None if violation is None else violation.time_us,
+    )
+
+
+def _periods(run: Run, evidence: Sequence[int], end_us: int) -> list[range]:
+    trace = run.trace
+    places = range(len(trace))
+
+    def time_at(index: int) -> int:
+        return int(trace[max(0, min(index, places[-1]))]["time_us"])
+
+    centres = *evidence[:1], *evidence[-2:], bisect(places, end_us, key=time_at)
+    return [range(time_at(at - WATCHED_BEFORE), time_at(at + WATCHED_AFTER) + 1) for at in centres]

@@ -1,0 +1,75 @@
+"""The steps that a run page can open, as data for `debugger.js`."""
+
+from dataclasses import replace
+from typing import Any
+
+from paxos_des.cluster.run import Run
+from paxos_des.errors import printable
+from paxos_des.report.explanation.explain import Explanation
+from paxos_des.report.explanation.listing import Detail, Listing, Note, Row
+from paxos_des.report.explanation.ranking import causes_of
+from paxos_des.report.explanation.step_words import StepWords
+from paxos_des.report.explanation.watching import add_details, attention_for_summary
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
+from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.story.story import Story
+
+OPENED_MAX = 300
+"""So many steps before the violation can be opened, besides those of the summary and their causes.
+Without a violation, they are the first ones."""
+
+
+def attention_for_page(run: Run) -> Attention:
+    attention = attention_for_summary(run) or NO_ATTENTION
+    return attention if run.first_violation else replace(attention, watched=range(OPENED_MAX + 1))
+
+
+def opened_steps(run: Run, story: Story, told: Explanation | None) -> dict[str, Any]:
+    """Return the step of each row of the diagram, and the lines of each step that can be opened."""
+    calls = _chosen(story, told)
+    if not add_details(story, run, calls):
+        calls = []
+    words, lines = StepWords(story), dict[tuple[object, ...], int]()
+    opened = {}
+    for call in calls:
+        rows = map(_encoded, Listing(call, words, Detail(has_unused=True)).rows())
+        numbers = [lines.setdefault(row, len(lines)) for row in rows]
+        opened[call.number] = [story.row_of(call.event), numbers]
+    return {"ofRow": _steps_of_rows(story), "lines": list(lines), "opened": opened}
+
+
+def _chosen(story: Story, told: Explanation | None) -> list[HandlerCall]:
+    summary = [moment.call for moment in told.moments if moment.call] if told else []
+    calls = story.recorder.calls[:OPENED_MAX]
+    if story.run.first_violation is not None:
+        end_us = story.run.first_violation.time_us
+        calls = [call for call in story.recorder.calls if call.at_us <= end_us][-OPENED_MAX:]
+    causes = [cause for call in summary for cause in causes_of(call, story.origins)]
+    chosen = dict.fromkeys((*calls, *summary, *causes))
+    return [call for call in chosen if call.is_watched or call.is_of_client]
+
+
+def _steps_of_rows(story: Story) -> list[int]:
+    """Return the number of the step that each row is a part of, or 0. A lost message is a part of
+    the step that sends it.
+    """
+    numbers = []
+    for row in story.rows:
+        entry = row.entries[0]
+        call = story.recorder.owner(entry["message_id" if entry["event"] == "drop" else "index"])
+        numbers.append(0 if call is None else call.number)
+    for call in reversed(story.recorder.calls if numbers else ()):
+        row_number = story.row_of(call.event)
+        row = story.rows[row_number]
+        if (row.node, row.at_us) == (call.node, call.at_us) and not row.is_lost:
+            numbers[row_number] = call.number
+    return numbers
+
+
+def _encoded(row: Row) -> tuple[object, ...]:
+    notes = map(_printable, row.notes)
+    return row.kind[0], row.depth, row.number or 0, _printable(row.text), *notes
+
+
+def _printable(note: Note) -> Note:
+    return tuple(part if isinstance(part, int) else printable(part) for part in note)

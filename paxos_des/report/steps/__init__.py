@@ -1,0 +1,1 @@
+"""The steps of a run: what each call of a handler reads, decides, changes and sends."""

@@ -1,0 +1,94 @@
+"""Keeps a snapshot of each node, which is made at most once between two of its steps."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from math import inf
+from types import FrameType
+from typing import Any, NamedTuple
+
+from paxos_des.names import NodeId
+from paxos_des.node import Node
+from paxos_des.report.snapshots import (
+    ABSENT,
+    Copier,
+    FieldName,
+    Places,
+    node_attributes,
+    process_frames,
+    process_variables,
+    variable_name,
+)
+from paxos_des.report.steps.lookups import Place
+
+Attributes = dict[str, Any]
+
+
+class NodeState(NamedTuple):
+    """A snapshot of a node's attributes, of its storage, and of the variables of its processes."""
+
+    node: Node
+    values: Attributes
+    places: Places
+    frames: dict[FrameType, str]  # see `process_frames`
+    items_max: float
+
+    def ended_in(self, later: "NodeState") -> frozenset[str]:
+        """Return the variables whose function has returned since. They are no lost state."""
+        owners = [owner for frame, owner in self.frames.items() if frame not in later.frames]
+        prefixes = tuple(variable_name(owner, "") for owner in owners)
+        return frozenset(name for name in self.values if name.startswith(prefixes))
+
+
+def copier_for(node: Node, items_max: float = inf) -> Copier:
+    package = type(node).__module__.partition(".")[0]
+    return Copier(has_private=True, items_max=items_max, package=package)
+
+
+class NodeStates:
+    """The last snapshot of each node."""
+
+    def __init__(self) -> None:
+        self._last: dict[NodeId, NodeState] = {}
+        self._current: set[NodeId] = set()
+
+    def of(self, node: Node, items_max: float = inf) -> NodeState:
+        last = self._last.get(node.name)
+        if (
+            last
+            and last.node is node
+            and last.items_max >= items_max
+            and node.name in self._current
+        ):
+            return last
+        frames, copier = process_frames(node), copier_for(node, items_max)
+        values = node_attributes(node) | process_variables(node, frames)
+        copies = copier.copy_attributes(values, last.values if last else {})
+        state = self._last[node.name] = NodeState(node, copies, copier.places, frames, items_max)
+        self._current.add(node.name)
+        return state
+
+    def note_step(self, name: NodeId) -> None:
+        self._current.discard(name)
+
+    def place_of(self, value: object) -> Place | None:
+        """Return where a node had an object that can change, at its last snapshot."""
+        for name in self._current:
+            if known := self._last[name].places.get(id(value)):
+                return Place(name, known[0])
+        return None
+
+    def place_of_variable(self, frame: FrameType, variable: str) -> Place | None:
+        for name in self._current:
+            if owner := self._last[name].frames.get(frame):
+                return Place(name, (FieldName(variable_name(owner, variable)),))
+        return None
+
+    def variable_at(self, place: Place) -> Any:
+        """Return the present value of the variable of a process with which a place begins."""
+        last = self._last.get(place.node)
+        variables = process_variables(last.node, last.frames) if last else {}
+        return variables.get(place.path[0], ABSENT)
+
+    def clear(self) -> None:
+        self._last.clear()
+        self._current.clear()
