@@ -84,10 +84,10 @@ def violated_by(scenario: Scenario, schedule: tuple[Choice, ...], check: str) ->
 
 
 def assert_explained(run):
-    """Return the explanation of a violation, which has steps in order, and fits on a screen."""
+    """Return the explanation of a violation, which has up to ten short steps, in order."""
     told = explanation_of(run)
     times_us = [one.time_us for one in told.moments]
     assert 1 <= len(told.to_json()["why"]) <= 10, str(told)
-    assert len(str(told).splitlines()) <= 45
+    assert all(len(one.lines()) <= 2 for one in told.moments), str(told)
     assert times_us == sorted(times_us)
     return told

@@ -89,12 +89,18 @@ def _updates(path: tuple[Any, ...], old: Any, new: Any) -> Iterator[Update]:
     match old, new:
         case ObjectCopy(), ObjectCopy() if old.name == new.name:
             yield from _of_items(path, old.fields, new.fields, FieldName)
-        case dict(), dict() if new or len(old) == 1:
+        case dict(), dict() if (new or len(old) == 1) and _keeps_order(old, new):
             yield from _of_items(path, old, new)
         case list(), list() if len(old) == len(new):
             yield from _of_items(path, dict(enumerate(old)), dict(enumerate(new)))
         case _:
             yield Update(path, old, new)
+
+
+def _keeps_order(old: dict[Any, Any], new: dict[Any, Any]) -> bool:
+    """Return whether a dict has the keys that it keeps in their order, and before all new ones."""
+    kept = [key for key in old if key in new]
+    return kept == list(new)[: len(kept)]
 
 
 def overlap(path: tuple[Any, ...], other: tuple[Any, ...]) -> bool:

@@ -159,7 +159,7 @@ def parts_of(value: Any) -> Iterable[Any]:
 
 def is_same(one: Any, other: Any) -> bool:
     """Return whether two snapshots read the same. Unlike `==`, this tells 1 from True, takes NaN
-    for NaN, and compares all fields of a class that has its own `__eq__`.
+    for NaN, minds the order of a dict, and ignores a class's own `__eq__`.
     """
     if one is other:
         return True
@@ -170,7 +170,7 @@ def is_same(one: Any, other: Any) -> bool:
     if kind is ObjectCopy:
         return one.name == other.name and is_same(one.fields, other.fields)
     if kind is dict:
-        return one.keys() == other.keys() and all(is_same(one[key], other[key]) for key in one)
+        return list(one) == list(other) and all(map(is_same, one.values(), other.values()))
     if kind is list or kind is tuple:
         return len(one) == len(other) and all(map(is_same, one, other))
     return repr(one) == repr(other) if kind in (float, Decimal) else bool(one == other)

@@ -1,7 +1,7 @@
 """Simulates a run again, to tell its story."""
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -10,7 +10,8 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError, raise_if_from_outside
-from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
+from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder
+from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
 from paxos_des.search.failures import limit_trace
@@ -39,9 +40,6 @@ def tell(
     is_final = any(is_final_check(run.scenario, check, violation) for check in checks)
 
     def extend(cluster: Cluster) -> None:
-        limit_trace(cluster)
-        if run.extend is not None:
-            run.extend(cluster)
         recorder.watch(cluster)
         if until_us is not None and not is_final:
             cluster.env.call_at(until_us, stop, cluster)
@@ -51,12 +49,37 @@ def tell(
         cluster.roster.undecided.clear()
         cluster.env.stop()
 
+    again = _simulate(run, schedule, checks, extend, attention)
+    return Story(again, recorder, view.wording, view.reader, until_us)
+
+
+def record_again(run: Run, attention: Attention) -> list[HandlerCall]:
+    """Simulate a run again, and return only its steps."""
+    recorder = CallRecorder(attention)
+    with quiet_nodes():
+        _simulate(run, None, run.checks if run.first_violation else (), recorder.watch, attention)
+    return recorder.calls
+
+
+def _simulate(
+    run: Run,
+    schedule: Sequence[Any] | None,
+    checks: Sequence[str],
+    watch: Callable[[Cluster], object],
+    attention: Attention,
+) -> Run:
+    def extend(cluster: Cluster) -> None:
+        limit_trace(cluster)
+        if run.extend is not None:
+            run.extend(cluster)
+        watch(cluster)
+
     # The tracer of coverage.py pairs calls with returns, so it has to stop and go on in one frame.
     tracer = sys.gettrace()
     if attention.code is not None:
         sys.settrace(None)
     try:
-        again = simulate(
+        return simulate(
             run.scenario,
             seed=run.seed,
             schedule=run.overrides if schedule is None else schedule,
@@ -67,7 +90,6 @@ def tell(
     finally:
         if attention.code is not None:
             sys.settrace(tracer)
-    return Story(again, recorder, view.wording, view.reader, until_us)
 
 
 def without_each_override(

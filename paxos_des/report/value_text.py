@@ -20,6 +20,8 @@ from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, opened, snapshot_o
 DATA_MAX, _TEXT_MAX = 240, 60
 """Characters of a field or an attribute, and of a name."""
 _ITEMS_SHOWN = (16, 6, 3, 2, 1)
+_ITEM_SIZE = 10
+"""Characters that an item is taken to have, where there is room for more than these."""
 _LIKE_NO_TEXT = re.compile(r"|None|True|False|-?[\d.]+")
 _RECORD_MAX = 4
 """Items of a sequence that has a number and is shown whole: it may be a ballot or an operation."""
@@ -85,12 +87,12 @@ def describe_data(
     """Return a value in at most so many characters. If it is too long, collections keep each item
     that `matters` and their last ones, because they grow there, and say how many are left out.
     """
-    for items in (size, *_ITEMS_SHOWN) if size > DATA_MAX else _ITEMS_SHOWN:
+    for items in (size // _ITEM_SIZE, *_ITEMS_SHOWN) if size > DATA_MAX else _ITEMS_SHOWN:
         style = _Style(items, matters)
         text = printable(_describe(value, style, DEPTH_MAX))
         if len(text) <= size:
             return text
-    size = size if matters is None else max(size, DATA_MAX // 2)  # a cut might hide what matters
+    size = size if matters is None else max(size, DATA_MAX)  # a cut might hide what matters
     return text if len(text) <= size else f"{text[: size // 2]}…{text[1 - size // 2 :]}"
 
 

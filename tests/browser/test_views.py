@@ -43,7 +43,7 @@ def test_each_step_of_the_explanation_leads_to_its_event(open_page):
     assert len(steps) > 3
     for step in steps:
         step.click()
-        number, unit, node, *_ = step.text_content().split()
+        _, number, unit, node, *_ = step.text_content().replace("'s", "").split()
         assert step.text_content() in text
         expect(page.locator("#now")).to_contain_text(f"{number} {unit} · {node}")
         expect(page.locator("#rows .here")).to_be_in_viewport()

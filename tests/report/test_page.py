@@ -146,7 +146,7 @@ def test_any_attribute_of_a_node_can_be_shown() -> None:
     assert run.verdict == "violated"
     assert page_of(run)
     assert "count = 500" in state
-    assert f"chain = {'Link(before=' * 8}…{')' * 8}" in state
+    assert f"chain = {'Link(before ' * 8}…{')' * 8}" in state
     assert "stubborn = <Stubborn: ValueError>" not in state  # it never changes
     assert any("seen = {500 items}" in part for part in state)
 

@@ -105,7 +105,7 @@ def _explained(run: Run, story: Story | None) -> Explanation:
     found = Findings(story) if run.first_violation or is_stalled(run) else None
     if found is not None:
         head += tuple(_diagnosis(found))
-        add_details(story, run, [call for call in found.calls if call in found.losses])
+        add_details(run, [call for call in found.calls if call in found.losses])
     moments, faults = moments_of(story, found)
     told = sum(one.is_override for one in (*moments, *faults))
     foot = tuple(_foot(run, len(faults), len(run.overrides) - told))
@@ -119,12 +119,13 @@ def _diagnosis(found: Findings) -> Iterator[str]:
         yield describe_waits(found.waits)
     yield from found.obstacles
     if found.twice:
-        first, second, needs_retries = found.twice
+        first, second, others, needs_retries = found.twice
+        who = f"it and {pluralize(others, 'other request')} are" if others else "it is"
         command = first.message.command
         request = StepWords(found.story).request(command.client, command.sequence)
         yield (
             f"{request} reached {first.node} in #{first.number} and {second.node} in "
-            f"#{second.number}. The results are right if it is executed twice."
+            f"#{second.number}. The results are right if {who} executed twice."
         )
         if needs_retries:
             yield (

@@ -8,7 +8,7 @@ from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.report.explanation import proof
 from paxos_des.report.explanation.lost_values import Loss, lossy_restarts, lost_values
 from paxos_des.report.explanation.ranking import ranked_calls
-from paxos_des.report.explanation.repeated_requests import repeated_request
+from paxos_des.report.explanation.repeated_requests import learned_again, repeated_request
 from paxos_des.report.explanation.subject import Subject
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.steps.waits import ProcessWait, waits_at
@@ -43,6 +43,11 @@ class Findings:
         if violation is None:
             proving += self._of_stall(story.recorder.calls)
         proving += self.twice[:2] if self.twice else ()
+        self.learned_again = learned_again(story.recorder.calls, self.subject)
+        repeating = [
+            call for call in watched if any(it.index in self.learned_again for it in call.learned)
+        ]
+        proving += repeating[:1] if self.twice else ()
         self.proof = list(dict.fromkeys(call for call in proving if call.is_watched))
         self.losses: dict[HandlerCall, Loss] = {}
         for loss in lost_values(watched, self.subject):
@@ -50,7 +55,8 @@ class Findings:
         variants = self._of_variant(watched)
         suspects = [*self.losses, *lossy_restarts(watched), *variants, *self._of_rules()]
         self.calls = list(islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX))
-        hints = [*(self.twice[1:2] if self.twice else ()), *variants, *self.losses, *self.calls]
+        hints = [*repeating[:1], self.twice.second] if self.twice else []
+        hints += [*variants, *self.losses, *self.calls]
         self.most_telling = next((call for call in hints if call in self.calls), None)
 
     def _calls_up_to(self, violation: Violation | None) -> Sequence[HandlerCall]:

@@ -89,12 +89,12 @@ def repeated_calls(calls: Sequence[HandlerCall]) -> dict[HandlerCall, int]:
     groups = defaultdict[object, list[HandlerCall]](list)
     for call in calls:
         if not call.is_of_client:
-            groups[call.node, call.kind, call.sender].append(call)
+            groups[call.node, call.kind, call.sender, bool(call.kept)].append(call)
     repeated = {}
     for group in groups.values():
-        first = next((call for call in group if call.is_watched), None)
-        if first is not None and len(group) >= _REPEATS_MIN:
-            repeated[first] = len(group)
+        watched = [call for call in group if call.is_watched]
+        if watched and len(group) >= _REPEATS_MIN:
+            repeated[watched[0]] = len(group)
     return repeated
 
 

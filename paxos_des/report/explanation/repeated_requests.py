@@ -1,5 +1,6 @@
-"""Tests whether a request that is executed twice explains a violation of linearizability."""
+"""Finds requests that are learned or executed twice, and tests whether they explain a violation."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -13,7 +14,9 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import InputError
 from paxos_des.node.runtime import messages
+from paxos_des.node.runtime.logs import log_and_index
 from paxos_des.report.charts.operations_chart import operations_of
+from paxos_des.report.explanation.subject import RequestId, Subject
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.sim.events import SendEvent
@@ -27,13 +30,16 @@ class RepeatedRequest(NamedTuple):
 
     first: HandlerCall
     second: HandlerCall
+    others: int
+    """Further requests that have to be executed twice as well."""
     needs_retries: bool
     """Whether the same schedule passes with `client_retries = "off"`."""
 
 
 def repeated_request(story: Story, violation: Violation) -> RepeatedRequest | None:
     """Return a request on which nodes act twice, if the results that clients have seen up to the
-    violation are linearizable as soon as it may take effect twice.
+    violation are linearizable as soon as it may take effect twice: alone, or else with all others
+    of that kind.
     """
     scenario = story.run.scenario
     model = make_check_context(scenario).replica
@@ -47,13 +53,37 @@ def repeated_request(story: Story, violation: Violation) -> RepeatedRequest | No
         if len(acting) > 1:
             candidates.append((acting[0], acting[-1], operation))
     candidates.sort(key=lambda candidate: -candidate[1].number)
-    for first, second, operation in candidates[:_TRIED_MAX]:
-        again = ClientOperation("again", 0, operation.operation, invoked=operation.invoked)
-        result = check_linearizability([*history, again], model, steps_max=_SEARCH_STEPS_MAX)
+    del candidates[_TRIED_MAX:]
+    for group in (*([one] for one in candidates), candidates) if candidates else ():
+        again = [
+            ClientOperation("again", number, operation.operation, invoked=operation.invoked)
+            for number, (_, _, operation) in enumerate(group)
+        ]
+        result = check_linearizability([*history, *again], model, steps_max=_SEARCH_STEPS_MAX)
         if result.verdict == "ok":
-            is_retry = first.message_id != second.message_id
-            return RepeatedRequest(first, second, is_retry and _passes_without_retries(story.run))
+            first, second, _ = group[0]
+            needs_retries = first.message_id != second.message_id and _passes_without_retries(
+                story.run
+            )
+            return RepeatedRequest(first, second, len(group) - 1, needs_retries)
     return None
+
+
+def learned_again(calls: Sequence[HandlerCall], subject: Subject) -> dict[int, object]:
+    """Return where a node learns a request that it has in another slot of the same log: that slot,
+    by the index of the event.
+    """
+    first_slots: dict[tuple[object, ...], object] = {}
+    found = {}
+    for call in calls:
+        for event in call.learned:
+            log, _ = log_and_index(event.slot)
+            requests = [one for one in subject.decided_in(event) if type(one) is RequestId]
+            if len(requests) == 1:  # a value with several may be a whole state
+                slot = first_slots.setdefault((call.node, log, *requests), event.slot)
+                if slot != event.slot:
+                    found[event.index] = slot
+    return found
 
 
 def _up_to(operations: list[ClientOperation], index: int) -> list[ClientOperation]:

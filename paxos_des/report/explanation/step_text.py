@@ -185,12 +185,8 @@ class StepWriter:
         if call.learned and not any(text.startswith("learns") for text in sentences):
             event = self._most_telling(call.learned, evidence)
             yield words.learning(event, _VALUE_SIZE) + self._remark_on_learning(event)
-            if call.learned[1:]:
-                yield f"learns {pluralize(len(call.learned) - 1, 'other value')}"
         if call.replies:
             yield words.answer(self._most_telling(call.replies, evidence), _VALUE_SIZE)
-            if call.replies[1:]:
-                yield f"sends {pluralize(len(call.replies) - 1, 'other answer')}"
 
     def _token(self, tokens: Tokens) -> str:
         """Return one of some values; a request, if there is one."""
@@ -198,11 +194,17 @@ class StepWriter:
         return self.words.request(*requests[0]) if requests else self._value(min(tokens, key=repr))
 
     def _own_sentences(self, call: HandlerCall) -> Iterator[str]:
-        """Yield what the reader of a protocol, or the host of a `Program`, has to say."""
+        """Yield further facts, also those that only the reader of a protocol knows."""
         sentences = self._found.sentences.get(call, []) if self._found else []
         others = [text for text in sentences if not text.startswith(_VERBS)]
         for text in others[:1]:
             yield f"{text}." if text[0].isupper() else f"Now {text}."
+        for verb, events, what in (
+            ("learns", call.learned, "value"),
+            ("sends", call.replies, "answer"),
+        ):
+            if events[1:]:
+                yield f"In all, it {verb} {pluralize(len(events), what)}."
         if call.lost_output_us is not None and not self.words.has_programs:
             crash = format_duration(call.lost_output_us)
             yield f"Some output waits for the disk, and is lost in the crash at {crash}."
@@ -210,10 +212,11 @@ class StepWriter:
             yield f"Also: {text}."
 
     def _most_telling(self, events: Sequence[Any], evidence: Collection[int]) -> Any:
-        def rank(event: Any) -> tuple[bool, bool]:
+        def rank(event: Any) -> tuple[bool, bool, bool]:
+            is_again = self._found is not None and event.index in self._found.learned_again
             is_reply = type(event) is SendEvent
             value = RequestId(event.to[0], event.message.sequence) if is_reply else event.value
-            return event.index in evidence, self._subject.is_in(value)
+            return event.index in evidence, is_again, self._subject.is_in(value)
 
         return max(reversed(events), key=rank)
 
@@ -221,23 +224,17 @@ class StepWriter:
         """Return in which other slot the node has learned the same request, or else where the value
         differs from an earlier one of its slot that reads the same.
         """
-        requests = {one for one in self._subject.decided_in(event) if type(one) is RequestId}
-        text = self.words.value(event.value, _VALUE_SIZE)
-        for other in self._learned_events if self._found else ():
-            if other.index >= event.index:
-                break
-            if other.slot != event.slot:
-                if other.node == event.node and requests & self._subject.decided_in(other):
-                    return f", as it did in {describe_slot(other.slot)}"
-            elif self.words.value(other.value, _VALUE_SIZE) == text:
+        if self._found is None:
+            return ""
+        if event.index in self._found.learned_again:
+            return f", as it did in {describe_slot(self._found.learned_again[event.index])}"
+        text = self._value(event.value)
+        for other in (one for call in self._found.calls for one in call.learned):
+            is_earlier = other.index < event.index and other.slot == event.slot
+            if is_earlier and self._value(other.value) == text:
                 for update in updates_between({"value": other.value}, {"value": event.value}):
                     return f" (unlike {other.node}, in {describe_update(update)})"
         return ""
-
-    @cached_property
-    def _learned_events(self) -> list[LearnEvent]:
-        learned = (event for call in self._story.recorder.calls for event in call.learned)
-        return sorted(learned, key=lambda event: event.index)
 
     def _updates(self, call: HandlerCall) -> list[Update]:
         """Return the changes of a step: first those of the subject and those that later steps of

@@ -13,8 +13,10 @@ from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.value_text import describe_data, truncate
 from paxos_des.sim.describe import format_duration
 
-_TIME, _LANE, _DOT, _LETTERS = 120, 110, 4, 76
-_LABEL_SIZE, _TEXT_LINES = 34, 4
+_TIME, _DOT, _LETTERS, _TEXT_LINES = 120, 4, 76, 4
+_LABEL_MAX = 48
+_LANE_MIN, _LANE_MAX, _LANES = 110, 200, 600
+"""The distance of two nodes, and that of the outermost ones as far as these limits allow."""
 
 
 class StepsChart:
@@ -23,15 +25,13 @@ class StepsChart:
     def __init__(self, moments: Sequence[Moment], *, has_fields: bool) -> None:
         self._moments = moments
         calls = [one.call for one in moments if one.call]
-        self._labels = {
-            call: _label_of(call) if has_fields else call.kind
-            for call in calls
-            if call.source is not None and call.sender != call.node
-        }
-        nodes = sort_nodes((*(one.node for one in calls), *(one.sender for one in self._labels)))
-        lane = max(_LANE, (max(map(len, (*nodes, *self._labels.values()))) + 1) * LETTER)
-        self._lanes = {node: _TIME + (place + 0.5) * lane for place, node in enumerate(nodes)}
-        self._left = _TIME + len(nodes) * lane
+        self._has_fields = has_fields
+        self._receivers = [one for one in calls if one.source and one.sender != one.node]
+        nodes = sort_nodes((*(one.node for one in calls), *(one.sender for one in self._receivers)))
+        edge = max(_LANE_MIN, (max(map(len, nodes)) + 1) * LETTER) / 2
+        lane = max(2 * edge, min(_LANE_MAX, _LANES / max(1, len(nodes) - 1)))
+        self._lanes = {node: _TIME + edge + place * lane for place, node in enumerate(nodes)}
+        self._left = self._lanes[nodes[-1]] + edge
         self.width = round(self._left + _LETTERS * LETTER)
 
     def draw(self, drawing: Drawing) -> None:
@@ -67,9 +67,11 @@ class StepsChart:
             )
             return complex(self._lanes[call.node], next(later))
 
-        for call, label in self._labels.items():
+        for call in self._receivers:
             assert call.source is not None, call.number
-            drawing.arrow(point(call.source, LINE + _DOT), point(call, LINE - _DOT), label)
+            start, end = point(call.source, LINE + _DOT), point(call, LINE - _DOT)
+            size = min(_LABEL_MAX, int(abs(end - start) / LETTER))
+            drawing.arrow(start, end, _label_of(call, size) if self._has_fields else call.kind)
 
 
 def _text_of(moment: Moment) -> list[tuple[str, str]]:
@@ -80,10 +82,12 @@ def _text_of(moment: Moment) -> list[tuple[str, str]]:
     ]
 
 
-def _label_of(call: HandlerCall) -> str:
-    """Return the type of a step's message with the fields that fit: first those that it reads."""
+def _label_of(call: HandlerCall, size: int) -> str:
+    """Return the type of a step's message with the fields that fit, at least one if it is short.
+    Those that the step reads come first.
+    """
     if type(call.message) is messages.Request:
-        return truncate(describe_data(call.message.command), _LABEL_SIZE)
+        return truncate(describe_data(call.message.command), _LABEL_MAX)
     read = set[str]()
     for line in call.code.lines():
         for one in line.reads:
@@ -92,9 +96,9 @@ def _label_of(call: HandlerCall) -> str:
     texts = {
         name: f"{name} {describe_data(one)}" for name, one in fields.items() if one is not None
     }
-    shown, room = set[str](), _LABEL_SIZE - len(call.kind)
+    shown, room = set[str](), size - len(call.kind)
     for name in sorted(texts, key=lambda name: name not in read):
-        if len(texts[name]) <= room or (not shown and len(texts[name]) <= _LABEL_SIZE):
+        if len(texts[name]) <= room or (not shown and len(texts[name]) <= _LABEL_MAX // 2):
             shown.add(name)
             room -= len(texts[name]) + len(", ")
     parts = [text for name, text in texts.items() if name in shown]

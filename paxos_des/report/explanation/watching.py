@@ -11,7 +11,7 @@ from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.steps.protocol_code import ProtocolCode
 from paxos_des.report.steps.tracer import CHECKS, INVARIANTS
 from paxos_des.report.story.story import Story
-from paxos_des.report.telling import try_to_tell
+from paxos_des.report.telling import record_again, try_to_tell
 from paxos_des.report.view import view_of
 
 WATCHED_BEFORE, WATCHED_AFTER = 1_500, 500
@@ -58,19 +58,25 @@ def story_for_steps(run: Run, watched: range, detailed: Collection[int]) -> Stor
     return try_to_tell(run, attention, 0 if has_programs else run.stats.simulated_us)
 
 
-def add_details(story: Story, run: Run, calls: Collection[HandlerCall]) -> bool:
-    """Repeat a run, and give some steps of its story the values of their lines. Return whether that
-    has worked.
+def add_details(run: Run, calls: Collection[HandlerCall]) -> bool:
+    """Repeat a run, and give some of its watched steps the values of their lines. Return whether
+    they have happened again.
     """
-    attention = replace(_attention_to_code(run), detailed={call.number for call in calls})
-    if attention.code is None or not calls:
+    numbers = {call.number for call in calls if call.is_watched}
+    attention = replace(_attention_to_code(run), detailed=numbers, last=max(numbers, default=0))
+    if attention.code is None or not numbers:
         return True
-    again = try_to_tell(run, attention, run.stats.simulated_us)
-    if again is None or len(again.recorder.calls) != len(story.recorder.calls):
+    again = {_outline(call): call for call in record_again(run, attention)}
+    if not all(_outline(call) in again for call in calls if call.is_watched):
         return False
     for call in calls:
-        call.code = again.recorder.calls[call.number - 1].code
+        if call.is_watched:
+            call.take_code_of(again[_outline(call)])
     return True
+
+
+def _outline(call: HandlerCall) -> tuple[object, ...]:
+    return call.number, call.node, call.at_us, call.kind, call.event, len(call.held)
 
 
 def _attention_to_code(run: Run) -> Attention:

@@ -20,7 +20,7 @@ function followCursor() {
   const number = run === page.runs[0] && page.steps.ofRow[cursor];
   if (!openNumber || !number || number === openNumber) return;
   drawStep(number);
-  location.replace(`${location.href.split("#")[0]}#step-${number}`);
+  history.replaceState(null, "", `${location.href.split("#")[0]}#step-${number}`);
 }
 
 function showAddress() {
@@ -31,6 +31,7 @@ function showAddress() {
   if (number && run.size && row >= 0 && page.steps.ofRow[cursor] !== number) reveal(row);
   const hadFocus = byId("debugger").contains(document.activeElement);
   drawStep(number);
+  if (number) byId("rows").querySelector(".here")?.scrollIntoView({ block: "nearest" });
   if (hadFocus) byId(number ? "listing" : "diagram").focus({ preventScroll: true });
 }
 
@@ -60,8 +61,12 @@ function drawStep(number) {
   byId("debugger").hidden = !number;
   document.body.classList.toggle("debugging", Boolean(number));
   if (!number) return;
+  const links = Array.from(document.querySelectorAll("#why .call"), (button) => linked(Number(button.dataset.step)));
+  for (const link of links) link.ariaCurrent = link.textContent === `#${number}` ? "step" : null;
+  byId("summary-steps").replaceChildren(links.length ? "Steps of the summary:" : "", ...links);
   const missing = `Step #${number} is not in this page. To see it, use show --step ${number}, or explain(step=${number}).`;
-  const lines = page.steps.opened[number]?.[1].map((line) => page.steps.lines[line]) ?? [["h", 0, 0, [missing]]];
+  let line = 0;
+  const lines = page.steps.opened[number]?.[1].map((by) => page.steps.lines[line += by]) ?? [["h", 0, 0, [missing]]];
   byId("cause-of-step").replaceChildren(...lines[0][3].map(linked));
   byId("listing").replaceChildren(...lines.slice(1).map(drawLine));
   byId("listing").scrollTop = 0;

@@ -1,6 +1,8 @@
 """The steps that a run page can open, as data for `debugger.js`."""
 
+from collections.abc import Iterable
 from dataclasses import replace
+from itertools import pairwise
 from typing import Any
 
 from paxos_des.cluster.run import Run
@@ -17,25 +19,42 @@ from paxos_des.report.story.story import Story
 OPENED_MAX = 300
 """So many steps before the violation can be opened, besides those of the summary and their causes.
 Without a violation, they are the first ones."""
+_WORK_MAX = 1_000_000
+"""Each line needs a snapshot of its node. Beyond so many items in all, which take a second or two,
+only the steps of the summary are added."""
+_WORK_PER_LINE, _USUAL_LINES = 100, 60
+_LONG_RUN_EVENTS, _LONG_RUN_DIVISOR = 10_000, 5
+"""The diagram of a long run takes seconds already, so it gets a fifth of these steps and items."""
 
 
 def attention_for_page(run: Run) -> Attention:
     attention = attention_for_summary(run) or NO_ATTENTION
-    return attention if run.first_violation else replace(attention, watched=range(OPENED_MAX + 1))
+    watched = range(_for_length(run, OPENED_MAX) + 1)
+    return attention if run.first_violation else replace(attention, watched=watched)
+
+
+def _for_length(run: Run, limit: int) -> int:
+    return limit // _LONG_RUN_DIVISOR if run.stats.events > _LONG_RUN_EVENTS else limit
 
 
 def opened_steps(run: Run, story: Story, told: Explanation | None) -> dict[str, Any]:
     """Return the step of each row of the diagram, and the lines of each step that can be opened."""
     calls = _chosen(story, told)
-    if not add_details(story, run, calls):
+    if not add_details(run, calls):
         calls = []
     words, lines = StepWords(story), dict[tuple[object, ...], int]()
     opened = {}
     for call in calls:
         rows = map(_encoded, Listing(call, words, Detail(has_unused=True)).rows())
         numbers = [lines.setdefault(row, len(lines)) for row in rows]
-        opened[call.number] = [story.row_of(call.event), numbers]
+        opened[call.number] = [story.row_of(call.event), deltas(numbers)]
     return {"ofRow": _steps_of_rows(story), "lines": list(lines), "opened": opened}
+
+
+def deltas(numbers: Iterable[int]) -> list[int]:
+    """Return the differences between numbers, which are smaller than the numbers."""
+    found = list(numbers)
+    return found[:1] + [after - before for before, after in pairwise(found)]
 
 
 def _chosen(story: Story, told: Explanation | None) -> list[HandlerCall]:
@@ -43,10 +62,19 @@ def _chosen(story: Story, told: Explanation | None) -> list[HandlerCall]:
     calls = story.recorder.calls[:OPENED_MAX]
     if story.run.first_violation is not None:
         end_us = story.run.first_violation.time_us
-        calls = [call for call in story.recorder.calls if call.at_us <= end_us][-OPENED_MAX:]
+        calls = [call for call in story.recorder.calls if call.at_us <= end_us][
+            : -OPENED_MAX - 1 : -1
+        ]
     causes = [cause for call in summary for cause in causes_of(call, story.origins)]
-    chosen = dict.fromkeys((*calls, *summary, *causes))
-    return [call for call in chosen if call.is_watched or call.is_of_client]
+    work_max = _for_length(story.run, _WORK_MAX)
+    chosen, work = list(summary), 0
+    for call in dict.fromkeys((*causes, *calls)):
+        if call.is_watched:
+            lines = sum(1 for _ in call.code.lines()) or _USUAL_LINES
+            work += lines * (call.items + _WORK_PER_LINE)
+        if (call.is_watched or call.is_of_client) and work <= work_max and call not in summary:
+            chosen.append(call)
+    return sorted(chosen, key=lambda call: call.number)
 
 
 def _steps_of_rows(story: Story) -> list[int]:

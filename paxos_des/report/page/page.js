@@ -12,7 +12,6 @@ const MANY_STEPS = 30; // from here on, the list can be shortened
 const STEPS_SHOWN = 600;
 const PARTS_IN_ROW = 12; // of a text; the line above the diagram has all of it
 const NARROW_TABLE = 3; // columns; with more, their names are short
-const DIRECTIONS = /[\u202a-\u202e\u2066-\u2069]/g; // they would reorder text after a value: show their codes
 const MANY_ROWS = 400; // a longer diagram is printed only where it is scrolled to
 
 let page; // the data
@@ -25,11 +24,8 @@ let timer = null;
 
 // Data.
 
-async function load() {
-  const bytes = Uint8Array.from(atob(byId("data").textContent), (c) => c.charCodeAt(0));
-  const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"));
-  const text = await new Response(stream).text();
-  page = JSON.parse(text.replace(DIRECTIONS, (c) => `\\\\u${c.charCodeAt(0).toString(16)}`));
+function load(data) {
+  page = data;
   for (const one of page.runs) {
     const lists = [...Object.values(one.slots), ...Object.values(one.elections)];
     for (const states of Object.values(one.states)) {
@@ -656,7 +652,8 @@ function onKey(event) {
   }
 }
 
-load().then(() => {
+function start(data) {
+  load(data);
   byId("first").onclick = () => moveTo(0);
   byId("back").onclick = () => step(-1);
   byId("next").onclick = () => step(1);
@@ -692,4 +689,4 @@ load().then(() => {
   if (/^#\d/.test(location.hash)) moveTo(Number(location.hash.slice(1)) || 0);
   showAddress();
   document.body.dataset.ready = "yes";
-});
+}

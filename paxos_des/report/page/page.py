@@ -1,19 +1,18 @@
 """Makes the run page: the data of a run and of its alternatives, with the script that shows them.
 
-The page is one file, which asks nobody for anything. Its data are columns in JSON, compressed; all
-texts are in one table, as lists of strings and numbers of values. So nothing that a protocol names
-can be taken for markup.
+The page is one file, which asks nobody for anything. Its data are columns in JSON, compressed
+together with its script and style. All texts are in tables, as lists of strings and numbers. So
+nothing that a protocol names can be taken for markup.
 """
 
 import gc
 import re
 from base64 import b64encode
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from gzip import compress
 from html import escape
 from importlib.resources import files
-from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -27,7 +26,7 @@ from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
 from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.explanation.watching import is_stalled
-from paxos_des.report.page.opened_steps import attention_for_page, opened_steps
+from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
 from paxos_des.report.page.still import step_buttons, still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Decisions, Step, round_order
@@ -96,8 +95,11 @@ def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str, 
         told = None
         if run.first_violation or is_stalled(run):
             told = explanation_of(run, story if is_same else None)
-        steps = opened_steps(run, story, told if is_same else None)
-        data = msgspec.json.encode(_Encoder().document(title, run, story) | {"steps": steps})
+        document = _Encoder().document(title, run, story)
+        document["steps"] = opened_steps(run, story, told if is_same else None)
+        document["style"] = _code_of("page.css")
+        document["script"] = "".join(map(_code_of, ("page.js", "charts.js", "debugger.js")))
+        data = msgspec.json.encode(document)
     finally:
         if is_collecting:
             gc.enable()
@@ -105,9 +107,8 @@ def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str, 
     picture = picture_of(story.run, story.overview, told)
     label = "To repeat the run before shrinking" if "--as-found" in command else "To repeat it"
     parts = {
-        "style": _code_of("page.css"),
         "data": encoded,
-        "script": _code_of("page.js") + _code_of("charts.js") + _code_of("debugger.js"),
+        "loader": _code_of("loader.js"),
         "title": escape(title),
         "repeat": command and f'<p id="repeat">{label}: <code>{escape(command)}</code></p>',
         "why": step_buttons(told),
@@ -220,17 +221,17 @@ class _Encoder:
             "violated": violation is not None,
             "start": broken.row if differs < 0 and broken is not None else max(differs, 0),
             "focus": story.focus,
-            "time": _deltas(row.at_us for row in rows),
+            "time": deltas(row.at_us for row in rows),
             "node": [self.nodes[row.node] for row in rows],
             "peer": [-1 if row.peer is None else self.nodes[row.peer] for row in rows],
             "took": [row.took_us for row in rows],
             "lost": [number for number, row in enumerate(rows) if row.is_lost],
             "mark": "".join(row.mark for row in rows),
             **dict(zip(("label", "text", "slot", "value"), happened, strict=False)),
-            "led": _deltas(story.led),
+            "led": deltas(story.led),
             "steps": [self._step(one) for one in steps],
-            "slots": {str(slot): _deltas(found) for slot, found in sorted(story.slots.items())},
-            "elections": {name: _deltas(found) for name, found in story.elections.items()},
+            "slots": {str(slot): deltas(found) for slot, found in sorted(story.slots.items())},
+            "elections": {name: deltas(found) for name, found in story.elections.items()},
             "tables": {
                 "" if slot is None else str(slot): self._table(one)
                 for slot, one in story.tables.items()
@@ -263,7 +264,7 @@ class _Encoder:
         states: dict[str, dict[str, Any]] = {}
         for (node, slot), changes in story.states.items():
             if node in self.nodes:
-                rows = _deltas(row for row, _ in changes)
+                rows = deltas(row for row, _ in changes)
                 found = [rows, [self.text(text) for _, text in changes]]
                 states.setdefault(str(self.nodes[node]), {})["" if slot is None else str(slot)] = (
                     found
@@ -347,9 +348,3 @@ def _learned(story: Story) -> Text:
         return ()
     text = format_value(as_json(found[0]))
     return f": everyone who learned slot {slot} learned ", text
-
-
-def _deltas(numbers: Iterable[int]) -> list[int]:
-    """Return the differences between numbers, which are smaller than the numbers."""
-    found = list(numbers)
-    return found[:1] + [after - before for before, after in pairwise(found)]

@@ -1,23 +1,20 @@
 """Numbers the steps of a run, and records what happens in them."""
 
-# ruff: noqa: ANN401 - data of any protocol
-
 import sys
 from collections import defaultdict
 from collections.abc import Container, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from math import inf
-from types import CodeType, FrameType
+from types import CodeType
 from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.inbox import TIMEOUT
 from paxos_des.node.runtime.timers import Timer
-from paxos_des.report.differences import updates_between, value_at
-from paxos_des.report.snapshots import is_same, node_attributes, snapshot_of
+from paxos_des.report.snapshots import is_same, snapshot_of
 from paxos_des.report.steps.handler_calls import (
     OTHER,
     RESTART,
@@ -27,8 +24,8 @@ from paxos_des.report.steps.handler_calls import (
     StepCode,
     TimerSetting,
 )
-from paxos_des.report.steps.lookups import Place
-from paxos_des.report.steps.node_states import Attributes, NodeStates, copier_for
+from paxos_des.report.steps.line_observer import LineObserver
+from paxos_des.report.steps.node_states import Attributes, NodeStates
 from paxos_des.report.steps.protocol_code import ProtocolCode
 from paxos_des.report.steps.tracer import CHECKS, CodeTracer, RanLine
 from paxos_des.report.steps.waits import InboxWatcher
@@ -44,8 +41,6 @@ _NO_OUTPUTS = (
     SendEvent, DurableEvent, events.DeliverEvent, events.DropEvent, events.TimerEvent,
     events.NemesisEvent, events.EndEvent, *events.STOPS, *events.CONTINUES, events.DuplicateEvent,
 )  # fmt: skip
-_ITEMS_MAX = 2_000_000
-"""Items that the snapshots of one step's lines may look at: about a second's work."""
 
 
 @dataclass(frozen=True)
@@ -69,6 +64,8 @@ class Attention:
     checks: Container[CodeType] = ()
     """The kinds of checks that are followed at `checked_us`: see `CodeTracer`."""
     checked_us: int | None = None
+    last: float = inf
+    """The number of the step after which the run is stopped."""
 
 
 NO_ATTENTION = Attention()
@@ -87,7 +84,7 @@ class CallRecorder:
         self._durable: dict[int, object] = {}  # likewise, the values that were written
         self._last: dict[NodeId, HandlerCall] = {}
         self._inboxes: dict[NodeId, InboxWatcher] = {}
-        self._running: dict[NodeId, _StepObserver] = {}
+        self._running: dict[NodeId, _Listed] = {}
         self._held: dict[tuple[NodeId, int], HeldOutput] = {}  # by number in the node's outbox
         self._at_crash: dict[NodeId, Attributes] = {}
         self._timers = defaultdict[NodeId, dict[Timer, TimerSetting]](dict)
@@ -95,6 +92,7 @@ class CallRecorder:
     def watch(self, cluster: Cluster) -> None:
         self._cluster = cluster
         for machine in cluster.machines.values():
+            machine.trace_each_delivery()
             machine.surround_inputs(partial(self._recording, machine))
         cluster.trace.observe(events.CrashEvent, self._on_crash)
         observe_all_data(cluster.trace.observers, self._on_output)
@@ -112,36 +110,27 @@ class CallRecorder:
                 return call
         return last
 
-    @contextmanager
-    def _recording(self, machine: Machine, item: object) -> Iterator[None]:
+    def _recording(self, machine: Machine, item: object) -> AbstractContextManager[None]:
         kind = self._kind_of(machine, item)
         if kind is None:
-            with self._checking(machine):
-                yield
-            return
+            return self._checking(machine)
         call = self._begin(machine, item, kind)
+        if call.number > self.attention.last:
+            machine.env.stop()
+        return self._watching(machine, call) if call.is_watched else _Listed(self, machine, call)
+
+    @contextmanager
+    def _watching(self, machine: Machine, call: HandlerCall) -> Iterator[None]:
         items_max = self._items_max(call)
-        before = self.states.of(machine.node, items_max) if call.is_watched else None
-        if before is not None:
-            call.before = before.values
-        if before is not None and kind == RESTART and call.previous is not None:
+        before = self.states.of(machine.node, items_max)
+        call.before = before.values
+        if call.kind == RESTART and call.previous is not None:
             call.before = self._at_crash.pop(call.node, call.previous.after)
-        observer = self._running[call.node] = _StepObserver(self, machine, call)
-        try:
-            with self._tracing(observer):
-                yield
-        finally:
-            del self._running[call.node]
-            observer.note_effects(None)
-            self.states.note_step(call.node)
-            call.after = call.before  # if the step does not end, the node is half changed
-        if before is not None:
-            after = self.states.of(machine.node, items_max)
-            call.after, call.ended = after.values, before.ended_in(after)
-        if call.crash_us == inf and (inbox := machine.runtime.inbox):
-            if call.node not in self._inboxes or self._inboxes[call.node].inbox is not inbox:
-                self._inboxes[call.node] = InboxWatcher(inbox)
-            self._inboxes[call.node].note(call)
+        call.after = call.before  # if the step does not end, the node is half changed
+        with (listed := _Listed(self, machine, call)), self._tracing(self._observer(listed)):
+            yield
+        after = self.states.of(machine.node, items_max)
+        call.after, call.items, call.ended = after.values, after.items, before.ended_in(after)
 
     @contextmanager
     def _checking(self, machine: Machine) -> Iterator[None]:
@@ -149,15 +138,15 @@ class CallRecorder:
         if not self.calls or self._running:
             yield
             return
-        observer = self._running[machine.name] = _StepObserver(self, machine, self.calls[-1])
+        listed = self._running[machine.name] = _Listed(self, machine, self.calls[-1])
         try:
-            with self._tracing(observer):
+            with self._tracing(self._observer(listed)):
                 yield
         finally:
             del self._running[machine.name]
 
     @contextmanager
-    def _tracing(self, observer: "_StepObserver") -> Iterator[None]:
+    def _tracing(self, observer: LineObserver) -> Iterator[None]:
         attention, call, now_us = self.attention, observer.call, self._cluster.env.now
         has_checks = observer.is_detailed or now_us == attention.checked_us
         is_followed = call.is_watched and any(now_us in one for one in attention.periods)
@@ -174,6 +163,11 @@ class CallRecorder:
             sys.settrace(outer)
             _add_code(call.code, tracer)
 
+    def _observer(self, listed: "_Listed") -> LineObserver:
+        is_detailed = listed.call.number in self.attention.detailed
+        end_line = listed.end_line if is_detailed else None
+        return LineObserver(listed.call, listed.machine.node, self.states, end_line)
+
     def _kind_of(self, machine: Machine, item: object) -> str | None:
         """Return the `kind` of the step in which a node handles an item; None if checks run."""
         if isinstance(item, SendEvent):
@@ -189,7 +183,7 @@ class CallRecorder:
         node, index = machine.name, self._cluster.trace.events
         number, now_us = len(self.calls) + 1, machine.env.now
         call = HandlerCall(number, node, now_us, index - 1, kind, self._last.get(node))
-        call.is_watched = not call.is_of_client and self._items_max(call) > 0
+        call.is_watched = self._items_max(call) > 0 and not call.is_of_client
         if isinstance(item, SendEvent):
             call.envelope = item
             call.source = self._owners.get(getattr(item, "message_id", item.index))
@@ -204,26 +198,16 @@ class CallRecorder:
     def _items_max(self, call: HandlerCall) -> float:
         """Return the size of the largest collection that a step's snapshots have; 0 for none."""
         attention = self.attention
-        is_in_period = any(call.at_us in period for period in attention.periods)
+        is_in_period = attention.periods and any(call.at_us in one for one in attention.periods)
         if is_in_period or call.number in attention.watched or call.number in attention.detailed:
             return inf
         return OUTLINE_ITEMS_MAX if call.number in attention.outlined else 0
-
-    def note_timer(self, call: HandlerCall, machine: Machine, timer: Timer) -> TimerSetting:
-        setting = TimerSetting(timer_name(machine, timer), call.number)
-        self._timers[call.node][timer] = setting
-        return setting
-
-    def note_held(self, call: HandlerCall, number: int) -> HeldOutput:
-        held = self._held[call.node, number] = HeldOutput(call)
-        return held
 
     def _on_crash(self, event: TraceEvent) -> None:
         if last := self._last.get(event.node):
             last.crash_us = min(last.crash_us, event.time_us)
         for key in [one for one in self._held if one[0] == event.node]:
-            held = self._held.pop(key)
-            held.lost_us = held.call.lost_output_us = event.time_us
+            self._held.pop(key).lost_us = event.time_us
         self._timers.pop(event.node, None)
         self._at_crash.pop(event.node, None)
         has_snapshots = self.attention.periods or self.attention.detailed
@@ -282,71 +266,61 @@ def _add_code(code: StepCode, tracer: CodeTracer) -> None:
     code.without_source = (*code.without_source, *tracer.without_source)
 
 
-class _StepObserver:
-    """Tells a tracer what the node of one step has, and what it has done in each line."""
+class _Listed:
+    """The context of any step. It collects the outputs, and the timers that the step sets."""
 
     def __init__(self, recorder: CallRecorder, machine: Machine, call: HandlerCall) -> None:
-        self.call, self._recorder, self._machine = call, recorder, machine
-        self.is_detailed = call.number in recorder.attention.detailed
+        self.call, self.machine, self._recorder = call, machine, recorder
         self.outputs: list[Any] = []  # since the last line
+        self.line: RanLine | None = None  # the last one
         self._holds = machine.outbox.holds if machine.outbox else 0
-        self._timer_order = max(machine.timers._running.values(), default=-1)
-        self._copier = copier_for(machine.node) if self.is_detailed else None
-        self._attributes: Attributes = {}
-        self._items = 0
-        if self.is_detailed and not call.is_of_client:
-            self._attributes = self._copy_attributes()
-        self._at_start = (
-            call.before | self._attributes if call.kind != RESTART else self._attributes
-        )
+        self._timer_order = inf
+        if call.is_watched or recorder._timers[machine.name]:  # it may set a known timer again
+            self._timer_order = max(machine.timers._running.values(), default=-1)
 
-    def place_of(self, value: object) -> Place | None:
-        return self._recorder.states.place_of(value)
+    def __enter__(self) -> None:
+        self._recorder._running[self.call.node] = self
 
-    def place_of_variable(self, frame: FrameType, name: str) -> Place | None:
-        return self._recorder.states.place_of_variable(frame, name)
+    def __exit__(self, *_: object) -> None:
+        recorder, call, inbox = self._recorder, self.call, self.machine.runtime.inbox
+        del recorder._running[call.node]
+        self.end_line(None)
+        recorder.states.note_step(call.node)
+        if inbox and call.crash_us == inf:
+            if (
+                call.node not in recorder._inboxes
+                or recorder._inboxes[call.node].inbox is not inbox
+            ):
+                recorder._inboxes[call.node] = InboxWatcher(inbox)
+            recorder._inboxes[call.node].note(call)
 
-    def has_changed(self, place: Place) -> bool:
-        if not self.is_detailed or place.node != self.call.node or not place.path:
-            return False
-        present = self._attributes
-        if place.path[0] not in present:
-            present = {place.path[0]: self.snapshot(self._recorder.states.variable_at(place))}
-        return not is_same(value_at(self._at_start, place.path), value_at(present, place.path))
+    def end_line(self, line: RanLine | None) -> None:
+        """Give a line the new outputs. The timer of a `sleep` is set when its line has ended."""
+        outputs, self.outputs = self.outputs, []
+        self._add_holds(outputs)
+        timers = self._new_timers() if self._timer_order < inf else []
+        self.line = line or self.line
+        if self.line is not None:
+            self.line.outputs += outputs + timers if line else timers
 
-    def is_attribute(self, value: object) -> bool:
-        return self._copier is None or id(value) in self._copier.places
-
-    def snapshot(self, value: object) -> Any:
-        return None if self._copier is None else self._copier.copy(value)
-
-    def note_effects(self, line: RanLine | None) -> bool:
-        if line is not None and not self.is_detailed:
-            return True
-        outputs, self.outputs = [*self.outputs, *self._new_holds(), *self._new_timers()], []
-        if line is not None:
-            before, self._attributes = self._attributes, self._copy_attributes()
-            line.updates += updates_between(before, self._attributes)
-            line.outputs += outputs
-        return self._items <= _ITEMS_MAX
-
-    def _copy_attributes(self) -> Attributes:
-        node = self._machine.node
-        self._items += self._copier.items if self._copier else 0
-        self._copier = copier_for(node)
-        return self._copier.copy_attributes(node_attributes(node), self._attributes)
-
-    def _new_holds(self) -> Iterator[HeldOutput]:
-        outbox = self._machine.outbox
+    def _add_holds(self, outputs: list[Any]) -> None:
+        outbox = self.machine.outbox
         while outbox and self._holds < outbox.holds:
-            yield self._recorder.note_held(self.call, self._holds)
+            held = self._recorder._held[self.call.node, self._holds] = HeldOutput(self.call)
+            self.call.held.append(held)
+            outputs.append(held)
             self._holds += 1
 
     def _new_timers(self) -> list[TimerSetting]:
-        new = []
-        for timer, order in reversed(self._machine.timers._running.items()):
-            if order <= self._timer_order:
+        settings, known = list[TimerSetting](), self._recorder._timers[self.call.node]
+        earlier_order = self._timer_order
+        for timer, order in reversed(self.machine.timers._running.items()):  # the newest first
+            if order <= earlier_order:
                 break
-            new.append((timer, order))
-        self._timer_order = new[0][1] if new else self._timer_order
-        return [self._recorder.note_timer(self.call, self._machine, one) for one, _ in new[::-1]]
+            self._timer_order = max(self._timer_order, order)
+            known.pop(timer, None)
+            if self.call.is_watched:
+                name = timer_name(self.machine, timer)
+                known[timer] = self.call.timers[name] = TimerSetting(name, self.call.number)
+                settings.insert(0, known[timer])
+        return settings

@@ -81,9 +81,11 @@ class HandlerCall:
     timer: TimerSetting | None = None
     before: Attributes = field(default_factory=dict)  # of a restart: before the crash
     after: Attributes = field(default_factory=dict)
+    items: int = 0  # in `after`
     code: StepCode = field(default_factory=StepCode)
     outputs: list[Any] = field(default_factory=list)  # events of the trace
-    lost_output_us: int | None = None  # a crash, while some output waits for the disk
+    held: list[HeldOutput] = field(default_factory=list)
+    timers: dict[str, TimerSetting] = field(default_factory=dict)  # that it sets last, by name
     ended: frozenset[str] = frozenset()  # the variables of functions that return in it
     kept: int = 0  # if its message stays in the inbox: how many of that type are there
     taken: "list[HandlerCall]" = field(default_factory=list)  # their messages leave the inbox
@@ -102,10 +104,15 @@ class HandlerCall:
         return getattr(self.envelope, "message_id", self.envelope.index)
 
     @property
+    def lost_output_us(self) -> int | None:
+        """The time of a crash in which some output is lost that waits for the disk."""
+        return next((one.lost_us for one in self.held if one.lost_us is not None), None)
+
+    @property
     def sender(self) -> NodeId:
         return "" if self.envelope is None else self.envelope.node
 
-    @cached_property
+    @property
     def is_of_client(self) -> bool:
         return group_of(self.node) == "client"
 
@@ -145,6 +152,14 @@ class HandlerCall:
         """What it has in common with calls that do the same with other values."""
         outputs = {type(getattr(one, "message", one)) for one in self.outputs}
         return self.kind, frozenset(outputs), frozenset(one.path[0] for one in self.updates)
+
+    def take_code_of(self, again: "HandlerCall") -> None:
+        """Take the code of the same step in a repetition, which may have ended soon after it."""
+        self.code = again.code
+        for name, setting in again.timers.items():
+            setting.fires_in = self.timers[name].fires_in if name in self.timers else None
+        for held, known in zip(again.held, self.held, strict=True):
+            held.event, held.lost_us = known.event, known.lost_us
 
     def earlier(self) -> Iterator["HandlerCall"]:
         """Yield the node's calls before this one, the last first, back to the start of its life."""

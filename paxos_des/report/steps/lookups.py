@@ -74,6 +74,10 @@ class Lookup:
             return Found(value, Place(value.name, ()))
         return Found(value, self._place_of(value) or place)
 
+    def missing_item(self, node: ast.Subscript, key: object) -> Found:
+        """Return the place of the key for which an expression has raised a KeyError."""
+        return _item(self._present(node.value), key, "__getitem__")
+
     def _find(self, node: ast.expr) -> Found:
         match node:
             case ast.Name(name):

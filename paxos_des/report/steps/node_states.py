@@ -31,6 +31,7 @@ class NodeState(NamedTuple):
     places: Places
     frames: dict[FrameType, str]  # see `process_frames`
     items_max: float
+    items: int  # in all its collections and objects
 
     def ended_in(self, later: "NodeState") -> frozenset[str]:
         """Return the variables whose function has returned since. They are no lost state."""
@@ -63,7 +64,9 @@ class NodeStates:
         frames, copier = process_frames(node), copier_for(node, items_max)
         values = node_attributes(node) | process_variables(node, frames)
         copies = copier.copy_attributes(values, last.values if last else {})
-        state = self._last[node.name] = NodeState(node, copies, copier.places, frames, items_max)
+        state = self._last[node.name] = NodeState(
+            node, copies, copier.places, frames, items_max, copier.items
+        )
         self._current.add(node.name)
         return state
 
@@ -88,7 +91,3 @@ class NodeStates:
         last = self._last.get(place.node)
         variables = process_variables(last.node, last.frames) if last else {}
         return variables.get(place.path[0], ABSENT)
-
-    def clear(self) -> None:
-        self._last.clear()
-        self._current.clear()

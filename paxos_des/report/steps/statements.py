@@ -153,10 +153,15 @@ def _function_of(code: CodeType, file: str, source: str) -> Function | None:
 
 def _own_statement(code: CodeType, by_line: dict[int, list[Statement]]) -> Statement | None:
     """Return the `def` of a function, or the statement that has a lambda or a comprehension."""
-    for statement in reversed(by_line.get(code.co_firstlineno, ())):
-        is_definition = isinstance(statement.node, _DEFINITIONS)
-        if code.co_name.startswith("<") or (is_definition and statement.node.name == code.co_name):
-            return None if code.co_name == "<module>" else statement
+    if not code.co_name.startswith("<"):
+        on_line = reversed(by_line.get(code.co_firstlineno, ()))
+        definitions = (one for one in on_line if isinstance(one.node, _DEFINITIONS))
+        return next((one for one in definitions if one.node.name == code.co_name), None)
+    for instruction in dis.get_instructions(code) if code.co_name != "<module>" else ():
+        # The first instructions are the compiler's own, and so is a comprehension's argument `.0`.
+        is_written = instruction.opname.startswith("LOAD") and instruction.argval != ".0"
+        if is_written and (found := _statement_at(instruction, by_line)):
+            return found
     return None
 
 

@@ -5,6 +5,7 @@
 import ast
 import sys
 from collections.abc import Container, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from inspect import CO_COROUTINE, CO_GENERATOR
 from pathlib import Path
@@ -280,6 +281,12 @@ class CodeTracer:
                 lines.append(RanLine(instruction.statement, is_resumed=True))  # an interrupt
             if lines:
                 lines[-1].error = type(error).__name__, self._observer.snapshot(error.args)
+        reads = running.instruction.reads[-1:] if running.instruction else ()
+        for expression in reads if type(error) is KeyError and error.args else ():
+            if isinstance(expression.node, ast.Subscript):
+                with suppress(UnknownValueError):
+                    found = running.lookup.missing_item(expression.node, error.args[0])
+                    self._add_read(running, expression._replace(is_shown=True), found)
 
     def _on_return(self, running: _Running, result: Any) -> None:
         call = running.call

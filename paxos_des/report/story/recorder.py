@@ -104,8 +104,7 @@ class Recorder:
         self.narrator.watch(cluster)
         self.calls.watch(cluster)
         self._machines = cluster.machines
-        for name, machine in cluster.machines.items():
-            machine.trace_each_delivery()
+        for name in cluster.machines:
             self._touched[name, None] = None
         for kind in (DeliverEvent, TimerEvent, EndEvent, RecoverEvent, *STOPS, *CONTINUES):
             trace.observe(kind, self._on_event)

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 
 from paxos_des import Choice, Node, Scenario, simulate
 from paxos_des.report.differences import ABSENT, updates_between, value_at
-from paxos_des.report.explanation import findings, handler_calls
-from paxos_des.report.explanation.code_lines import CodeLine, LineTracer
+from paxos_des.report.explanation import watching
+from paxos_des.report.steps import node_states
 
 DIARY = {}
 
@@ -32,15 +32,15 @@ class Thrower(Node):
 
     def on_timer(self, _):
         self.set_timer("throw", 0.01)
-        self.throw("on timer throw")
+        self.throw("'s timer throw fires")
 
     def on_message(self, sender, ball):
         if self.random.random() < 0.7:
-            self.throw(f"gets Ball(serial {ball.serial}) from {sender}")
+            self.throw(f" gets Ball(serial {ball.serial}) from {sender}")
 
     def throw(self, cause):
         serial = self.random.getrandbits(30)
-        DIARY[serial] = round(self.now * 1e6), f"{self.name} {cause}", self.last
+        DIARY[serial] = round(self.now * 1e6), f"{self.name}{cause}", self.last
         self.last = serial
         if serial % 2:
             self.storage["last"] = serial
@@ -67,7 +67,7 @@ def test_causes_changes_and_messages_belong_to_their_call(seed, fsync, links, fa
     compared = 0
     for step in (one for one in told.moments if one.call):
         text = " ".join(step.texts)
-        for old, new in re.findall(r"last: (\d+) → ([1-9]\d*)", text):
+        for old, new in re.findall(r"changes last from (\d+) to ([1-9]\d*)", text):
             at_us, cause, before = DIARY[int(new)]
             assert (step.time_us, text[: len(cause)], int(old)) == (at_us, cause, before)
             assert [one.message.serial for one in step.call.sent] in ([], [int(new)])
@@ -98,9 +98,9 @@ def test_updates_turn_the_old_snapshot_into_the_new_one(old, new):
 
 
 def test_a_longer_run_needs_no_more_snapshots(monkeypatch):
-    taken, real = [], handler_calls.node_attributes
-    monkeypatch.setattr(findings, "WATCHED_BEFORE", 100)
-    monkeypatch.setattr(handler_calls, "node_attributes", lambda it: taken.append(1) or real(it))
+    taken, real = [], node_states.node_attributes
+    monkeypatch.setattr(watching, "WATCHED_BEFORE", 100)
+    monkeypatch.setattr(node_states, "node_attributes", lambda it: taken.append(1) or real(it))
     assert_explained(thrown(params={"until": 0.1}))
     short = len(taken)
     assert_explained(thrown(params={"until": 1.0}))
@@ -152,15 +152,15 @@ class HasVariables(Node):
 
 @pytest.mark.parametrize("kind", [HasHelper, HasVariables])
 def test_private_attributes_and_variables_of_run_are_state(kind):
-    told = assert_explained(
-        simulate(Scenario(protocol=kind, nodes=1, requests=0, stop_when="horizon"))
-    )
-    *_, changing, raising = told.moments
+    run = simulate(Scenario(protocol=kind, nodes=1, requests=0, stop_when="horizon"))
+    *_, changing, raising = assert_explained(run).moments
 
-    assert "pages: 1 → 0" in " ".join(changing.texts)
+    assert "pages from 1 to 0" in " ".join(changing.texts)
     assert "ball" not in " ".join(changing.texts)
-    assert "pages -= " in changing.code
-    assert "  assert " in raising.code
+    assert "pages -= " in run.explain(changing.call.number)
+    assert re.search(
+        rf"{raising.line.partition(':')[2]} +assert ", run.explain(raising.call.number)
+    )
 
 
 def all_have_it(nodes):
@@ -187,7 +187,8 @@ def test_the_calls_of_a_check_are_no_steps():
     (step,) = (one for one in assert_explained(run).moments if one.call)
 
     assert step.time_us == 10_000
-    assert "the last progress): value: None → '1'" in step.texts[0]
+    assert step.texts[0].endswith("the last progress")
+    assert step.texts[1] == "It changes value from None to '1'."
 
 
 class LearnsLongValue(Node):
@@ -197,25 +198,6 @@ class LearnsLongValue(Node):
 
 def test_values_that_read_the_same_are_shown_where_they_differ():
     assert "value[99]: 0 → 1" in simulate(Scenario(protocol=LearnsLongValue, nodes=2)).explain()
-
-
-def counts(values):
-    for value in values:
-        if any(one for one in (False, value)):
-            yield value
-
-
-@given(st.lists(st.booleans(), max_size=4))
-def test_a_condition_has_the_outcomes_that_it_had(values):
-    lines, outer = [], sys.gettrace()
-    sys.settrace(
-        LineTracer(__file__.__eq__, lambda it, event: event == "line" and lines.append(it))
-    )
-    list(counts(values))
-    sys.settrace(outer)
-    condition = CodeLine(__file__, counts.__code__.co_firstlineno + 2, "counts")
-
-    assert condition.outcomes_in(lines) == list(dict.fromkeys(values))
 
 
 class Impatient(Node):
@@ -242,7 +224,7 @@ def test_a_message_that_is_still_on_its_way_is_marked(delay, is_delayed):
 def test_a_timer_is_named_as_its_value_is():
     run = simulate(Scenario(protocol=Impatient, requests=1))
 
-    assert "on timer client-0 #0 put x 0" in str(assert_explained(run))
+    assert "timer client-0 #0 put x 0 fires" in str(assert_explained(run))
 
 
 class Sleepy(Node):
@@ -276,4 +258,59 @@ def test_a_key_error_has_the_step_that_deleted_its_key():
 
     told = assert_explained(simulate(Scenario(protocol=Expires, nodes=1, requests=0)))
 
-    assert "open[7]: True is deleted" in str(told)
+    assert "deletes open[7]" in str(told)
+
+
+class Late(Node):
+    def on_start(self):
+        self.set_timer("ask", 1)
+
+    def on_timer(self, _):
+        self.send(self.peers, Ball(round(self.now * 1000)))
+        self.set_timer("ask", 1)
+
+    def on_message(self, _, ball):
+        assert self.now * 1000 - ball.serial < 500
+
+
+def test_a_slow_message_says_how_long_it_took_among_any_number_of_overrides():
+    scenario = Scenario(protocol=Late, requests=0, delay="uniform 1ms 9ms", stop_when="horizon")
+    delays = [one for one in simulate(scenario, seed=0).schedule if one.key.kind == "delay"]
+    run = simulate(scenario, schedule=[*delays[:30], Choice(delays[30].key, 627_000)])
+    steps = assert_explained(run).to_json()["why"]
+
+    assert [", sent 627 ms earlier" in one["text"] for one in steps] == [False, True]
+
+
+def add(state, _):
+    return (state or 0) + 1, (state or 0) + 1
+
+
+class CountsAgain(Node):
+    """It executes each request that arrives, and its first answer is lost."""
+
+    model, operations = staticmethod(add), (("add",),)
+
+    def on_start(self):
+        self.count = 0
+
+    def on_request(self, request):
+        self.count += 1
+        if self.count > 1:
+            self.reply(request, self.count)
+
+
+class CountsWrongly(CountsAgain):
+    def on_request(self, request):
+        self.count += 3
+        if self.count > 3:
+            self.reply(request, self.count)
+
+
+@pytest.mark.parametrize("kind", [CountsAgain, CountsWrongly])
+def test_a_request_that_is_executed_twice_is_named_only_if_that_explains_the_results(kind):
+    text = str(assert_explained(simulate(Scenario(protocol=kind, nodes=1, requests=1))))
+
+    assert re.search(r"gets client-0 #0 add, which it also got in #\d", text)
+    assert ("client-0 #0 add reached node-0 in #" in text) == (kind is CountsAgain)
+    assert ("client_retries=off" in text) == (kind is CountsAgain)

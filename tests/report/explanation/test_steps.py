@@ -1,6 +1,7 @@
 """An explanation has the wrong step, and is the same wherever a failure is shown."""
 
 import json
+import re
 from html import escape
 from pathlib import Path
 from xml.etree import ElementTree as ET
@@ -34,7 +35,7 @@ def saved(name):
 @pytest.mark.parametrize(
     ("name", "time_us", "node", "shown"),
     [
-        ("ForgottenVote", 154_150, "node-1", "voted_for: node-"),
+        ("ForgottenVote", 154_150, "node-1", "voted_for: "),
         ("OldTermCommitted", 1_289_310, "node-0", "learns client-"),
         ("StaleTruncation", 627_012, "node-1", "del self.log[start:]"),
         ("LastRequestOnly", 1_234_655, "node-0", "del self.results[client, number]"),
@@ -44,10 +45,11 @@ def saved(name):
 def test_the_step_is_shown_in_which_the_correct_code_avoids_the_violation(
     name, time_us, node, shown
 ):
-    told = assert_explained(saved(name).replay())
-    steps = [it for it in told.moments if it.call and (it.time_us, it.call.node) == (time_us, node)]
+    run = saved(name).replay()
+    steps = assert_explained(run).to_json()["why"]
+    numbers = [one["step"] for one in steps if (one["time_us"], one["node"]) == (time_us, node)]
 
-    assert shown in " ".join(text for one in steps for text in (*one.texts, one.code))
+    assert shown in "".join(map(run.explain, numbers))
 
 
 @pytest.mark.parametrize("name", ["StaleTruncation", "AckCommitsAll", "retries-in-a-new-slot"])
@@ -63,11 +65,12 @@ def test_paxos_says_who_was_counted_in_which_slot():
 
 
 def test_a_decision_names_the_answers_that_it_rests_on():
-    told = assert_explained(Failure.load("experiments/epaxos/small-fast-quorum.json").replay())
-    step = next(one for one in told.moments if one.call and one.call.learned)
+    run = Failure.load("experiments/epaxos/small-fast-quorum.json").replay()
+    calls = [one.call for one in assert_explained(run).moments if one.call]
+    text = run.explain(next(one.number for one in calls if one.learned and one.sent))
 
-    assert "after the same from itself and node-" in " ".join(step.texts)
-    assert "len(answers)" in step.code
+    assert re.search(r"answers = .*PreAcceptOk.*PreAcceptOk", text)
+    assert "len(answers)" in text
 
 
 def test_missing_progress_has_the_last_step_that_helped_and_what_repeats():
@@ -91,13 +94,17 @@ def test_the_text_is_the_same_everywhere(tmp_path):
     _, found, _ = in_process("fuzz", "duel", "--protocol=accept-below-promise", *options)
     (file,) = tmp_path.glob("*.json")
     failure = Failure.load(file)
-    run, text = failure.replay(), failure.explain()
+    run, explained = failure.replay(), failure.explain()
+    text, _, last_line = explained.rstrip().rpartition("\n")  # that is a call or a command
     shown = json.loads(in_process("show", str(file), "--json")[1])
 
-    assert text == run.explain() == in_process("show", str(file))[1] == shown["text"]
-    assert text in found
-    assert escape(text) in failure._repr_html_()
-    assert {*shown["why"][0]} == {"time_us", "node", "text", "line"}
+    assert explained == run.explain()
+    assert in_process("show", str(file))[1] == shown["text"]
+    assert shown["text"].startswith(text)
+    assert shown["text"] in found
+    assert escape(explained) in failure._repr_html_()
+    assert {*shown["why"][0]} == {"time_us", "node", "text", "line", "step"}
+    assert last_line in [f"explain(step={one['step']})" for one in shown["why"]]
     assert page_of(run).count("data-row") == len(shown["why"] + shown["faults"])
     for check, given in ((assert_safe, run), (assert_fixed, file)):
         with pytest.raises(AssertionError) as error:
@@ -130,8 +137,9 @@ def test_the_picture_has_the_messages_of_the_steps():
     steps = [one for one in assert_explained(run).moments if one.call]
     labels = [one.text for one in ET.fromstring(run.picture()) if one.get("transform")]  # noqa: S314
 
-    assert labels == [one.call.kind for one in steps if one.call.sender]
-    assert "del self.log[start:]" in run.picture()
+    assert len(labels) == sum(bool(one.call.sender) for one in steps)
+    assert {"Vote(term 1, granted True)", "client-0 #0 add 1"} <= {*labels}
+    assert "(mistakes.py:27)" in run.picture()
 
 
 @pytest.mark.parametrize("name", ["figure.png", "figure.PDF"])
@@ -141,3 +149,26 @@ def test_svg_is_not_saved_under_the_name_of_another_format(name, tmp_path):
     with pytest.raises(InputError):
         simulate("duel").picture(tmp_path / name)
     assert not list(tmp_path.iterdir())
+
+
+def test_a_livelock_says_whose_accept_is_refused_for_whose_prepare_and_how_often():
+    faults = [
+        {"at": "0ms", "request": "client-0", "asks": "leader-0"},
+        {"at": "4ms", "request": "client-1", "asks": "leader-1"},
+        {
+            "on": {"sends": "Accept", "nth": "every"}, "latency": ["it", "acceptor-*"],
+            "amount": "5ms", "duration": "1us",
+        },
+    ]  # fmt: skip
+    scenario = Scenario(
+        acceptors=3, leaders=2, clients=2, requests=0, initial_primaries="all", heartbeats="off",
+        phase1="per-slot", max_slots=1, delay="1ms", backoff_min="1us", backoff_max="1us",
+        horizon="60ms", faults=faults,
+    )  # fmt: skip
+    run = simulate(scenario, seed=0)
+    text = run.explain()
+    nacks = [one for one in run.trace if one.get("message", {}).get("type") == "Nack"]
+    count = sum(one["to"] == ["leader-0"] for one in nacks)
+
+    assert f"refuse {count} Accepts of leader-0, because leader-1's Prepare" in text
+    assert re.search(r"gets Accept\(.*\n +It sends Nack", text)

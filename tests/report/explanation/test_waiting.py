@@ -6,7 +6,6 @@ import pytest
 from failures import assert_explained
 
 from paxos_des import Node, Request, Scenario, simulate
-from paxos_des.report.explanation.findings import watched_story
 from paxos_des.report.value_text import describe_data
 from paxos_des.sim.describe import format_duration
 
@@ -87,17 +86,16 @@ class CountsAnyAnswer(Node):
 def test_the_variables_of_a_helper_that_returns_are_no_lost_state():
     told = assert_explained(run_of(CountsAnyAnswer, requests=0, stop_when="horizon"))
 
-    assert "lead's got" in told.moments[-1].call.before
-    assert "is deleted" not in str(told)
+    assert "lead.ask's got" in told.moments[-1].call.before
+    assert "deletes" not in str(told)
 
 
-def test_a_decision_with_an_answer_from_before_the_question_is_odd():
+def test_an_answer_from_before_the_question_is_shown_where_it_is_taken():
     run = run_of(CountsAnyAnswer, requests=0, stop_when="horizon")
-    _, found = watched_story(run)
+    told = assert_explained(run)
 
-    assert "takes Ack(id 1) from node-2, in its inbox since 2 ms" in run.explain()
-    assert "after Ack(id 1) from node-2" in run.explain()
-    assert found.oddities[found.calls[0]][0].earlier.taken
+    assert "takes Ack(id 1) from its inbox, which it got in #" in str(told)
+    assert "{node-2: Ack(id 1), node-0: Ack(id 2)}" in run.explain(told.most_telling)
 
 
 class NeverRecovers(Node):
@@ -142,29 +140,6 @@ def test_a_step_says_that_its_node_begins_or_ends_a_recovery():
 
     for words, kind in (("begins to recover", "restart"), ("has recovered", "Ack")):
         assert [one.call.kind for one in steps if words in "".join(one.texts)] == [kind]
-
-
-class Echoes(NeverRecovers):
-    def on_start(self):
-        self.acks = 0
-        self.send(self.peers, Ask(100 + self.nodes.index(self.name)))
-
-    def on_request(self, request):
-        pass
-
-
-class Adopts(Echoes):
-    def on_message(self, sender, message):
-        self.last = message.id
-        super().on_message(sender, message)
-
-
-@pytest.mark.parametrize("kind", [Echoes, Adopts])
-def test_numbers_of_different_nodes_are_compared_only_if_nodes_adopt_them(kind):
-    _, found = watched_story(run_of(kind))
-    remarks = [one.remark for some in found.oddities.values() for one in some]
-
-    assert any("below id" in one for one in remarks) == (kind is Adopts)
 
 
 def test_a_number_for_each_node_is_shown_whole():

@@ -1,0 +1,76 @@
+"""Takes the snapshots that give each line of a step its values and its changes."""
+
+# ruff: noqa: ANN401 - data of any protocol
+
+from collections.abc import Callable
+from types import FrameType
+from typing import Any
+
+from paxos_des.node import Node
+from paxos_des.report.differences import updates_between, value_at
+from paxos_des.report.snapshots import Copier, is_same, node_attributes
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
+from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.node_states import Attributes, NodeStates, copier_for
+from paxos_des.report.steps.tracer import RanLine
+
+_ITEMS_MAX = 1_000_000
+"""Items that the snapshots of one step's lines may look at: well below `handler_cpu_limit`."""
+
+
+class LineObserver:
+    """Tells a tracer what the nodes have, and what the node of a step has done in each line.
+
+    Only with `end_line`, which adds the outputs to a line, is the step recorded in detail.
+    """
+
+    def __init__(
+        self,
+        call: HandlerCall,
+        node: Node,
+        states: NodeStates,
+        end_line: Callable[[RanLine | None], None] | None,
+    ) -> None:
+        self.call, self.is_detailed = call, end_line is not None
+        self._states, self._node, self._end_line = states, node, end_line
+        self._copier: Copier | None = None
+        self._attributes: Attributes = {}
+        self._items = 0
+        if self.is_detailed:
+            self._attributes = self._copy_attributes()
+        variables = {} if self.call.kind == RESTART else self.call.before
+        self._at_start = variables | self._attributes if self.is_detailed else {}
+
+    def place_of(self, value: object) -> Place | None:
+        return self._states.place_of(value)
+
+    def place_of_variable(self, frame: FrameType, name: str) -> Place | None:
+        return self._states.place_of_variable(frame, name)
+
+    def has_changed(self, place: Place) -> bool:
+        if not self.is_detailed or place.node != self.call.node or not place.path:
+            return False
+        present = self._attributes
+        if place.path[0] not in present:
+            present = {place.path[0]: self.snapshot(self._states.variable_at(place))}
+        return not is_same(value_at(self._at_start, place.path), value_at(present, place.path))
+
+    def is_attribute(self, value: object) -> bool:
+        return self._copier is None or id(value) in self._copier.places
+
+    def snapshot(self, value: object) -> Any:
+        return None if self._copier is None else self._copier.copy(value)
+
+    def note_effects(self, line: RanLine | None) -> bool:
+        if self._end_line is None:
+            return True
+        self._end_line(line)
+        if line is not None:
+            before, self._attributes = self._attributes, self._copy_attributes()
+            line.updates += updates_between(before, self._attributes)
+        return self._items <= _ITEMS_MAX
+
+    def _copy_attributes(self) -> Attributes:
+        self._items += self._copier.items if self._copier else 0
+        self._copier = copier_for(self._node)
+        return self._copier.copy_attributes(node_attributes(self._node), self._attributes)
