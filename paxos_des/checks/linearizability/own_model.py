@@ -9,9 +9,9 @@ told from a state that is a list.
 # ruff: noqa: ANN401 - states and results of any model
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from contextvars import ContextVar
-from inspect import isfunction, isgeneratorfunction, unwrap
+from enum import Enum
+from inspect import isgeneratorfunction, unwrap
 from typing import Any
 
 from paxos_des.errors import ScenarioError, describe_exception, refuse, refuse_failed, short_repr
@@ -19,6 +19,7 @@ from paxos_des.node.values import copy_of, recorded, value_key
 from paxos_des.node.values.restoring import restored
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.own_errors import raise_unless_users
+from paxos_des.support.reachable_code import code_of
 
 NEXT_STATES_MAX = 100_000
 
@@ -72,6 +73,10 @@ UNKNOWN: Any = _Unknown()
 """The `result` that a model gets if the client saw none, as after a timeout. Test it with
 `result is UNKNOWN`, before any other use.
 """
+_STRANGER = _Unknown()
+"""A model treats it like `UNKNOWN`, unless it has that test."""
+_OF_EACH_TYPE: tuple[object, ...] = (0, 0.0, "", b"", {})
+"""Results that pass a test such as `type(result) is int`."""
 
 
 def sees_result(model: Callable[..., Any]) -> bool:
@@ -109,28 +114,49 @@ def state_and_result(model: Callable[..., Any], state: Any, operation: Any) -> t
 def next_states(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
     """Call a model of the second form. The order of the states is the same in every process."""
     states = _yielded(model, state, operation, result)
-    if result is UNKNOWN and not (states and _names_unknown(model)):
-        # `UNKNOWN` cannot notice a test such as `result is None`, or `result is Status.OK`.
-        for guess in (None, True, False):
-            with suppress(ScenarioError):
-                states += _yielded(model, state, operation, guess)
-        if not states and not _names_unknown(model):
-            expected = "tests `result is paxos_des.UNKNOWN`"
-            raise _wrong(model, expected, "no state without a result")
+    if result is UNKNOWN:
+        states = _with_missed_states(model, state, operation, states)
     return sorted(states, key=value_key) if states[1:] else states
 
 
-def _names_unknown(model: Callable[..., Any]) -> bool:
-    """Whether the author of a model has thought of `UNKNOWN`, as far as its module shows."""
-    function = unwrap(model)
-    if not isfunction(function) or "UNKNOWN" in function.__code__.co_names:
-        return True
-    found = function.__globals__
-    return "paxos_des" in found or any(one is UNKNOWN for one in found.values())
+def _with_missed_states(
+    model: Callable[..., Any], state: Any, operation: Any, states: list[Any]
+) -> list[Any]:
+    """Add to the states after `UNKNOWN` those that a model has missed, as it did not test for that.
+
+    `UNKNOWN` cannot notice a test such as `result is None`, or `result is Status.OK`. A model has
+    tested for it if another unknown result has other consequences.
+    """
+    found = {value_key(one): one for one in states}
+    try:
+        has_tested = {*map(value_key, _yielded(model, state, operation, _STRANGER))} != found.keys()
+    except ScenarioError:
+        has_tested = True
+    if has_tested and states:
+        return states
+    for guess in _singletons(unwrap(model)):
+        found |= {value_key(one): one for one in _if_possible(model, state, operation, guess)}
+    is_blind = not (found or has_tested)
+    if is_blind and any(_if_possible(model, state, operation, one) for one in _OF_EACH_TYPE):
+        raise _wrong(model, "tests `result is paxos_des.UNKNOWN`", "no state without a result")
+    return list(found.values())
+
+
+def _singletons(model: Callable[..., Any]) -> list[object]:
+    """Return the results for which a model can test with `is`."""
+    enums = (one for one in code_of(model).classes if issubclass(one, Enum))
+    return [None, True, False, *(member for one in enums for member in one)]
+
+
+def _if_possible(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
+    try:
+        return _yielded(model, state, operation, result)
+    except (ScenarioError, TypeError):  # the latter if the result is no data
+        return []
 
 
 def _yielded(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
-    shown = result if result is UNKNOWN else restored(recorded(result), unwrap(model))
+    shown = result if type(result) is _Unknown else restored(recorded(result), unwrap(model))
     states: list[Any] = []
 
     def wrong(got: str) -> ScenarioError:

@@ -8,7 +8,6 @@ from datetime import date, datetime, time, timedelta
 from decimal import Context, Decimal
 from enum import Enum
 from functools import lru_cache
-from inspect import getclosurevars, isfunction, ismodule
 from typing import Any
 from uuid import UUID
 
@@ -16,6 +15,7 @@ import msgspec
 
 from paxos_des.node.values.classes import fields_of
 from paxos_des.node.values.equality import TYPE, name_of_class
+from paxos_des.support.reachable_code import code_of
 
 
 class _Items(tuple[Any, ...]):
@@ -86,8 +86,8 @@ def _object_of(kind: Any, fields: dict[str, Any]) -> object:
 
 @lru_cache(maxsize=256)
 def _class_named(name: str, fields: frozenset[str], reader: object) -> type | None:
-    """Return a class with this name and these fields. Of several, it is one that the reader names,
-    or else one of its module, or else the newest.
+    """Return a class with this name and these fields. Of several, it is one that the reader's code
+    names, or else one of its module, or else the newest.
     """
     found: dict[int, Any] = {}
     waiting: list[Any] = [object]
@@ -102,13 +102,9 @@ def _class_named(name: str, fields: frozenset[str], reader: object) -> type | No
         if name_of_class(kind) == name
         and fields == ({"member"} if issubclass(kind, Enum) else set(fields_of(kind)[0] or ()))
     ]
-    near = []
-    if isfunction(reader):
-        near = [*getclosurevars(reader).nonlocals.values(), *reader.__globals__.values()]
-        near += [one for module in filter(ismodule, near) for one in vars(module).values()]
-    module = getattr(reader, "__module__", None)
+    near, module = code_of(reader).objects, getattr(reader, "__module__", None)
     return max(
         reversed(fitting),
-        key=lambda kind: (any(kind is one for one in near), kind.__module__ == module),
+        key=lambda kind: (id(kind) in near, kind.__module__ == module),
         default=None,
     )

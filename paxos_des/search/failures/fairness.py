@@ -18,7 +18,6 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from math import inf
-from types import CodeType
 from typing import NamedTuple
 
 from paxos_des.checks.check import Violation
@@ -41,6 +40,7 @@ from paxos_des.sim.events import (
     NemesisEvent,
     TraceEvent,
 )
+from paxos_des.support.reachable_code import ReachableCode
 
 Schedule = tuple[Choice, ...]
 
@@ -63,16 +63,13 @@ def is_stall(scenario: Scenario, violation: Violation) -> bool:
         return True
     invariants = (one for kind in scenario.definition.classes for one in kind.invariants)
     return (scenario.nemesis is None or violation.time_us >= scenario.nemesis.until_us) and any(
-        invariant_name(one) == violation.check and _reads_clock(getattr(one, "__code__", None))
-        for one in invariants
+        invariant_name(one) == violation.check and _may_read_clock(one) for one in invariants
     )
 
 
-def _reads_clock(code: object) -> bool:
-    return isinstance(code, CodeType) and (
-        not {"now", "wall_clock"}.isdisjoint(code.co_names)
-        or any(map(_reads_clock, code.co_consts))
-    )
+def _may_read_clock(invariant: Callable[..., object]) -> bool:
+    code = ReachableCode(invariant, follows_classes=False)  # it may name a class of nodes
+    return any(map(code.may_use, ("now", "wall_clock")))
 
 
 class Continuation(NamedTuple):

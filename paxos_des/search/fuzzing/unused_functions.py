@@ -69,7 +69,8 @@ class UnusedFunctions:
 
 def _stub_for(code: CodeType, restore: Callable[[], FunctionType]) -> CodeType:
     stub = _template(code)
-    return stub.replace(co_consts=tuple(restore if one == "?" else one for one in stub.co_consts))
+    constants = (restore if one == "?" else one for one in stub.co_consts)
+    return stub.replace(co_consts=(*constants, code))  # `ReachableCode` finds the real code there
 
 
 @lru_cache(maxsize=4096)
