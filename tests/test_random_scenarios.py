@@ -77,6 +77,7 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "power_loss_rules",
         "crash_rules",
         "mutant_rules",
+        "inbox_rules",
         "recovery_bound",
         "timed_out",  # it may choose a command after its timeout
     }  # Paxos does not use them

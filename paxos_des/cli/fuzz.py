@@ -289,6 +289,7 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
     has_deadline = scenario.liveness_deadline_us is not None
     for check, count in report.skipped.items():
         is_asked = check in (*report.named_checks, *scenario.definition.declared.eventually_names)
+        is_asked |= check in scenario.definition.declared.unclear_names
         is_asked |= check == "durability" and count < report.schedules  # just where it matters
         if is_asked or (check == "liveness" and has_deadline):
             why = why_skipped(check, scenario, is_timed=report.strategy == "random-delays")

@@ -164,6 +164,7 @@ def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:
             Eventually(name, scenario.liveness_deadline_us)
             for name in protocol.declared.eventually_names
         ),
+        *(Eventually(name, None) for name in protocol.declared.unclear_names if name not in CHECKS),
     )
 
 

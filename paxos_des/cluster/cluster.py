@@ -116,7 +116,9 @@ def assumptions_of(
 
 @once_per_scenario
 def declares_recovery(scenario: Scenario) -> bool:
-    return any(calls(kind, "begins_recovery") for kind in scenario.definition.classes)
+    protocol = scenario.definition
+    groups = tuple(protocol.kinds.items())
+    return any(calls(kind, "begins_recovery", groups) for kind in protocol.classes)
 
 
 def keys_without_nemesis(scenario: Scenario) -> dict[str, Any]:
@@ -188,6 +190,7 @@ class Cluster:
         trace.conversion = protocol.conversion
         self.roster = Roster(prepared.topology.servers, scenario.horizon_us, prepared.params)
         self.roster.clients = frozenset(prepared.topology.clients)
+        self.roster.has_old_inboxes = scenario.inbox_rules == "v1"
         program_hooks().prepare(self)
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False

@@ -11,9 +11,11 @@ from typing import NamedTuple
 
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.names import is_of_package
+from paxos_des.node.runtime.inbox import is_written
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
+from paxos_des.support.reachable_code import code_of
 
 
 class RunInput(NamedTuple):
@@ -62,12 +64,21 @@ def _has_corrected_bug(run: RunInput) -> bool:
     return run.scenario.definition.has_corrected_bug(run.scenario)
 
 
+def _may_need_inbox(run: RunInput) -> bool:
+    for kind in run.scenario.definition.classes:
+        has_handlers = is_written(kind.on_message) and is_written(kind.on_request)
+        if not has_handlers and code_of(kind).may_use("start_process"):
+            return True
+    return False
+
+
 CORRECTIONS = (
     Correction("default_random", "same", _has_own_nodes, is_sound=False, is_tried=False),
     Correction("power_loss_rules", "v1", _may_lose_power, is_sound=False, is_always_saved=False),
     Correction("program_rules", "v1", _has_programs, is_sound=False),
     Correction("crash_rules", "v1", _may_crash_at_write, is_always_saved=False),
     Correction("mutant_rules", "v1", _has_corrected_bug, is_sound=False),
+    Correction("inbox_rules", "v1", _may_need_inbox, is_sound=False),
 )
 """The oldest comes first."""
 

@@ -11,6 +11,11 @@ from paxos_des.names import did_you_mean
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.text import InputWarning
 
+UNCLEAR_EVENTUALLY = (
+    "the nodes read `eventually` themselves, so it may hold callbacks (give them a list of another "
+    "name to read)"
+)
+
 
 class UntestedWarning(InputWarning):
     """Runs pass without testing something that they were meant to test."""
@@ -52,6 +57,8 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
     """Return why a check that was selected has the verdict "not checked". Without `is_timed`, a
     scheduler may have picked the order of events.
     """
+    if check in scenario.definition.declared.unclear_names:
+        return UNCLEAR_EVENTUALLY
     if check in deadline_checks(scenario):
         if scenario.liveness_deadline_us is None:
             return "liveness_deadline is not set"

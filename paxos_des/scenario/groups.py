@@ -29,6 +29,9 @@ def fit_groups(
     if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):
         values["first_contact"] = "highest"
     if not protocol.groups_asked:
+        is_wanted = values["requests"] and ("requests" in given or "protocol" not in given)
+        if is_wanted and protocol.groups_with_processes:  # they may wait for requests only rarely
+            return
         if given.get("requests"):
             reject(
                 f"{where}requests", given["requests"], f"0, as {protocol.name} has no on_request"

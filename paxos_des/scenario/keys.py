@@ -87,6 +87,10 @@ class CommonKeys:
     """With `v1`, some built-in bugs also fail for another reason than the one that they
     describe.
     """
+    inbox_rules: Literal["v1", "v2"] = "v2"
+    """With `v1`, a message that arrives before the first `receive` of a process is an error, unless
+    a method of the class has that call.
+    """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0

@@ -29,10 +29,10 @@ from paxos_des.errors import (
 from paxos_des.names import did_you_mean
 from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import (
+    calls,
     eventually_of,
     is_list_of_names,
-    sets_marks,
-    uses_name,
+    uses_member,
 )
 from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.parse import WrittenAs, read_text, reject, text
@@ -235,8 +235,8 @@ def _check_settings(kind: type[Node]) -> None:
             where = f"{kind.__name__}.{function.__name__}"
             reject(where, ", ".join(names), "the parameters (nodes) or (nodes, seen), without self")
     marks = getattr(kind, "must_reach", ())
-    is_own = callable(marks) or uses_name(kind, "must_reach") or not sets_marks(kind)
-    if not (is_own or is_list_of_names(marks)):
+    is_valid = callable(marks) or is_list_of_names(marks)
+    if not is_valid and calls(kind, "reached") and not uses_member(kind, "must_reach"):
         reject(f"{kind.__name__}.must_reach", marks, "a list of names")
     if not isinstance(kind.operations, list | tuple):
         try:
@@ -258,7 +258,7 @@ def _check_eventually(kind: type[Node]) -> None:
     else:
         is_meant = isinstance(found, list | set | dict) and bool(found)
         is_meant |= isinstance(found, tuple) and any(map(callable, found))
-    if is_meant and not eventually_of(kind) and not uses_name(kind, "eventually"):
+    if is_meant and not eventually_of(kind) and not uses_member(kind, "eventually"):
         reject(where, getattr(found, "__name__", found), "a list of functions")
     for function in eventually_of(kind):
         try:

@@ -121,7 +121,7 @@ def definition_without_code(name: str, keys: Collection[str]) -> ProtocolDefinit
 def _load(name: str) -> ProtocolDefinition | None:
     """Import what defines a protocol that is not registered."""
     if kinds := kinds_of(name):
-        return _of_classes(name, tuple[Any, ...](kinds.items()))
+        return definition_of_classes(name, tuple[Any, ...](kinds.items()))
     for module in _SHIPPED:
         if name not in _PROTOCOLS:
             import_module(module)
@@ -129,7 +129,9 @@ def _load(name: str) -> ProtocolDefinition | None:
 
 
 @lru_cache(maxsize=256)
-def _of_classes(name: str, kinds: tuple[tuple[str, type[Node]], ...]) -> ProtocolDefinition:
+def definition_of_classes(
+    name: str, kinds: tuple[tuple[str, type[Node]], ...]
+) -> ProtocolDefinition:
     variant = protocol_named(DEFAULT_PROTOCOL).with_roles(name, dict(kinds))
     return variant or ProtocolDefinition(name, kinds=dict(kinds))
 

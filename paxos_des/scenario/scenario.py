@@ -77,6 +77,7 @@ _WRITTEN_IF_SET = (
     "power_loss_rules",
     "crash_rules",
     "mutant_rules",
+    "inbox_rules",
     "timed_out",
 )
 """Keys that earlier versions cannot read."""
@@ -324,7 +325,10 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     @cached_property
     def names_asked(self) -> Names:
-        return tuple(name for group in self.definition.groups_asked for name in self.groups[group])
+        groups = self.definition.groups_asked
+        if self.requests and not groups:
+            groups = self.definition.groups_with_processes
+        return tuple(name for group in groups for name in self.groups[group])
 
     @cached_property
     def acceptor_names(self) -> Names:

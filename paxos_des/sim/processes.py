@@ -28,10 +28,10 @@ from paxos_des.errors import (
 )
 from paxos_des.node import Node, Receive, Sleep
 from paxos_des.node.runtime.inbox import Received
-from paxos_des.node.runtime.own_methods import calls
 from paxos_des.node.runtime.timers import Timer
 from paxos_des.sim.events import DuplicateEvent, ErrorEvent, SendEvent, TimerEvent
 from paxos_des.sim.node_process import NodeProcess, Steps
+from paxos_des.support.first_release import compat
 from paxos_des.support.own_errors import raise_unless_users
 
 if TYPE_CHECKING:
@@ -156,9 +156,12 @@ class Processes:
             steps.close()
             expected = "a name that is a str, and that no running process has"
             refuse(ValueError(mismatch("start_process", expected, short_repr(name))))
-        # Messages may arrive before its first `receive`, which may be outside the class.
-        if calls(type(node), "receive") or not hasattr(type(node), steps.__name__):
-            self._machine.runtime.open_inbox()
+        runtime = self._machine.runtime
+        # Messages may arrive before the first `receive`.
+        if runtime.inbox is None and runtime.lacks_handler:
+            is_old = runtime.roster.has_old_inboxes
+            if not is_old or compat("old_inboxes").opens_inbox(type(node), steps.__name__):
+                runtime.open_inbox()
         self._add(name, self._run(node, steps, name))
         self.others[name].resume()
         return name

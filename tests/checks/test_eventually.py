@@ -350,7 +350,8 @@ def test_a_class_keeps_an_attribute_of_its_own_with_this_name():
     plain = run_of(Quiet)
     for kind in (Method, Inherits, Assigns, Callbacks, Flag):
         run = run_of(kind)
-        assert (run.verdicts, run.digest) == (plain.verdicts, plain.digest)
+        unclear = {"never": "not checked"} if kind is Callbacks else {}
+        assert (run.verdicts, run.digest) == (plain.verdicts | unclear, plain.digest)
     assert (Fields(1, 2).eventually, Node.eventually) == (1, ())
 
 

@@ -95,6 +95,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "power_loss_rules",
         "crash_rules",
         "mutant_rules",
+        "inbox_rules",
         "recovery_bound",
         "timed_out",
         "failure_probability",

@@ -7,11 +7,14 @@ from itertools import permutations
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster, declares_recovery
-from paxos_des.names import NodeId, is_of_package
-from paxos_des.node import Node
+from paxos_des.cluster.idle_settings.dropped_calls import dropped_calls
+from paxos_des.cluster.untested import UNCLEAR_EVENTUALLY
+from paxos_des.names import NodeId, client_name, is_of_package
+from paxos_des.node import Node, Request
 from paxos_des.node.params import UNREAD_PARAMS
-from paxos_des.node.runtime.messages import Request
-from paxos_des.node.runtime.own_methods import eventually_of, uses_name
+from paxos_des.node.runtime import messages
+from paxos_des.node.runtime.inbox import is_written
+from paxos_des.node.runtime.own_methods import eventually_of, is_list_of_names, must_reach_of
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.costs import patterns_of
 from paxos_des.scenario.faults import NEEDS_DISK
@@ -20,6 +23,7 @@ from paxos_des.scenario.protocol.partitions import Link
 from paxos_des.scenario.rules import LinkRule
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import homes_of
+from paxos_des.support.reachable_code import code_of
 
 _OF_CLIENTS = (
     "state_machine", "operations", "key_count", "max_in_flight", "arrivals",
@@ -92,9 +96,8 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _doubts_about_nodes_needed(it)
     yield from _doubts_about_stalls(it, asked)
     yield from program_hooks().doubts_about_classes(it)
-    for kind in it.definition.classes:
-        if isinstance(getattr(kind, "must_reach", ()), str) and not uses_name(kind, "must_reach"):
-            yield Doubt(f"{kind.__name__}.must_reach", "it needs a list of names, not a text")
+    yield from _doubts_about_declarations(it)
+    yield from _doubts_about_calls(it)
     yield from _doubts_about_eventually(it) if it.definition.declared.eventually else ()
     if not it.definition.kinds and it.has_user_code:
         why = "a function makes the node (give the protocol its class instead)"
@@ -117,10 +120,37 @@ def _doubts_about_attributes(it: Scenario) -> Iterator[Doubt]:
         for base in (one for one in kind.__mro__[:-1] if not is_of_package(one)):
             for key in sorted(keys & vars(base).keys()):
                 value = vars(base)[key]
-                is_used = type(value) is not int if key == "nodes" else uses_name(kind, key)
+                is_used = type(value) is not int if key == "nodes" else code_of(kind).may_use(key)
                 if not (is_used or value is None or hasattr(value, "__get__")):
                     why = f"it is a key of the scenario (use --set {key}=...)"
                     yield Doubt(f"{base.__name__}.{key}", why)
+
+
+def _doubts_about_declarations(it: Scenario) -> Iterator[Doubt]:
+    for kind in it.definition.classes:
+        marks, subject = getattr(kind, "must_reach", ()), f"{kind.__name__}.must_reach"
+        if isinstance(marks, str) and not code_of(kind).may_use("must_reach"):
+            yield Doubt(subject, "it needs a list of names, not a text")
+        elif is_list_of_names(marks) and marks and not must_reach_of(kind):
+            why = "the nodes read it themselves, and are not seen to call reached"
+            yield Doubt(subject, why, rest=" on searches")
+    if it.definition.declared.unclear_names:
+        yield Doubt("eventually", UNCLEAR_EVENTUALLY, rest=" on checks")
+
+
+def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
+    """Yield the calls of a user's nodes that may have no effect."""
+    for kind in it.definition.classes:
+        if is_of_package(kind) or program_hooks().is_program(kind):
+            continue
+        for file, line, why in dropped_calls(kind):  # type: ignore[arg-type] # a class is hashable
+            yield Doubt(f"the call at {file}, line {line}", why)
+        if not is_written(kind.on_message) and code_of(kind).may_use("start_process"):
+            why = "it has no on_message, and none of its processes has called receive"
+            yield Doubt(f"a message to {kind.__name__}", why, partial(_reads_its_inbox, kind))
+    if it.definition.kinds and not it.names_asked:
+        why = "no client asks (set clients and requests)"
+        yield Doubt("receive(Request)", why, _awaits_no_request)
 
 
 def _doubts_about_costs(it: Scenario, asked: Asked) -> Iterator[Doubt]:
@@ -232,6 +262,8 @@ def _general_rules(it: Scenario) -> list[_Rule]:
          it.definition.declared.has_programs),
         (("mutant_rules",), "no built-in bug was corrected for these settings",
          it.definition.has_corrected_bug(it)),
+        (("inbox_rules",), "no run has failed by the old rule",
+         lambda _: False),  # a violation refutes all doubts
         (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),
         (("state_machine",), "the protocol has its own model and operations",
          not (has_model and it.definition.declared.operations) or bool(it.operations.weights)),
@@ -314,12 +346,25 @@ def _knows_eventually(cluster: Cluster) -> bool:
     return all(known.issuperset(eventually_of(type(one.node))) for one in cluster.machines.values())
 
 
+def _reads_its_inbox(kind: type, cluster: Cluster) -> bool:
+    machines = (one for one in cluster.machines.values() if type(one.node) is kind)
+    inboxes = [one.runtime.inbox for one in machines if one.runtime.inbox is not None]
+    is_used = any(one.is_used or one.run is not None for one in inboxes)
+    return is_used or all(one.is_empty for one in inboxes)
+
+
+def _awaits_no_request(cluster: Cluster) -> bool:
+    inboxes = (one.runtime.inbox for one in cluster.machines.values())
+    request = Request(client_name(0), 0, None)
+    return not any(one and one.is_awaited(request, by_class=True) for one in inboxes)
+
+
 def _has_sent(cluster: Cluster) -> bool:
     return any(cluster.network.sent_by_type.values())
 
 
 def _has_asked(cluster: Cluster) -> bool:
-    return Request in cluster.network.sent_by_type
+    return messages.Request in cluster.network.sent_by_type
 
 
 def _may_back_off(cluster: Cluster) -> bool:

@@ -17,6 +17,12 @@ KEPT_MAX = 10_000
 
 Received = tuple[Any, Any]
 """A sender and its message; after a timeout, both are None."""
+_NO_HANDLERS = (Node.on_message, Node.on_request)
+
+
+def is_written(handler: object) -> bool:
+    """Return whether a handler of a node or class is more than the default, which refuses all."""
+    return getattr(handler, "__func__", handler) not in _NO_HANDLERS
 
 
 class Inbox:
@@ -31,6 +37,20 @@ class Inbox:
         self.waiting: dict[Timer, tuple[Receive, Callable[[Received], None]]] = {}  # longest first
         self._kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
         self._count = 0
+        self.is_used = False  # a process has waited for `receive`
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._kept
+
+    def is_awaited(self, message: object, *, by_class: bool = False) -> bool:
+        """Return whether a process waits for this message. With `by_class`, one that waits for
+        any message does not count.
+        """
+        return any(
+            isinstance(message, wanted.types) if wanted.types else not by_class
+            for wanted, _ in self.waiting.values()
+        )
 
     def put(self, sender: NodeId, message: object, handler: object) -> bool:
         """Resume the process that has waited longest for such a message, or else keep it. Return
@@ -43,8 +63,7 @@ class Inbox:
                     self._node.host.cancel_timer(timer)
                 resume((sender, message))
                 return True
-        is_written = getattr(handler, "__func__", None) not in (Node.on_message, Node.on_request)
-        if is_written and self.run is None:
+        if self.run is None and getattr(handler, "__func__", None) not in _NO_HANDLERS:
             return False
         self._count += 1
         kept = self._kept.setdefault(type(message), deque())
@@ -62,6 +81,7 @@ class Inbox:
             isinstance(None, wanted.types)
         except TypeError:
             refuse_argument("receive", "classes of messages", wanted.types)
+        self.is_used = True
         oldest = None
         for kept in self._kept.values():
             if not wanted.types or isinstance(kept[0][2], wanted.types):

@@ -1,52 +1,105 @@
-"""Which methods the runtime calls of a node that its protocol has created, such as a role of Paxos.
+"""Tells what a class declares for the simulator from what only has the same name.
 
-A subclass of a role may have a helper that happens to be named `run` or `on_request`. The runtime
-leaves a method alone if the class calls it itself.
+A subclass of a role of Paxos may have a helper that is named `run` or `on_request`. An old class
+may have data that is named `eventually`. Such a member is the class's own if its nodes use it.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from collections.abc import Set as AbstractSet
+from contextvars import ContextVar
 from functools import lru_cache
-from inspect import isfunction, unwrap
-from types import CodeType
+from inspect import isfunction
+from pkgutil import resolve_name
 from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
-from paxos_des.node import Node, Request
+from paxos_des.node import Node, Request, wake_loop
+from paxos_des.node.newer_members import accesses_on_self
 from paxos_des.support.deferred_code import signature_of
+from paxos_des.support.reachable_code import code_of
+
+Groups = tuple[tuple[str, type[Node]], ...]
+"""The name and the class of each group of nodes."""
+
+IS_TRIAL = ContextVar("is_trial", default=False)
+"""Whether a trial run is going on. It leaves all members in question to the nodes."""
+_TRIALS = "paxos_des.cluster.trial_runs"  # a higher layer, which few classes need
 
 
 class OwnMethods(NamedTuple):
-    """What the user's part of a class asks for."""
+    """The handlers that the user's part of a role has."""
 
     has_run: bool
     has_on_request: bool
-    wakes_loops: bool
-    """It calls `wake_loop`, so its `on_timer` expects the timers of its loops."""
+
+
+def own_methods(kind: type) -> OwnMethods:
+    return OwnMethods(
+        has_run=_has_method(kind, "run", 0) and not uses_member(kind, "run"),
+        has_on_request=_has_method(kind, "on_request", 1) and not uses_member(kind, "on_request"),
+    )
 
 
 @lru_cache(maxsize=256)
-def own_methods(kind: type) -> OwnMethods:
-    classes = [one for one in kind.__mro__[:-1] if not is_of_package(one)]
-    methods = [
-        (name, set(_names_in(value))) for one in classes for name, value in vars(one).items()
-    ]
+def _has_method(kind: type, name: str, arguments: int) -> bool:
+    if not any(name in vars(one) for one in kind.__mro__ if not is_of_package(one)):
+        return False
+    try:
+        signature_of(getattr(kind, name)).bind(kind, *[None] * arguments)
+    except (TypeError, ValueError):
+        return False
+    return True
 
-    def is_handler(name: str, arguments: int) -> bool:
-        if not any(other == name for other, _ in methods):
-            return False
-        try:
-            signature_of(getattr(kind, name)).bind(kind, *[None] * arguments)
-        except (TypeError, ValueError):
-            return False
-        return not any(name in used for other, used in methods if other != name)
 
-    receives = any(name == "run" and "receive" in used for name, used in methods)
-    return OwnMethods(
-        has_run=receives or is_handler("run", 0),
-        has_on_request=is_handler("on_request", 1),
-        wakes_loops=any("wake_loop" in used for _, used in methods),
+@lru_cache(maxsize=256)
+def wakes_loops(kind: type) -> bool:
+    """Return whether a class calls `wake_loop`, so that `on_timer` expects the timers of loops."""
+    return code_of(kind).loads(wake_loop)
+
+
+def uses_member(kind: type, name: str, groups: Groups = ()) -> bool:
+    """Return whether the nodes of a class use a member. `groups` are those of its protocol.
+
+    A method that says `self.NAME` proves that they do, even on a rare path. If the name is anywhere
+    else in their code, only a trial run can tell what it means.
+    """
+    return IS_TRIAL.get() or _uses_member(kind, name, groups)  # type: ignore[arg-type] # a class is hashable
+
+
+@lru_cache(maxsize=1024)
+def _uses_member(kind: type, name: str, groups: Groups) -> bool:
+    if any(accesses_on_self(one, name) for one in kind.__mro__ if not is_of_package(one)):
+        return True
+    if not code_of(kind).may_use(name):
+        return False
+    return bool(resolve_name(f"{_TRIALS}:is_member_used")(kind, name, groups))
+
+
+def calls(kind: type, name: str, groups: Groups = ()) -> bool:
+    """Return whether the nodes of a class call a method of `Node`."""
+    return getattr(kind, name, None) is getattr(Node, name) and uses_member(kind, name, groups)
+
+
+def groups_receiving_requests(groups: Groups) -> tuple[str, ...]:
+    """Return the groups that have `run`, or a process that waits for requests."""
+    found = {group for group, kind in groups if hasattr(kind, "run")}
+    others = (kind for group, kind in groups if group not in found)
+    if not IS_TRIAL.get() and any(map(_may_receive_requests, others)):
+        found.update(resolve_name(f"{_TRIALS}:groups_waiting_for_requests")(groups))
+    return tuple(group for group, _ in groups if group in found)
+
+
+def groups_with_processes(groups: Groups) -> tuple[str, ...]:
+    return tuple(group for group, kind in groups if calls(kind, "start_process", groups))
+
+
+def _may_receive_requests(kind: type) -> bool:
+    """Return False if a trial run is needless: the code lacks the means to take a request."""
+    code = code_of(kind)
+    knows_requests = id(Request) in code.objects or any(
+        map(code.may_use, ("Request", "reply", "redirect"))
     )
+    return knows_requests and code.may_use("start_process") and code.may_use("receive")
 
 
 def replaced_by_run(kind: type, handlers: tuple[str, ...]) -> tuple[str, ...]:
@@ -57,31 +110,19 @@ def replaced_by_run(kind: type, handlers: tuple[str, ...]) -> tuple[str, ...]:
         return ()
     having = (one for one in kind.__mro__ if hasattr(one, "run") and not is_of_package(one))
     written = {name for one in having for name in vars(one)}
-    return tuple(name for name in handlers if name in written and not uses_name(kind, name))
+    return tuple(name for name in handlers if name in written and not code_of(kind).may_use(name))
 
 
-def calls(kind: type, name: str) -> bool:
-    """Return whether the methods of a class call a method of `Node`."""
-    return uses_name(kind, name) and getattr(kind, name, None) is getattr(Node, name)
-
-
-def receives_requests(kind: type) -> bool:
-    """Return whether a class has `run`, or starts processes that receive and names `Request`. A
-    protocol may have a message of its own with that name.
-    """
-    if hasattr(kind, "run"):
-        return True
-    methods = (it for one in kind.__mro__ if not is_of_package(one) for it in vars(one).values())
-    naming = (unwrap(one) for one in methods if "Request" in _names_in(one))
-    has_roles = calls(kind, "start_process") and calls(kind, "receive")
-    return has_roles and any(one.__globals__.get("Request", Request) is Request for one in naming)
+def listed_in_eventually(kind: type) -> tuple[Callable[..., object], ...]:
+    """Return the functions that a class lists in `eventually`; none if that is something else."""
+    found = getattr(kind, "eventually", ())
+    return tuple(found) if isinstance(found, list | tuple) and all(map(isfunction, found)) else ()
 
 
 def eventually_of(kind: type) -> tuple[Callable[..., object], ...]:
-    """Return the functions that a class lists in `eventually`; none if that is something else."""
-    found = getattr(kind, "eventually", ())
-    is_list = isinstance(found, list | tuple) and bool(found) and all(map(isfunction, found))
-    return tuple(found) if is_list and not uses_name(kind, "eventually") else ()
+    """Return those of them that are checked. If the nodes use the list, they may be callbacks."""
+    listed = listed_in_eventually(kind)
+    return () if listed and uses_member(kind, "eventually") else listed
 
 
 def must_reach_of(kind: type) -> tuple[str, ...]:
@@ -89,11 +130,7 @@ def must_reach_of(kind: type) -> tuple[str, ...]:
     found = getattr(kind, "must_reach", ())
     if not (is_list_of_names(found) and found):
         return ()
-    functions = (*getattr(kind, "invariants", ()), *eventually_of(kind))
-    is_read = uses_name(kind, "must_reach") or any(
-        "must_reach" in _names_in(it) for it in functions
-    )
-    if is_read and not sets_marks(kind):
+    if uses_member(kind, "must_reach") and not calls(kind, "reached"):
         return ()
     return tuple(map(str.__str__, sorted(found) if isinstance(found, AbstractSet) else found))
 
@@ -101,30 +138,3 @@ def must_reach_of(kind: type) -> tuple[str, ...]:
 def is_list_of_names(found: object) -> bool:
     is_list = isinstance(found, list | tuple | AbstractSet)
     return is_list and all(isinstance(one, str) and one for one in cast("list[object]", found))
-
-
-def sets_marks(kind: type) -> bool:
-    """Return whether the methods of a class call `Node.reached`."""
-    return calls(kind, "reached")
-
-
-def uses_name(kind: type, name: str) -> bool:
-    """Return whether the user's methods of a class name an attribute: then it is their own."""
-    return name in _names_used(kind)
-
-
-@lru_cache(maxsize=256)
-def _names_used(kind: type) -> frozenset[str]:
-    classes = (one for one in kind.__mro__[:-1] if not is_of_package(one))
-    values = (value for one in classes for value in vars(one).values())
-    methods = (one.fget if isinstance(one, property) else one for one in values)
-    return frozenset(name for method in methods for name in _names_in(method))
-
-
-def _names_in(value: object) -> Iterator[str]:
-    """Return the attributes and global names that a function uses."""
-    code = getattr(unwrap(value), "__code__", None) if callable(value) else value
-    if isinstance(code, CodeType):
-        yield from code.co_names
-        for constant in code.co_consts:
-            yield from _names_in(constant)

@@ -19,7 +19,7 @@ from paxos_des.node import Node, Request, Write
 from paxos_des.node.params import GIVEN_PARAMS
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.events import LearnEvent, PrimaryEvent
-from paxos_des.node.runtime.inbox import TIMEOUT, Inbox
+from paxos_des.node.runtime.inbox import TIMEOUT, Inbox, is_written
 from paxos_des.node.runtime.logs import as_slot, log_and_index
 from paxos_des.node.runtime.mistakes import (
     SHORT_US,
@@ -30,7 +30,7 @@ from paxos_des.node.runtime.mistakes import (
     refuse_shared_state,
     refuse_wrong_time,
 )
-from paxos_des.node.runtime.own_methods import own_methods
+from paxos_des.node.runtime.own_methods import own_methods, wakes_loops
 from paxos_des.node.runtime.platform import Platform
 from paxos_des.node.runtime.roster import Roster, peers_of
 from paxos_des.node.runtime.stored_values import WatchedValues
@@ -86,7 +86,7 @@ class Runtime:
             self.has_made_node = self._has_run = self._opens_requests = True
             node = node.__new__(node)
         elif not self.is_ours:
-            self._has_run, self._opens_requests, _ = own_methods(type(node))  # type: ignore[arg-type]
+            self._has_run, self._opens_requests = own_methods(type(node))
         node.name, node.host = self.name, self
         if self.has_made_node or not hasattr(node, "nodes"):
             node.nodes = roster.names
@@ -126,12 +126,20 @@ class Runtime:
         self.inbox = self.inbox or Inbox(self.node)
         return self.inbox
 
+    @property
+    def lacks_handler(self) -> bool:
+        """Whether something may arrive that only a process could take."""
+        has_clients = self._opens_requests and bool(self.roster.clients)
+        return not is_written(self.node.on_message) or (
+            has_clients and not is_written(self.node.on_request)
+        )
+
     def _find_loop_timers(self) -> None:
         """Find the timers of all loops, except those that `on_timer` passes to `wake_loop`. In a
         subclass of a role, it does so for the role's loops.
         """
         node, is_users = self.node, not self.is_ours
-        if is_users and own_methods(type(node)).wakes_loops:  # type: ignore[arg-type] # it is hashable
+        if is_users and wakes_loops(type(node)):  # type: ignore[arg-type] # it is hashable
             return
         for steps in call_for_user(dict, node.timer_loops).values():
             if not (is_users and is_of_package(steps)):

@@ -6,7 +6,7 @@ from typing import Any
 
 from paxos_des.names import invariant_name
 from paxos_des.node import Node
-from paxos_des.node.runtime.own_methods import eventually_of, must_reach_of
+from paxos_des.node.runtime.own_methods import eventually_of, listed_in_eventually, must_reach_of
 from paxos_des.program_hooks import program_hooks
 
 
@@ -33,12 +33,21 @@ class Declarations:
 
     @property
     def eventually(self) -> tuple[Callable[..., object], ...]:
-        """The functions that the classes list in `eventually`."""
+        """The functions that the classes list in `eventually`, as far as they are checked."""
         return tuple(dict.fromkeys(one for kind in self.classes for one in eventually_of(kind)))
 
     @property
     def eventually_names(self) -> tuple[str, ...]:
         return tuple(dict.fromkeys(map(invariant_name, self.eventually)))
+
+    @property
+    def unclear_names(self) -> tuple[str, ...]:
+        """The names of the others. The nodes use that list themselves, so it may hold callbacks."""
+        listed = [
+            invariant_name(one) for kind in self.classes for one in listed_in_eventually(kind)
+        ]
+        taken = (*self.eventually_names, *self.invariant_names) if listed else ()
+        return tuple(name for name in dict.fromkeys(listed) if name not in taken)
 
     @property
     def must_reach(self) -> tuple[str, ...]:

@@ -19,7 +19,11 @@ from paxos_des.checks.obstacles import SETTINGS_READ
 from paxos_des.checks.suite import COMMON_CHECKS, Selection, Suite
 from paxos_des.names import NodeId, client_name
 from paxos_des.node import Node
-from paxos_des.node.runtime.own_methods import receives_requests, replaced_by_run
+from paxos_des.node.runtime.own_methods import (
+    groups_receiving_requests,
+    groups_with_processes,
+    replaced_by_run,
+)
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.scenario.protocol.declarations import Declarations
 from paxos_des.scenario.protocol.history import LeaderHistory
@@ -197,7 +201,12 @@ class ProtocolDefinition(OldHooks):
         """The groups that clients ask: those that handle requests, or else that receive them."""
         kinds = self.kinds.items()
         found = tuple(group for group, kind in kinds if kind.on_request is not Node.on_request)
-        return found or tuple(group for group, kind in kinds if receives_requests(kind))
+        return found or groups_receiving_requests(tuple(kinds))
+
+    @property
+    def groups_with_processes(self) -> tuple[str, ...]:
+        """The groups that clients ask if there is no other, and the user sets `requests`."""
+        return groups_with_processes(tuple(self.kinds.items()))
 
     @property
     def client_habits(self) -> ClientHabits:

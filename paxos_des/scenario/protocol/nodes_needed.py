@@ -7,7 +7,7 @@ from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError, mismatch, short_repr
 from paxos_des.names import NodeId
 from paxos_des.node import Node
-from paxos_des.node.runtime.own_methods import uses_name
+from paxos_des.node.runtime.own_methods import uses_member
 from paxos_des.scenario.protocol.topology import Names
 
 MAJORITY_FROM = 3
@@ -53,7 +53,7 @@ def check_declaration(kind: type[Node], size: int, least: int) -> None:
     """Refuse a wrong value, unless the class uses the name for a purpose of its own."""
     value, count = declaration_of(kind), declared_count(kind, size)
     is_valid = value is None or (count is not None and count >= least)
-    if not is_valid and not hasattr(value, "__get__") and not uses_name(kind, "nodes_needed"):
+    if not is_valid and not hasattr(value, "__get__") and not uses_member(kind, "nodes_needed"):
         expected = f"'all', or a number from {least} to {size}, the size of its group"
         raise ScenarioError(mismatch(f"{kind.__name__}.nodes_needed", expected, short_repr(value)))
 
