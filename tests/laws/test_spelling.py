@@ -1,0 +1,292 @@
+"""A refactoring changes no result, and a call without an effect is named with its line."""
+
+import json
+import re
+import warnings
+from random import Random
+
+import pytest
+import spellings
+from refactoring import refactored
+from shell import ROOT, in_process
+from sizes import sized
+
+from paxos_des import UNKNOWN, Node, Request, Scenario, simulate
+from paxos_des.checks.linearizability.checker import check_linearizability
+from paxos_des.checks.linearizability.search import ClientOperation
+from paxos_des.cluster.cluster import declares_recovery
+from paxos_des.scenario.scenario import as_scenario
+from paxos_des.search import Failure, replay_failure
+from paxos_des.testing import UntestedWarning
+
+SPELLINGS = "tests/spellings.py"
+SHORT = ["nemesis.until=500ms", "horizon=3s", "liveness_deadline=2s"]
+OF_EXAMPLES = [
+    ("experiments/one_screen_paxos.py", "BuggyPaxos"),
+    ("experiments/primary_backup.py", "FastRegister"),
+    ("experiments/planted/processes.py", "ProcessPaxos"),
+    ("experiments/viewstamped/vr.py", "Replica"),
+    ("experiments/raft/raft.py", "Raft"),
+    ("experiments/two_phase_commit/protocol.py", "coordinator=Coordinator participant=Participant"),
+    ("experiments/time_to_failure/in_sync.py", "controller=Controller broker=Broker"),
+    ("tests/converging.py", "TellsOnce"),
+]
+OF_SPELLINGS = (
+    "Diverges", "CallsBack", "ReceivesLate", "OnlySleeps", "ServesWhenGreeted", "ServesAnything",
+    "TakesNoRequests", "Wakes", "RefusesRequests", "HasHelpers",
+)  # fmt: skip
+
+
+def run_and_warnings(scenario, seed=0):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        run = simulate(scenario, seed=seed)
+    return run, [str(one.message) for one in caught if one.category is UntestedWarning]
+
+
+def short(protocol, *settings):
+    return as_scenario("lasting", protocol=protocol, settings=[*SHORT, *settings])
+
+
+def results_of(module, classes, seed):
+    if "=" in classes:
+        groups = dict(one.split("=") for one in classes.split())
+        protocol = {group: getattr(module, name) for group, name in groups.items()}
+        scenario = short(protocol, f"nodes.{next(iter(groups))}=1")
+    else:
+        scenario = short(getattr(module, classes))
+    run, said = run_and_warnings(scenario, seed)
+    first = run.first_violation
+    # The trace has the file and the line of an exception.
+    has_line = first and re.search(r"\.py, line \d", first.message)
+    trace = (first.time_us, run.stats) if has_line else run.digest
+    declared = scenario.definition.declared.must_reach, declares_recovery(scenario)
+    return run.verdicts, trace, said, scenario.names_asked, declared
+
+
+@pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.parametrize(
+    ("file", "classes"), [*OF_EXAMPLES, *((SPELLINGS, name) for name in OF_SPELLINGS)]
+)
+def test_a_refactoring_changes_no_result_of_a_protocol(file, classes, tmp_path):
+    original = refactored(ROOT / file, None, tmp_path)
+
+    for seed in range(sized(ci=3, full=40)):
+        changed = refactored(ROOT / file, Random(f"{classes} {seed}"), tmp_path)  # noqa: S311
+
+        assert results_of(changed, classes, seed) == results_of(original, classes, seed), seed
+
+
+def drawn_history(random, done):
+    """Return operations on a register, one after another. Some writes have no answer."""
+    history = []
+    for at in range(4):
+        if at % 2:
+            operation, result = ("read",), random.choice((at - 1, at - 1, 0, None))
+        else:
+            operation, result = ("set", at), random.choice((UNKNOWN, done))
+        answer = () if result is UNKNOWN else (2 * at + 1, result)
+        history.append(ClientOperation(f"client-{at}", 0, operation, 2 * at, *answer))
+    return history
+
+
+@pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.parametrize("seed", range(sized(ci=8, full=200)))
+def test_a_refactoring_changes_no_verdict_of_a_model(seed, tmp_path):
+    module = refactored(ROOT / SPELLINGS, random := Random(seed), tmp_path)  # noqa: S311
+    models = {
+        module.careful: 0,
+        module.asks_for_true: True,
+        module.asks_for_member: module.Status.OK,
+    }
+
+    for model, done in 5 * list(models.items()):
+        history = drawn_history(random, done)
+        expected = check_linearizability(history, spellings.careful).verdict
+
+        assert check_linearizability(history, model).verdict == expected, model
+
+
+# The results are the right ones.
+
+
+def test_a_list_of_functions_in_eventually_is_checked():
+    assert simulate(short(spellings.Diverges)).verdicts["converged"] == "violated"
+
+
+@pytest.mark.lengthy
+def test_a_list_that_the_nodes_use_is_said_to_be_not_checked():
+    arguments = "lasting", "--protocol", "spellings:CallsBack", "--set", "horizon=2s"
+
+    run, said = run_and_warnings(short(spellings.CallsBack))
+
+    assert (run.verdict, run.verdicts["converged"]) == ("ok", "not checked")
+    assert any(one.startswith("CallsBack.must_reach has no effect") for one in said)
+    for command in (("run",), ("fuzz", "--seeds", "1", "--jobs", "1")):
+        assert re.search(
+            r"converged.*: the nodes read `eventually`", in_process(*command, *arguments)[1]
+        )
+
+
+@pytest.mark.parametrize(
+    ("name", "is_asked"),
+    [("ServesWhenGreeted", True), ("ServesAnything", True), ("TakesNoRequests", False)],
+)
+def test_clients_ask_the_processes_that_take_requests(name, is_asked):
+    assert bool(short(getattr(spellings, name)).requests) == is_asked
+
+
+def test_a_role_may_be_in_a_module_that_a_handler_imports(tmp_path, monkeypatch):
+    role = "def serve(node):\n    while True: node.reply((yield node.receive())[1])"
+    (tmp_path / "late_role.py").write_text(role)
+    monkeypatch.syspath_prepend(tmp_path)
+
+    class Imports(Node):
+        def on_start(self):
+            import late_role  # noqa: PLC0415 - the subject of this test
+
+            self.start_process(late_role.serve(self))
+
+    assert simulate(Scenario(protocol=Imports, requests=2)).stats.answered == 2
+    assert short(Imports).requests
+
+
+def test_of_several_groups_only_that_is_asked_whose_processes_take_requests():
+    groups = {"node": spellings.ServesWhenGreeted, "other": spellings.TakesNoRequests}
+
+    assert short(groups).names_asked == ("node-0", "node-1", "node-2")
+
+
+class ServesOnFifthNode(Node):
+    def on_start(self):
+        if self.name == "node-4":
+            self.start_process(self.serve())
+
+    def serve(self):
+        while True:
+            _, request = yield self.receive(Request)
+            self.reply(request)
+
+    def on_message(self, sender, message):
+        pass
+
+
+def test_a_process_that_waits_for_requests_in_vain_gets_advice_that_works():
+    keys = ["nodes=5", "nemesis=none"]
+
+    _, said = run_and_warnings(as_scenario("own", protocol=ServesOnFifthNode, settings=keys))
+    keys += ["clients=1", "requests=2", "first_contact=node-4"]
+    asked = as_scenario("own", protocol=ServesOnFifthNode, settings=keys).replace(drop=0)
+
+    assert said == ["receive(Request) has no effect: no client asks (set clients and requests)"]
+    assert simulate(asked).stats.answered == 2
+
+
+def test_a_message_that_no_process_receives_is_named():
+    (sentence,) = run_and_warnings(Scenario(protocol=spellings.OnlySleeps))[1]
+
+    assert sentence.startswith("a message to OnlySleeps has no effect")
+    assert run_and_warnings(Scenario(protocol=spellings.ReceivesLate))[1] == []
+
+
+def test_a_failure_that_was_saved_without_an_inbox_repeats_its_violation(tmp_path):
+    old = Scenario(protocol=spellings.OnlySleeps, inbox_rules="v1")
+    Failure.of(old, (), "no-exceptions").save(path := tmp_path / "old.json")
+    saved = json.loads(path.read_text())
+    del saved["scenario"]["inbox_rules"]
+    path.write_text(json.dumps(saved))
+
+    replayed = replay_failure(Failure.load(path))
+
+    assert "does not expect messages" in replayed.run.first_violation.message
+
+
+# Calls without an effect.
+
+FORGETS = """
+import time
+
+from paxos_des import Node
+
+def pause(node):
+    return node.sleep(0.1)
+
+def steps_of(node):
+    yield node.sleep(0.1)
+
+class Helper:
+    def __init__(self, node):
+        self.node = node
+
+    def work(self):
+        yield self.node.sleep(0.1)
+
+class Forgets(Node):
+    def on_start(self):
+        self.helper, self.items = Helper(self), []
+        self.start_process(self.main())
+
+    def check(self):
+        yield self.sleep(0.1)
+
+    def append(self, item):
+        yield self.sleep(0.1)
+
+    async def later(self):
+        await self.sleep(0.1)
+
+    def main(self):
+        {}
+        yield self.sleep(0.1)
+"""
+DROPPED = (
+    "self.sleep(5)",
+    "self.receive(timeout=1)",
+    "sender, message = self.receive()",
+    "answer = self.receive(); assert answer is not None",
+    "unused = self.sleep(1)",
+    "pause(self)",
+    "self.helper.node.sleep(1)",
+    "self.check()",
+    "assert self.check()",
+    "steps_of(self)",
+    "self.helper.work()",
+    "[self.append(peer) for peer in self.peers]",
+    "self.later()",
+)
+USED = (
+    "yield pause(self)",
+    "wait = self.sleep(1); yield wait",
+    "self.wait = self.sleep(1); yield self.wait",
+    "yield from self.helper.work()",
+    "steps = self.check(); self.start_process(steps)",
+    "(first,) = self.check()",
+    "self.start_process(self.later())",
+    "self.items.append(1)",
+    "self.items and time.sleep(1)",
+)
+
+
+@pytest.mark.parametrize("statement", [*DROPPED, *USED])
+def test_a_dropped_call_is_named_with_its_line_and_keeps_the_verdict(statement, tmp_path):
+    (path := tmp_path / "forgets.py").write_text(FORGETS.format(statement))
+    line = FORGETS.splitlines().index("        {}") + 1
+
+    run, said = run_and_warnings(Scenario(protocol=f"{path}:Forgets", nodes=1))
+
+    expected = [f"the call at forgets.py, line {line}"] if statement in DROPPED else []
+    assert [one.partition(" has no effect")[0] for one in said] == expected
+    assert run.verdict == "ok"
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("seed", range(6))
+def test_a_dropped_call_is_named_wherever_it_has_moved(seed, tmp_path):
+    random = Random(seed)  # noqa: S311
+    (path := tmp_path / "forgets.py").write_text(FORGETS.format(random.choice(DROPPED)))
+
+    _, said = run_and_warnings(Scenario(protocol=refactored(path, random, tmp_path).Forgets))
+
+    assert [one.partition(" at ")[0] for one in said] == ["the call"]

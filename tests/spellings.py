@@ -1,0 +1,154 @@
+"""Protocols and models whose results once depended on how they were spelled."""
+
+from enum import Enum
+from typing import NamedTuple
+
+from paxos_des import UNKNOWN, Node, Request
+from paxos_des.node import TimerLoop, wake_loop
+from paxos_des.paxos.leader import Leader
+
+
+class Hello(NamedTuple):
+    pass
+
+
+def converged(nodes):
+    assert len({node.value for node in nodes}) == 1
+
+
+class Diverges(Node):
+    eventually = [converged]  # noqa: RUF012 - a list is allowed
+    must_reach = ("never",)
+
+    def on_start(self):
+        self.value = self.name
+
+
+class CallsBack(Node):
+    """Its `eventually`, `must_reach` and `nodes_needed` are its own."""
+
+    eventually = (converged,)
+    must_reach = nodes_needed = ("node-0",)
+
+    def on_start(self):
+        self.value = self.name
+        self.set_timer("later", 1)
+
+    def on_timer(self, _):
+        self.eventually[0]([self])
+        self.send(self.must_reach + self.nodes_needed, Hello())
+
+    def on_message(self, sender, message):
+        pass
+
+
+class Greets(Node):
+    def on_start(self):
+        self.start_process(self.greet())
+
+
+class ReceivesLate(Greets):
+    def greet(self):
+        self.send(self.nodes, Hello())
+        yield self.sleep(0.5)
+        yield self.receive(Hello)
+        self.learned(0, "greeted")
+
+
+class OnlySleeps(Greets):
+    def greet(self):
+        self.send(self.nodes, Hello())
+        yield self.sleep(0.5)
+
+
+class ServesWhenGreeted(Greets):
+    """Only one node waits for requests, after a message from another."""
+
+    async def greet(self):
+        while self.name != "node-0":
+            self.send("node-0", Hello())
+            await self.sleep(1)
+        await self.receive(Hello)
+        while True:
+            _, request = await self.receive(Request)
+            self.reply(request)
+
+
+class ServesAnything(Greets):
+    def greet(self):
+        while True:
+            _, message = yield self.receive()
+            assert not isinstance(message, Request), "a request has arrived"
+
+
+class TakesNoRequests(Greets):
+    def greet(self):
+        self.send(self.nodes, Hello())
+        while True:
+            _, message = yield self.receive()
+            self.learned(0, len(message))
+
+
+class Wakes(Node):
+    def on_start(self):
+        self.timer_loops = (TimerLoop("ticker", ticks),)
+        self.set_timer("tick", 0.5)
+
+    def on_timer(self, timer):
+        self.emit(Hello())
+        wake_loop(self, timer)
+
+
+def ticks(node):
+    while True:
+        yield "tick"
+        node.set_timer("tick", 0.5)
+
+
+class RefusesRequests(Leader):
+    def on_request(self, request):
+        assert request.number < 1, "a second request has arrived"
+
+
+class HasHelpers(Leader):
+    """Its `run` and `on_request` are no handlers."""
+
+    def on_start(self):
+        Leader.on_start(self)
+        self.start_process(self.run())
+        self.on_request(7)
+
+    def run(self):
+        yield self.sleep(0.001)
+        self.emit(Hello())
+
+    def on_request(self, number):
+        assert number == 7
+
+
+# Models of a register. All but the first lack a test for `UNKNOWN`.
+
+
+def careful(state, operation, result):
+    if operation[0] == "set":
+        yield operation[1]
+    elif result is UNKNOWN or result == state:
+        yield state
+
+
+def asks_for_true(state, operation, result):
+    if operation[0] == "set":
+        yield operation[1] if result is True else state
+    elif result == state:
+        yield state
+
+
+class Status(Enum):
+    OK = 1
+
+
+def asks_for_member(state, operation, result):
+    if operation[0] == "set":
+        yield operation[1] if result is Status.OK else state
+    elif result == state:
+        yield state
