@@ -117,6 +117,24 @@ def test_the_delay_is_linear_between_percentiles(read, text):
     assert read(text) == PERCENTILES
 
 
+@pytest.mark.parametrize(
+    "form", ["latency_{name}_{unit}", "latency_{unit}_{name}", "node1_delay_{name}_{unit}"]
+)
+@pytest.mark.parametrize(("unit", "size_us"), [("us", 1), ("ms", 1_000), ("s", 1_000_000)])
+@pytest.mark.parametrize(
+    "names",
+    ["min median p999 max", "p0 p50 p99_9 p100", "min p50 p99.9 max", "min 50th 99.9th max"],
+)
+def test_dots_in_headings_mean_what_underscores_do(read, form, unit, size_us, names):
+    times = ",".join(f"{time_us / size_us:.6f}" for time_us in (500, 1_000, 20_000, 30_000))
+    for mark in "_.":
+        header = ",".join(
+            form.replace("_", mark).format(name=one, unit=unit) for one in names.split()
+        )
+
+        assert read(f"{header}\n{times}\n") == PERCENTILES, header
+
+
 def test_percentiles_without_their_ends_say_what_was_taken(read):
     with pytest.warns(UserWarning, match="1 ms as the shortest time and 20 ms as the longest"):
         delay = read("percentile,latency_ms\n50,1\n99,20\n")

@@ -32,11 +32,13 @@ _TIME = re.compile(
 _MAY_BE_THOUSANDS = re.compile(r"\+?[1-9][0-9]{0,2}[.,][0-9]{3}(?![0-9e.,])")
 _OTHER_SPACE = re.compile(r"[^\S ]")
 _GAPS = frozenset(("", "n/a", "n.a.", "na", "#n/a", "#nv", "nan", "null", "none", "x", "?", "*"))
+_STATISTIC = "avg|mean|median|min|max|p[0-9]+(?:[._][0-9]+)?|[0-9]+th"
 _UNIT_IN_HEADING = re.compile(
     rf"(?:[(\[_/]|\bin |, |\b(?:rtt|time|latency|delay|unit:) |^)({_UNIT})(?=[)\]]|$)"
     r"|\bin (\w*seconds)|\b(\u03bcs|microseconds)\b"
     rf"|\bin ({_UNIT})(?=[,;:]| \(| (?:between|for|from|per)\b)"
-    rf"|_({_UNIT})_(?:avg|mean|median|min|max|p[0-9]+)\b|\b(?:rtt|latency|delay)({_UNIT})$"
+    rf"|[_.]({_UNIT})[_.](?:{_STATISTIC})\b|(?<![a-z0-9])(?:{_STATISTIC})\.({_UNIT})$"
+    rf"|\b(?:rtt|latency|delay)({_UNIT})$"
     rf"|(?:sync|duration|elapsed|time|value|lat|latency|bound|\ble|p[0-9]+)[ .-]?(?!s$)({_UNIT})$"
     rf"|(?:sync|duration|elapsed|value|bound) ({_UNIT})$|^({_UNIT})_(?:rtt|lat|delay|time|per_)"
 )

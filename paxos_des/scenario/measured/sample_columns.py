@@ -39,8 +39,9 @@ _KINDS = {one.replace(" ", ""): kind for kind in WEIGHTS for one in WEIGHTS[kind
 _ENDS = {"min": 0, "minimum": 0, "median": 50, "max": 100, "maximum": 100}
 _PERCENT = r"(?:100|[0-9]{1,2})(?:[.,_][0-9]{1,9})?"
 _PERCENTILE = re.compile(
-    rf"(?<![a-z0-9.])(?:p(99)([0-9]{{1,4}})|p({_PERCENT})|({_PERCENT}) ?(?:%|th|st|nd|rd)"
-    rf"|({'|'.join(_ENDS)}))(?![a-z0-9])"
+    rf"(?<![a-z0-9])(?:p(99)([0-9]{{1,4}})|p({_PERCENT})|({'|'.join(_ENDS)})"
+    # A dot before a number is its decimal point, unless it ends a word, as in `latency.99th`.
+    rf"|(?<!(?<![a-z])\.)({_PERCENT}) ?(?:%|th|st|nd|rd))(?![a-z0-9])"
 )
 _TYPICAL = re.compile(r"(?i)(p(50|9[059])[0-9.]*|(50|9[059])[0-9.]*th( percentile)?|median):?")
 STATISTIC = re.compile(rf"(?i)(mean|avg|average|std|std?dev|count|sum|total|{'|'.join(_ENDS)}):?")
