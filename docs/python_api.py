@@ -25,7 +25,8 @@ SECTIONS = {
     "Test with Hypothesis": """testing.runs testing.scenarios testing.assert_histories_agree
         testing.assert_safe testing.SafetyViolation testing.UntestedWarning testing.ClusterMachine
         testing.LiveCluster testing.assert_fixed testing.profiles""",
-    "Measure": """sweep.sweep sweep.read_plan sweep.summarize sweep.compare paxos.PARTS
+    "Measure": """sweep.sweep sweep.read_plan sweep.load_table sweep.summarize sweep.compare
+        paxos.PARTS
         sweep.provenance_of sweep.new_figure sweep.plot_metric sweep.plot_service sweep.save
         sweep.COLOURS sweep.MARKERS sweep.STYLE""",
     "Check runs": "checks.CHECKS checks.Violation checks.Check checks.read_history",

@@ -13,6 +13,7 @@ require_packages("a sweep", "pandas", "pyarrow", "scipy")
 
 from paxos_des.sweep.plan import read_plan
 from paxos_des.sweep.runner import sweep
+from paxos_des.sweep.store import load_table
 
 if TYPE_CHECKING:
     from paxos_des.sweep.intervals import compare, summarize
@@ -32,6 +33,7 @@ __all__ = [
     "MARKERS",
     "STYLE",
     "compare",
+    "load_table",
     "new_figure",
     "plot_metric",
     "plot_service",

@@ -76,9 +76,7 @@ class ResultStore:
         if self._folder is not None:
             content = _parquet(table.replace_schema_metadata({"PANDAS_ATTRS": json.dumps(attrs)}))
             _replace_table(self._folder, content)
-        found = table.to_pandas()
-        for name in (one.name for one in table.schema if pa.types.is_list(one.type)):
-            found[name] = found[name].map(lambda one: one.view(Values), na_action="ignore")
+        found = _with_whole_lists(table)
         found.attrs = attrs
         return found
 
@@ -98,6 +96,36 @@ class ResultStore:
         except (pa.ArrowException, OSError) as error:
             raise_if_from_outside(error)
             return None
+
+
+def load_table(path: str | Path) -> pd.DataFrame:
+    """Return the table in a Parquet file as `sweep` does, so that `to_csv` writes every latency.
+    After `pandas.read_parquet`, it would write only six of each list with more than 1,000.
+
+    Raises
+    ------
+    InputError
+        If the file cannot be read, or is not Parquet.
+    """
+    where = short_path(Path(path))
+    with reject_os_errors(f"{where}: cannot read file"):
+        content = Path(path).read_bytes()
+    try:
+        table = pq.read_table(BytesIO(content), use_threads=False)
+    except (pa.ArrowException, OSError) as error:
+        raise_if_from_outside(error)
+        message = f"{where}: expected a table in Parquet, such as {TABLE}"
+        raise InputError(message) from None
+    found = _with_whole_lists(table)
+    found.attrs = json.loads((table.schema.metadata or {}).get(b"PANDAS_ATTRS", "{}"))
+    return found
+
+
+def _with_whole_lists(table: Any) -> pd.DataFrame:  # noqa: ANN401 - Arrow has no types
+    found = table.to_pandas()
+    for name in (one.name for one in table.schema if pa.types.is_list(one.type)):
+        found[name] = found[name].map(lambda one: one.view(Values), na_action="ignore")
+    return found
 
 
 def _replace_table(folder: Path, content: bytes) -> None:
