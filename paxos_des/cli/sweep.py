@@ -32,9 +32,18 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path, write_text
 from paxos_des.support.first_release import compat
 from paxos_des.support.text import csv_cell
-from paxos_des.sweep.cautions import START_UP_MAX, has_clients_share, spares_primary
-from paxos_des.sweep.intervals import NUMBERS, SHARES, end_key, service_points, summarize
-from paxos_des.sweep.measured_time import measured_time, planned_points
+from paxos_des.sweep.advice import open_arrivals, percent, set_keys
+from paxos_des.sweep.cautions import START_UP_MAX, has_clients_share, primary_fault, spares_primary
+from paxos_des.sweep.intervals import (
+    LEADER_CHANGES,
+    NUMBERS,
+    SHARES,
+    end_key,
+    service_points,
+    summarize,
+)
+from paxos_des.sweep.measured_time import measured_time, planned_points, window_of
+from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import (
     DEFAULT,
     SETTINGS,
@@ -46,13 +55,15 @@ from paxos_des.sweep.plan import (
 )
 from paxos_des.sweep.provenance import (
     fails_by_chance,
-    has_closed_loop,
+    is_closed_loop,
+    is_measured,
     protocol_names,
     provenance_of,
     scenarios_of,
 )
 from paxos_des.sweep.runner import sweep as run_sweep
 from paxos_des.sweep.store import EARLIER, FAILURES, FIGURE, TABLE
+from paxos_des.sweep.trials import Trial
 from paxos_des.workers.dask_cluster import requested_executor
 
 if TYPE_CHECKING:
@@ -64,13 +75,8 @@ PRIMARY = "runs_with_failed_primary"
 TITLES = {PRIMARY: "primary failed", "cluster_size": "size"}
 RANDOM_OUTAGES = ("failure_probability", "random_failures")
 UNITS_US = {"µs": 1, "ms": 10**3, "s": 10**6}
-SPARED_PRIMARY = (
-    """The primary never failed. To fail it: --set 'faults=[{at="1s",fail="primary"}]'"""
-)
-CLOSED_LOOP = (
-    "These clients ask no more while they wait, so availability understates an outage "
-    "(--set arrivals=open)."
-)
+FAR_BELOW = 10
+"""An interval whose lower end is this many times less than its estimate has units of its own."""
 
 
 def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
@@ -144,7 +150,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
     if as_json:
         document: dict[str, Any] = {"runs": len(table), **counts, **files}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}
-        said = [*(str(one.message) for one in left_out), *_notes(table)]
+        said = [*(str(one.message) for one in left_out), *_notes(table, wanted)]
         document |= {"command": command, "warnings": said}
         document |= {"measured": measured_time(table)}
         document |= {"reason": _first_unknown(table, wanted) if counts["unknown"] else None}
@@ -159,7 +165,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
             print_text(measured)
         if counts["violated"]:
             print_text("Violated runs are not measured.")
-        print_text(*_notes(table))
+        print_text(*_notes(table, wanted))
         told = ", ".join(f"{count:,} {name}" for name, count in counts.items())
         print_text("", f"{pluralize(len(table), 'run')}: {told}")
         if counts["unknown"]:
@@ -259,11 +265,33 @@ def _earlier(out: Path | None) -> set[str]:
         return set(map(str, out.glob(f"{EARLIER}/*")))
 
 
-def _notes(table: "pd.DataFrame") -> Iterator[str]:
-    if has_closed_loop(provenance_of(table)) and (table["availability"].dropna() < 1).any():
-        yield CLOSED_LOOP
+def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
+    late = table.index[table["availability"].astype(float) < 1]
+    scenarios = scenarios_of(provenance_of(table))
+    places = (number * len(scenarios) // len(table) for number in late)
+    closed = next((at for at in places if is_closed_loop(scenarios[at])), None)
+    if closed is None and not spares_primary(table):
+        return
+    given = {key: value for key, value in wanted.items() if key in SETTINGS}
+    with warnings.catch_warnings(action="ignore"):  # the sweep has given them
+        points, _, settings = planned_points(wanted["vary"], wanted["scenario"], given)
+    if closed is not None:
+        point = points[closed]
+        yield (
+            "With closed arrivals, clients ask no more while they wait, so availability and "
+            f"latency understate an outage ({set_keys(open_arrivals(point.scenario), point)} to "
+            "keep requests coming)."
+        )
     if spares_primary(table):
-        yield SPARED_PRIMARY
+        number = table["primary_failed"].first_valid_index()
+        scenario = points[number // settings.replications].scenario
+        trial = Trial(scenario, window_of(scenario, settings))
+        advice = ""
+        if fault := primary_fault(trial, table.loc[number].to_dict()):
+            advice = f" To fail it: --set 'faults=[{fault}]'"
+            if any(one["faults"] for one in scenarios):
+                advice = f" To fail it, add this to faults: {fault}"
+        yield f"The primary never failed.{advice}"
 
 
 def _print_columns(columns: list[list[str]], keys: int) -> None:
@@ -301,6 +329,9 @@ def _columns(
         PRIMARY: PRIMARY in points and points[PRIMARY].notna().any(),
         "late_by_timeout": has_clients_share(table),
         "quorum_up": any(one.get(key) for one in scenarios for key in RANDOM_OUTAGES),
+        NO_ANSWER: not is_measured(table, NO_ANSWER),  # a user's metric; else the maximum is shown
+        "no_answer_max_us": is_measured(table, NO_ANSWER),
+        LEADER_CHANGES: _has_other_leaders(table),
     }
     columns = [
         [name.replace("_", " "), *(str(one[name]) for one in shown.values())] for name in varied
@@ -318,16 +349,29 @@ def _columns(
     return columns
 
 
+def _has_other_leaders(table: "pd.DataFrame") -> bool:
+    """Return whether some run has had more than the first election."""
+    found = table.reindex(columns=[LEADER_CHANGES, "false_elections", "primary_failed"])
+    changes, false_elections, has_failed = (found[one].astype(float) for one in found)
+    return bool(((changes > 1) | (false_elections > 0) | (changes * has_failed > 0)).any())
+
+
 def _interval(name: str, point: dict[str, Any], scenario: dict[str, Any]) -> str:
     """Return the interval of a number that depends on chance, in the unit of that number."""
-    if name not in NUMBERS or name in point["lower_bounds"]:
+    if name not in NUMBERS or end_key(name, "low") not in point:
+        return ""
+    is_lower_bound = name in point["lower_bounds"]
+    if is_lower_bound and not point.get("availability"):  # no run has answered in time
         return ""
     value, low, high = point[name], point[end_key(name, "low")], point[end_key(name, "high")]
     is_luck = name in SHARES and fails_by_chance(scenario)
     if isnan(low) or low == high or not (name in point["varying_estimates"] or is_luck):
         return ""
     if name in SHARES:
-        return f" ({_percent(low)}-{_percent(high)})"
+        return f" ({percent(low)}-{percent(high)})"
+    if name.endswith("_us") and low > 0 and (is_lower_bound or FAR_BELOW * low < value):
+        end = " or more" if isinf(high) else f" to {_time(high, ceil)}"
+        return f" ({_time(low, floor)}{end})"
     unit = UNITS_US[_cell(name, point).split()[-1]] if name.endswith("_us") else 1
     digits = max(2 - floor(log10(max(value / unit, 0.1))), int(name == "throughput"))
     first, *last = (
@@ -347,11 +391,6 @@ def _remark(name: str, point: dict[str, Any]) -> str:
     return " incl. start-up" * is_biased
 
 
-def _percent(share: float) -> str:
-    """Only all and none are 100 and 0."""
-    return f"{100 * (min(max(share, 0.001), 0.999) if 0 < share < 1 else share):.1f}"
-
-
 def _cell(name: str, point: dict[str, Any]) -> str:
     value = point[name]
     if isinstance(value, float) and isnan(value):
@@ -359,12 +398,14 @@ def _cell(name: str, point: dict[str, Any]) -> str:
     if name == PRIMARY:
         return f"in {pluralize(int(value), 'run')}" if value else "never"
     if name in SHARES:
-        return f"{_percent(value)}%"
+        return f"{percent(value)}%"
     if name == "throughput":
         return f"{value:,.1f}/s" if value >= 1 else f"{value:.2g}/s"
-    if name in point["lower_bounds"]:
-        return f"over {_time(value, floor)}"
-    return _time(value, round) if name.endswith("_us") else str(value)
+    if name.endswith("_us"):
+        return (
+            f"over {_time(value, floor)}" if name in point["lower_bounds"] else _time(value, round)
+        )
+    return f"{value:,.4g}/run" if name == LEADER_CHANGES else str(value)
 
 
 def _time(time_us: float, rounded: Callable[[float], int]) -> str:

@@ -1,20 +1,24 @@
 """Says what a finished sweep has measured, where that is probably not what was asked."""
 
-from collections.abc import Iterator, Sequence
-from math import exp
+from collections.abc import Callable, Iterator, Sequence
+from math import ceil, exp
+from operator import attrgetter
 from typing import Any
 
 import numpy as np
 import pandas as pd
 
-from paxos_des.scenario.parse import unparse_duration
-from paxos_des.scenario.scenario import Scenario, pluralize
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.delays import quantile_function
-from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.client_timeouts import LATE_BY_TIMEOUT, TIMEOUT_WAIT
+from paxos_des.sweep.advice import open_arrivals, rounded_time, set_keys, time_to_set, where
+from paxos_des.sweep.late_requests import LatePoint, blame_clients, blame_timer
+from paxos_des.sweep.measured_time import window_of
 from paxos_des.sweep.outages import NO_ANSWER
-from paxos_des.sweep.plan import Point
+from paxos_des.sweep.plan import Point, Settings
 from paxos_des.sweep.provenance import is_measured
+from paxos_des.sweep.sweep_hooks import Keys
+from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT, Trial
 
 MISSED_MAX = 0.2
 """The share of their time down that nodes may miss because they all start up."""
@@ -22,38 +26,71 @@ START_UP_MAX = 0.025
 """The share by which the start-up may change a throughput without a remark."""
 KEEPS_UP = 0.9
 """Above this availability, the median latency is that of an answer."""
+WARM_UP_MAX = 0.75
+"""An advised warm-up that takes more than this share of the time needs a later horizon."""
+POINTS_TRIED = 2
+"""Advice is tried on so many of the worst points, because each trial takes some runs."""
+MEASURED_US = 1_000_000
+"""An advised horizon leaves this time for requests that count, after a fault or a warm-up."""
 _COLUMNS = [
     "availability", "deadline_us", "simulated_us", "measured_from_us", "measured_until_us",
-    "late_fault_us", "start_up_bias", LATE_BY_TIMEOUT, TIMEOUT_WAIT, NO_ANSWER,
+    "late_fault_us", "start_up_bias", "quorum_up", "messages", "measured_requests", "throughput",
+    LATE_BY_TIMEOUT, TIMEOUT_WAIT, NO_ANSWER,
 ]  # fmt: skip
 Means = dict[str, Any]
-"""Of the runs of one point, by column."""
+"""Of the runs of one point, by column. `late_fault_us` is the latest."""
 
 
-def cautions(points: Sequence[Point], table: pd.DataFrame) -> Iterator[str]:
-    """Yield the worst sentence of each kind. The table has the runs of one point after another."""
-    if not is_measured(table, *_COLUMNS):
+def cautions(
+    points: Sequence[Point],
+    table: pd.DataFrame,
+    settings: Settings,
+    extend: Callable[[Cluster], object] | None,
+) -> Iterator[str]:
+    """For each kind of warning, yield the sentence for the point where it matters most. The table
+    has the runs of one point after another.
+    """
+    if not is_measured(table, *(one for one in _COLUMNS if one != "throughput")):
         return
-    numbers = table[_COLUMNS].astype(float).assign(latency_us=table["latency_us"].map(_median))
-    runs = numbers.groupby(table.index // (len(table) // len(points)))
+    measured = table if is_measured(table, "throughput") else table.assign(throughput=None)
+    numbers = measured[_COLUMNS].astype(float).assign(seed=table["seed"])
+    numbers["latency_us"] = table["latency_us"].map(_median)
+    runs = numbers.groupby(np.arange(len(table)) // settings.replications)
     means, counts = runs.mean(), runs.count()
     # By chance, the first random failure of some runs is late.
-    means.loc[counts["late_fault_us"] < counts["simulated_us"], "late_fault_us"] = None
-    measured = list(zip(points, means.to_dict("records"), strict=True))
-    for column, finders in (
-        ("late_fault_us", (_late_fault,)),
-        ("simulated_us", (_short_run,)),
-        ("latency_us", (_start_up,)),
-        (LATE_BY_TIMEOUT, (_late_by_timeout, _silent_clients)),
+    is_always_late = counts["late_fault_us"] == counts["simulated_us"]
+    means["late_fault_us"] = runs["late_fault_us"].max().where(is_always_late)
+    records = means.to_dict("records")
+    for column, find in (
+        ("late_fault_us", _late_fault),
+        ("simulated_us", _short_run),
+        ("latency_us", _start_up),
     ):
         worst_first = means[column].sort_values(ascending=False, kind="stable").index
-        said = (
-            next(filter(None, (find(*measured[at]) for find in finders)), None)
-            for at in worst_first
-        )
-        if found := list(filter(None, said)):
-            others = f"; likewise in {pluralize(len(found) - 1, 'other combination')}"
-            yield found[0] + others * (len(found) > 1)
+        if found := list(filter(None, (find(points[at], records[at]) for at in worst_first))):
+            yield found[0] + _likewise(len(found) - 1)
+    late_points = []
+    for at in means.index[means["availability"] < 1]:
+        scenario = points[at].scenario
+        rows = numbers.loc[runs.groups[at]].dropna(subset="availability").to_dict("records")
+        trial = Trial(scenario, window_of(scenario, settings), extend)
+        late_points.append(LatePoint(points[at], trial, rows))
+    yield from _causes_of_late_requests(late_points)
+
+
+def _causes_of_late_requests(points: Sequence[LatePoint]) -> Iterator[str]:
+    by_clients = [one for one in points if one.is_late_by_timeout or one.has_hidden_recovery]
+    by_clients.sort(key=attrgetter("is_late_by_timeout", "clients_share"), reverse=True)
+    if sentence := next(filter(None, map(blame_clients, by_clients[:POINTS_TRIED])), None):
+        yield sentence
+    by_cluster = [one for one in points if one.is_late_by_cluster]
+    by_cluster.sort(key=attrgetter("clusters_share"), reverse=True)
+    if sentence := next(filter(None, map(blame_timer, by_cluster[:POINTS_TRIED])), None):
+        yield sentence
+
+
+def _likewise(others: int) -> str:
+    return f"; likewise in {pluralize(others, 'other combination')}" if others else ""
 
 
 def has_clients_share(table: pd.DataFrame) -> bool:
@@ -72,25 +109,52 @@ def spares_primary(table: pd.DataFrame) -> bool:
     return is_measured(table, "primary_failed") and set(table["primary_failed"].dropna()) == {0}
 
 
+def primary_fault(trial: Trial, row: dict[str, Any]) -> str | None:
+    """Return a fault, as TOML, that fails the primary in the measured time of a row's run. Return
+    None if it does not, for example because no node leads then.
+    """
+    if pd.isna(row["measured_requests"]):
+        return None
+    at = time_to_set((row["measured_from_us"] + row["measured_until_us"]) / 2, digits=2)
+    faults = [*trial.scenario.to_dict()["faults"], {"at": at, "fail": "primary"}]
+    again = trial.repeat(row, {"faults": faults}, checks=())
+    return f'{{at="{at}",fail="primary"}}' if again and again["primary_failed"] else None
+
+
 def _late_fault(point: Point, means: Means) -> str | None:
     if not means["late_fault_us"] > 0:
         return None
-    at_us, scenario = int(means["late_fault_us"]), point.scenario
-    horizon = unparse_duration(int(float(f"{at_us + means['deadline_us'] + 10**6:.3g}")))
-    is_cut_off = means["measured_until_us"] < means["simulated_us"] == scenario.horizon_us
-    advice = f"a horizon of {horizon} or more" if is_cut_off else "more requests"
-    if is_cut_off and at_us < means["measured_until_us"] and scenario.arrivals == "closed":
-        advice = "arrivals = open"  # its clients have waited for answers since then
+    at_us, scenario = means["late_fault_us"], point.scenario
+    until_us = at_us + MEASURED_US
+    keys: Keys = {}
+    if scenario.horizon_us < until_us + means["deadline_us"]:
+        keys["horizon"] = time_to_set(until_us + means["deadline_us"])
+    per_second = means["throughput"]
+    is_finished = means["measured_until_us"] == means["simulated_us"]
+    is_waiting = means["availability"] < 1 or at_us < means["measured_until_us"]
+    if scenario.arrivals == "closed" and is_waiting and not is_finished:
+        keys |= open_arrivals(scenario)
+    if scenario.arrivals == "open" or "arrivals" in keys:
+        mean_gap_us = (scenario.interarrival_min_us + scenario.interarrival_max_us) / 2
+        per_second = scenario.clients * 1e6 / max(mean_gap_us, 1)
+    elif scenario.arrivals == "poisson":
+        per_second = scenario.clients * scenario.arrival_rate
+    if (requests := per_second * until_us / 1e6) > scenario.requests:
+        keys["requests"] = ceil(float(f"{2 * requests:.2g}"))  # twice, as the rate is an estimate
+    if scenario.stop_when == "learned":
+        keys["stop_when"] = "horizon"
+    advice = f" ({set_keys(keys, point).removesuffix(',')})" if keys else ""
     return (
-        f"{_where(point)}a fault at {_rounded(at_us)} comes after the last request that counts, "
-        f"so availability and latency do not show it (set {advice})"
+        f"{where(point)}a fault at {rounded_time(at_us)} comes after the last request that counts, "
+        f"so availability and latency do not show it{advice}"
     )
 
 
 def _short_run(point: Point, means: Means) -> str | None:
     """Estimate how much time down is missed, as if all times were exponential."""
     from_us, until_us = means["measured_from_us"], means["measured_until_us"]
-    for rule in point.scenario.random_failures if until_us > from_us else ():
+    rules = point.scenario.random_failures if until_us > from_us else ()
+    for number, rule in enumerate(rules):
         up_us, down_us = (
             float(quantile_function(one).mean_us)
             for one in (rule.time_to_failure, rule.time_to_repair)
@@ -98,11 +162,12 @@ def _short_run(point: Point, means: Means) -> str | None:
         time_us = up_us * down_us / (up_us + down_us)
         missed = (exp(-from_us / time_us) - exp(-until_us / time_us)) * time_us
         if rule.start is None and missed > MISSED_MAX * (until_us - from_us):
+            key = f"random_failures.{number}.start" if len(rules) > 1 else "random_failures.start"
             return (
-                f"{_where(point)}all nodes start up, and a run of "
-                f"{_rounded(means['simulated_us'])} is too short for outages after "
-                f"{_rounded(up_us)} and repairs after {_rounded(down_us)} "
-                '(set start = "stationary" in random_failures)'
+                f"{where(point)}all nodes start up, and a run of "
+                f"{rounded_time(means['simulated_us'])} is too short for outages after "
+                f"{rounded_time(up_us)} and repairs after {rounded_time(down_us)} "
+                f"(set {key}=stationary)"
             )
     return None
 
@@ -120,47 +185,12 @@ def _start_up(point: Point, means: Means) -> str | None:
     is_long = means["start_up_bias"] < -START_UP_MAX
     if not (is_lasting and is_long and means["availability"] > KEEPS_UP):
         return None
-    warm_up = unparse_duration(int(float(f"{1.5 * latency_us:.2g}")))
+    warm_up_us = 1.5 * latency_us
+    advice = f"set a warm-up of {time_to_set(warm_up_us, digits=2)}"
+    if warm_up_us > WARM_UP_MAX * means["measured_until_us"]:
+        horizon_us = warm_up_us + MEASURED_US + means["deadline_us"]
+        advice += f" and horizon={time_to_set(max(horizon_us, point.scenario.horizon_us))}"
     return (
-        f"{_where(point)}throughput includes the start-up, and an answer takes "
-        f"{_rounded(latency_us)} (set a warm-up of {warm_up})"
+        f"{where(point)}throughput includes the start-up, and an answer takes "
+        f"{rounded_time(latency_us)} ({advice})"
     )
-
-
-def _late_by_timeout(point: Point, means: Means) -> str | None:
-    share = means[LATE_BY_TIMEOUT]
-    if not 0 < 1 - means["availability"] <= 2 * share:
-        return None
-    return (
-        f"{_where(point)}{100 * share:.3g}% of the requests were late only because their client "
-        f"waited for its timeout (at least half of the late ones): this measures the clients, "
-        f"not the cluster ({_advice(point.scenario, means['deadline_us'])})"
-    )
-
-
-def _silent_clients(point: Point, means: Means) -> str | None:
-    wait_us, timeout_us = means[TIMEOUT_WAIT], point.scenario.request_timeout_us
-    if not (min(wait_us, timeout_us) > means["deadline_us"] and 2 * wait_us >= means[NO_ANSWER]):
-        return None
-    return (
-        f"{_where(point)}clients waited for their timeout and sent nothing for "
-        f"{_rounded(wait_us)}, which hides when the cluster worked again "
-        f"({_advice(point.scenario, means['deadline_us'])})"
-    )
-
-
-def _advice(scenario: Scenario, deadline_us: float) -> str:
-    if scenario.client_retries == "off":
-        return f"set client_retries = on, and a request_timeout far below {_rounded(deadline_us)}"
-    return (
-        f"set a request_timeout far below {_rounded(min(deadline_us, scenario.request_timeout_us))}"
-    )
-
-
-def _where(point: Point) -> str:
-    cells = ", ".join(f"{key}={cell}" for key, cell in point.cells.items())
-    return cells and f"with {cells}, "
-
-
-def _rounded(time_us: float) -> str:
-    return format_duration(int(float(f"{time_us:.3g}")))

@@ -12,6 +12,8 @@ Other Position Measures", 1952). For that share, the requests of runs that resem
 for less (E. L. Korn and B. I. Graubard, "Confidence Intervals for Proportions With Small Expected
 Number of Positive Counts", 1998). The ends are ranks of the binomial distribution.
 
+The maximum is that of the runs that were made. It grows with their number, and has no interval.
+
 An end that the data cannot bound is infinite: there are too few values beyond a quantile, or the
 end depends on how long an unanswered request would have taken.
 """
@@ -31,12 +33,17 @@ from paxos_des.scenario.parse import reject
 from paxos_des.sweep.cautions import lacks_requests
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.provenance import cluster_sizes, is_measured, point_keys, varied_columns
+from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT
 
 TAIL = 0.025
 """Probability that a value lies above its interval, and the same below."""
 SHARES = ("availability", "late_by_timeout", "quorum_up")
+LEADER_CHANGES = "leader_changes"
 NUMBERS = {name: (name, "mean") for name in (*SHARES, "throughput", NO_ANSWER)} | {
-    f"latency_{one}_us": ("latency_us", one) for one in ("p50", "p99")
+    "no_answer_max_us": (NO_ANSWER, "max"),
+    "latency_p50_us": ("latency_us", "p50"),
+    "latency_p99_us": ("latency_us", "p99"),
+    LEADER_CHANGES: (LEADER_CHANGES, "mean"),
 }
 """The estimates of a point, each with its column of the table and its statistic."""
 
@@ -70,7 +77,7 @@ def summarize(
     by
         By default, the varied keys.
     statistic
-        `mean`, or a quantile such as `p50` or `p99.9`.
+        `mean`, `max`, or a quantile such as `p50` or `p99.9`.
 
     Returns
     -------
@@ -129,8 +136,9 @@ def service_points(table: pd.DataFrame, by: Sequence[str]) -> pd.DataFrame:
         if column in table and name not in by:
             one = estimates(table, column, by, statistic)
             found[name], bounds[name] = one["estimate"], one["is_lower_bound"]
-            varies[name] = [differ(runs[column], statistic) for _, runs in points]
-            found |= {end_key(name, end): one[end] for end in ("low", "high")}
+            if statistic != "max":
+                varies[name] = [differ(runs[column], statistic) for _, runs in points]
+                found |= {end_key(name, end): one[end] for end in ("low", "high")}
     if is_measured(table, "start_up_bias"):
         found["start_up_bias"] = [runs["start_up_bias"].astype(float).mean() for _, runs in points]
     if is_measured(table, "primary_failed"):
@@ -158,10 +166,12 @@ def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: st
     """
     check_columns(table, column, *by)
     share = _share_of(statistic)
-    has_unit = column == "throughput" or column.endswith("_us")
+    has_unit = column in ("throughput", LEADER_CHANGES) or column.endswith("_us")
     rows = []
     for key, runs in _grouped(table, by):
         values = [_numbers(one, column) for one in runs[column]]
+        if column in (LATE_BY_TIMEOUT, TIMEOUT_WAIT) and _lacks_trials(runs, column):
+            values = []  # the runs that are left would be mostly those without late requests
         found = _mean(values, has_unit=has_unit) if share is None else _quantile(values, share)
         is_lower_bound = False
         longest = _without_limit(runs, values) if column == "latency_us" else []
@@ -172,10 +182,19 @@ def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: st
             most = Estimate(np.inf, high=np.inf) if share is None else _quantile(longest, share)
             is_lower_bound = most.estimate > found.estimate
             found = found._replace(high=np.inf if np.isinf(most.estimate) else most.high)
+        if statistic == "max":
+            found = found._replace(low=np.nan, high=np.nan)
         if found.low < 0 and column.endswith("_us") and all((one >= 0).all() for one in values):
             found = found._replace(low=0.0)
         rows.append((*key, *found, is_lower_bound))
     return pd.DataFrame(rows, columns=[*by, *Estimate._fields, "is_lower_bound"])
+
+
+def _lacks_trials(runs: pd.DataFrame, column: str) -> bool:
+    """Return whether the repetition of some run with a short timeout has given no result."""
+    if not is_measured(runs, column, "measured_requests"):
+        return False
+    return bool((runs[column].isna() & (runs["measured_requests"].astype(float) > 0)).any())
 
 
 def differ(runs: pd.Series, statistic: str = "mean") -> bool:
@@ -216,7 +235,7 @@ def warn_of_unanswered(table: pd.DataFrame, column: str, *, is_figure: bool = Fa
         waiting = int(runs["unanswered"].sum())
         if waiting:
             text = f"the mean latency is too short: {waiting:,} requests still waited at the end"
-            warnings.warn(f"{text}; use a quantile, or a later horizon", stacklevel=3)
+            warnings.warn(f"{text}; use a quantile", stacklevel=3)
 
 
 def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataFrame:
@@ -282,12 +301,16 @@ def _share_of(statistic: str) -> float | None:
     """Return the share of values that are at most the quantile; None for the mean."""
     if statistic == "mean":
         return None
+    if statistic == "max":
+        return 1
     try:
         share = float(statistic.removeprefix("p")) / 100
     except ValueError:
         share = 0
     if not 0 < share < 1:
-        message = f"statistic: expected 'mean' or a quantile such as 'p99', got {statistic!r}"
+        message = (
+            f"statistic: expected 'mean' or a quantile such as 'p99' or 'max', got {statistic!r}"
+        )
         raise InputError(message)
     return share
 
@@ -341,8 +364,8 @@ def _quantile(values: Sequence[Floats], share: float) -> Estimate:
         return Estimate()
     ordered = np.sort(np.concatenate(values))
     estimate, runs = _at(ordered, share), len(values)
-    if runs == 1:
-        return Estimate(estimate, runs=1)
+    if runs == 1 or share == 1:
+        return Estimate(estimate, runs=runs)
     size = _effective_size(values, estimate, is_largest=estimate == ordered[-1])
     low, high = -np.inf, np.inf
     # An end is open if it is too likely that all values lie on the other side of the quantile.

@@ -2,15 +2,14 @@
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
-from paxos_des.names import group_of
+from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.support.lazy_imports import lazy_getattr
-from paxos_des.sweep.client_timeouts import TimeoutMeter
 from paxos_des.sweep.late_faults import FaultTimes
-from paxos_des.sweep.leadership import Nodes, reports_leaders
+from paxos_des.sweep.leadership import Nodes, names_leaders
 from paxos_des.sweep.quorum_time import QuorumTime
 from paxos_des.sweep.service import ServiceMeter, Window
 from paxos_des.sweep.sweep_hooks import FurtherColumns, Row, SweepHooks
@@ -23,8 +22,8 @@ _OF_CLIENTS = (Request, Reply, Redirect)
 COLUMNS = {
     "measured_requests": "number of requests that count",
     "availability": "share of them that were answered before the deadline",
-    "late_by_timeout": "share of them that were late only because their client waited for its "
-    "timeout",
+    "late_by_timeout": "availability that the same seed gains with a `request_timeout` of a "
+    "twentieth of the deadline; 0 if it gains none",
     "unanswered": "number of them without an answer; they are the last ones in each list",
     "deadline_us": "the deadline",
     "latency_us": "time from the arrival of each request to its answer; without one, a lower bound",
@@ -35,8 +34,8 @@ COLUMNS = {
     "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
     "an answer; time in which no client waits is left out",
     "no_answer_is_open": "whether that is a lower bound, because the run ended during a long wait",
-    "timeout_wait_us": "longest time in which clients waited for their timeout and sent nothing, "
-    "although the cluster was ready at its end; 0 if some answer took half as long",
+    "timeout_wait_us": "time by which that short timeout shortens `no_answer_us`; 0 if no request "
+    "is late",
     "utilisation": "share of the time of `throughput` in which the busiest processor "
     "was busy; `utilisation_leader` and so on say the same of each role whose messages cost time",
     "leader_changes": "number of times that a node took the lead after the warm-up, except at "
@@ -72,8 +71,7 @@ class Meter:
         scenario = cluster.scenario
         hears_answers = scenario.definition.client_habits.gets_answers and scenario.total_requests
         self._service = ServiceMeter(cluster, window, self._nodes) if hears_answers else None
-        self._quorum = QuorumTime(cluster, self._nodes, window.warm_up_us)
-        self._timeouts = TimeoutMeter(cluster, window, self._quorum) if hears_answers else None
+        self._quorum = QuorumTime(cluster, self._nodes, window)
         self._faults = FaultTimes(cluster)
         self._processors = cluster.processors
         for processor in self._processors.values():
@@ -96,14 +94,12 @@ class Meter:
         found: Row = {"simulated_us": end_us, "measured_until_us": end_us}
         found["measured_from_us"] = self._window.warm_up_us
         # A cluster that answers although no node says that it leads needs no leader.
-        if self._nodes.elections or (
-            not run.stats.answered and reports_leaders(run.scenario.definition.classes)
-        ):
+        if self._nodes.elections or (not run.stats.answered and names_leaders(run.scenario)):
             found |= self._nodes.row(self._window.warm_up_us, end_us)
         requests = None
-        if self._service is not None and self._timeouts is not None:
+        if self._service is not None:
             requests = self._service.requests(run)
-            found |= self._service.row(run, requests) | self._timeouts.row(requests, end_us)
+            found |= self._service.row(run, requests)
             found["measured_until_us"] = last_us = self._service.last_us(end_us)
             arrivals_us = (one.arrived_us for one in requests)
             found["late_fault_us"] = self._faults.first_after(max(arrivals_us, default=last_us))
@@ -114,6 +110,11 @@ class Meter:
         return (
             found | self._quorum.row(end_us) | {"messages": messages} | self._further(run, requests)
         )
+
+    @property
+    def down(self) -> frozenset[NodeId]:
+        """The nodes that are down now."""
+        return self._nodes.down
 
     @property
     def _is_idle(self) -> bool:

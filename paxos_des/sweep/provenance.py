@@ -20,9 +20,11 @@ if TYPE_CHECKING:
 
 FAILED = ("failed_nodes", "failed_acceptors", "failed_leaders")
 ATTRIBUTE = "paxos_des"
-FORMAT_VERSION = 4
+FORMAT_VERSION = 5
 """Tables of version 1 have no provenance, and count a request's time from when it was sent. In
-version 2, `warm_up` is always a time. Up to version 3, points have no `group_sizes`.
+version 2, `warm_up` is always a time. Up to version 3, points have no `group_sizes`. Up to
+version 4, `late_by_timeout` and `timeout_wait_us` are inferred from one run, and `client_retry_us`
+includes the wait for earlier slots.
 """
 
 
@@ -114,10 +116,9 @@ def protocol_names(protocols: Iterable[object]) -> dict[object, str]:
     return {one: str(one) for one in given}
 
 
-def has_closed_loop(origin: Mapping[str, Any]) -> bool:
-    """Whether, by this provenance, some clients wait for answers before they ask again."""
-    scenarios = scenarios_of(origin)
-    return any(one["arrivals"] == "closed" and one["max_in_flight"] != "all" for one in scenarios)
+def is_closed_loop(keys: Mapping[str, Any]) -> bool:
+    """Whether the clients of a scenario wait for answers before they ask again."""
+    return bool(keys["arrivals"] == "closed" and keys["max_in_flight"] != "all")
 
 
 def provenance_text(

@@ -1,15 +1,17 @@
 """Records which nodes were up when, and whether they were enough."""
 
 from bisect import bisect_right
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 from operator import attrgetter
 
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
-from paxos_des.sim.events import NemesisEvent
-from paxos_des.sweep.leadership import Nodes, reports_leaders
+from paxos_des.node.runtime.messages import Redirect, Reply, Request
+from paxos_des.sim.events import CompleteEvent, InvokeEvent, NemesisEvent, SendEvent
+from paxos_des.sweep.leadership import Nodes, names_leaders
+from paxos_des.sweep.service import RequestId, Window, request_id
 
 
 @dataclass(slots=True)
@@ -25,6 +27,14 @@ class _Period:
     stuck: frozenset[NodeId] = frozenset()  # each has got a request, and kept it for a deadline
 
 
+@dataclass(slots=True)
+class _OpenRequest:
+    """When a client first sent a request, and since when each node has kept it."""
+
+    sent_us: int
+    kept_since_us: dict[NodeId, int] = field(default_factory=dict)
+
+
 class QuorumTime:
     """Adds up the time after the warm-up in which enough voters are up.
 
@@ -34,65 +44,70 @@ class QuorumTime:
     each of them keeps its requests, and the protocol has no leader that they could be waiting for.
     """
 
-    def __init__(self, cluster: Cluster, nodes: Nodes, warm_up_us: int) -> None:
-        self.nodes = nodes
+    def __init__(self, cluster: Cluster, nodes: Nodes, window: Window) -> None:
+        self._nodes = nodes
         self._voters = make_check_context(cluster.scenario).voters
         self._scenario = cluster.scenario
         self._network = cluster.network
-        self._warm_up_us = warm_up_us
+        self._warm_up_us, self._deadline_us = window
         self._periods = [_Period(0, frozenset(), frozenset(), True, False)]  # noqa: FBT003
         self._faulty_links: set[tuple[NodeId, NodeId]] = set()
-        self._names_leaders: bool | None = None
+        self._open: dict[RequestId, _OpenRequest] = {}
         nodes.on_change.append(self._on_change)
         cluster.trace.observe(NemesisEvent, self._on_fault)
+        if cluster.scenario.definition.client_habits.gets_answers:
+            cluster.trace.observe(InvokeEvent, self._on_invoke)
+            cluster.trace.observe(Request, self._on_request)
+            cluster.trace.observe(Redirect, self._on_response)
+            cluster.trace.observe(Reply, self._on_response)
+            cluster.trace.observe(CompleteEvent, self._on_complete)
 
     def row(self, end_us: int) -> dict[str, float]:
+        for request in self._open.values():
+            self._note_stuck(request.kept_since_us, end_us)
         starts_us = (max(one.from_us, self._warm_up_us) for one in self._periods)
         times = zip(self._periods, pairwise((*starts_us, end_us)), strict=True)
         up_us = sum(until_us - from_us for one, (from_us, until_us) in times if self._is_up(one))
         length_us = end_us - self._warm_up_us
         return {"quorum_up": up_us / length_us} if length_us > 0 else {}
 
-    def note_write(self, sent_us: int) -> None:
-        """Note that a write is answered now, which its client first sent at this time."""
-        if sent_us >= (last := self._periods[-1]).from_us:
-            last.has_quorum = last.has_served = True
-
-    def note_stuck(self, node: NodeId, at_us: int) -> None:
-        """Note that a running node has kept a request for a whole deadline, from this time on."""
-        (period,) = self._during(range(at_us, at_us + 1))
-        period.stuck |= {node}
-
-    def is_stuck(self, node: NodeId | None, at_us: int) -> bool:
-        return any(node in one.stuck for one in self._during(range(at_us, at_us + 1)))
-
-    def is_ready(self, times: range) -> bool:
-        """Return whether the cluster is ready at any of these times: enough voters are up, no link
-        has a fault, no node is stuck, and a node leads, if the protocol names its leaders.
-        """
-        return any(
-            one.has_quorum
-            and not (one.has_link_fault or one.stuck)
-            and (one.leaders or not self._needs_leader)
-            for one in self._during(times)
-        )
-
-    def up_until_us(self, node: NodeId, times: range) -> int:
-        """Return the first of these times at which a node is down, or else their end."""
-        found = (max(one.from_us, times.start) for one in self._during(times) if node in one.down)
-        return next(found, times.stop)
-
-    @property
-    def _needs_leader(self) -> bool:
-        if self._names_leaders is None and not self.nodes.elections:
-            self._names_leaders = reports_leaders(self._scenario.definition.classes)
-        return bool(self.nodes.elections or self._names_leaders)
-
     def _is_up(self, period: _Period) -> bool:
-        if period.down and period.stuck and not (period.has_served or period.has_link_fault):
-            all_are_stuck = (period.stuck | period.down).issuperset(self._scenario.names_asked)
-            return period.has_quorum and (self._needs_leader or not all_are_stuck)
-        return period.has_quorum
+        if not period.has_quorum:
+            return False
+        if not (period.down and period.stuck) or period.has_served or period.has_link_fault:
+            return True
+        all_are_stuck = (period.stuck | period.down).issuperset(self._scenario.names_asked)
+        return not all_are_stuck or bool(self._nodes.elections) or names_leaders(self._scenario)
+
+    def _note_stuck(self, kept_since_us: dict[NodeId, int], until_us: int) -> None:
+        """Note those of some nodes that have kept a request for a whole deadline, and were up."""
+        for node, since_us in kept_since_us.items():
+            if until_us - since_us >= self._deadline_us:
+                periods = self._during(range(since_us, since_us + self._deadline_us))
+                if not any(node in one.down for one in periods):
+                    periods[0].stuck |= {node}
+
+    def _on_invoke(self, entry: InvokeEvent) -> None:
+        self._open[request_id(entry.command)] = _OpenRequest(entry.time_us)
+
+    def _on_request(self, entry: SendEvent) -> None:
+        request, way_us = self._open.get(request_id(entry.message.command)), entry.delays_us[0]
+        if request is not None and way_us is not None:
+            request.kept_since_us.setdefault(entry.to[0], entry.time_us + way_us)
+
+    def _on_response(self, entry: SendEvent) -> None:
+        request = self._open.get((entry.to[0], entry.message.sequence))
+        if request is not None and entry.node in request.kept_since_us:
+            self._note_stuck({entry.node: request.kept_since_us.pop(entry.node)}, entry.time_us)
+
+    def _on_complete(self, entry: CompleteEvent) -> None:
+        if (request := self._open.pop(request_id(entry.command), None)) is None:
+            return  # it was given up before it was sent
+        self._note_stuck(request.kept_since_us, entry.time_us)
+        operation, last = entry.command.operation, self._periods[-1]
+        is_read = isinstance(operation, tuple) and operation[:1] in (("get",), ("read",))
+        if entry.outcome == "ok" and not is_read and request.sent_us >= last.from_us:
+            last.has_quorum = last.has_served = True
 
     def _during(self, times: range) -> list[_Period]:
         first, last = (
@@ -110,11 +125,11 @@ class QuorumTime:
             self._on_change(entry.time_us)
 
     def _on_change(self, now_us: int) -> None:
-        last, down, leaders = self._periods[-1], self.nodes.down, self.nodes.leaders
+        last, down, leaders = self._periods[-1], self._nodes.down, self._nodes.leaders
         has_link_fault = bool(self._faulty_links)
         if (down, leaders, has_link_fault) == (last.down, last.leaders, last.has_link_fault):
             return
-        has_quorum = any(are_enough() for are_enough in self.nodes.are_enough)
+        has_quorum = any(are_enough() for are_enough in self._nodes.are_enough)
         has_quorum |= last.has_quorum and down <= last.down and leaders == last.leaders
         has_quorum |= all(
             one.can_progress([name for name in one.members if name not in down])

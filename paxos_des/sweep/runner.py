@@ -20,7 +20,7 @@ from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import InputError, short_repr
-from paxos_des.names import did_you_mean
+from paxos_des.names import NodeId, did_you_mean
 from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize, with_keywords
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
@@ -35,6 +35,7 @@ from paxos_des.sweep.plan import DEFAULT, SETTINGS, Cell, Point, Settings, Vary,
 from paxos_des.sweep.provenance import provenance_text
 from paxos_des.sweep.service import refuse_empty
 from paxos_des.sweep.store import ResultStore
+from paxos_des.sweep.trials import TimeoutTrials, Trial
 from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
 from paxos_des.workers.shipment import UnsendableError, hashes_in_memory
 
@@ -53,6 +54,14 @@ class UserFunctions(NamedTuple):
 
     metrics: OwnMetrics
     extend: Callable[[Cluster], object] | None
+
+
+class _Measured(NamedTuple):
+    """What a run has measured, what the user's metrics say, and which nodes are down at its end."""
+
+    row: Row
+    own: dict[str, Any]
+    down: frozenset[NodeId] = frozenset()
 
 
 class Task(NamedTuple):
@@ -163,7 +172,7 @@ def sweep(
     idle.warn()
     table = store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
     _require_requests(table, points[0].scenario, wanted)
-    for sentence in cautions(points, table):
+    for sentence in cautions(points, table, wanted, extend):
         warnings.warn(sentence, UntestedWarning, stacklevel=2)
     return table
 
@@ -171,8 +180,9 @@ def sweep(
 def _require_requests(table: pd.DataFrame, first: Scenario, settings: Settings) -> None:
     """Refuse a sweep in which no request counts, unless the cluster has stopped answering."""
     if lacks_requests(table).all() and not table[NO_ANSWER_IS_OPEN].any():
-        end_us = int(table["simulated_us"][0])
-        refuse_empty(first, settings.seed, end_us, window_of(first, settings))
+        end_us, window = int(table["simulated_us"][0]), window_of(first, settings)
+        is_finished = table["measured_until_us"][0] == end_us
+        refuse_empty(first, settings.seed, end_us, window, is_finished=is_finished)
 
 
 def _tasks(point: Point, settings: Settings, functions: UserFunctions) -> list[Task]:
@@ -256,13 +266,16 @@ def run_task(task: Task) -> list[Row]:
     """Run a task, and return a row for each run."""
     watch = SettingsWatch(task.scenario)
     with watch.watching():
-        rows = [_run(task, seed) | task.cells for seed in task.seeds]
+        runs = [_run(task, seed) for seed in task.seeds]
+    # Outside of the watch: the trials have other settings than the user's.
+    trials = TimeoutTrials(Trial(task.scenario, task.window, task.functions.extend))
+    rows = [row | trials.columns(row, down) | own | task.cells for row, own, down in runs]
     if watch.open:
         rows[0][_DOUBTS] = watch.sentences
     return rows
 
 
-def _run(task: Task, seed: int) -> Row:
+def _run(task: Task, seed: int) -> _Measured:
     meters: list[Meter] = []
 
     def observe(cluster: Cluster, _: object) -> None:
@@ -272,16 +285,16 @@ def _run(task: Task, seed: int) -> Row:
     run = simulate(task.scenario, seed=seed, record="nothing", extend=extend, observe=observe)
     require_simulated(run)  # the other runs alone would give biased numbers
     row: Row = {**task.cells, "seed": seed, "verdict": run.verdict, "violation": None}
-    row |= {"failure": None, **dict.fromkeys(COLUMNS), **dict.fromkeys(metrics, math.nan)}
+    row |= {"failure": None, **dict.fromkeys(COLUMNS)}
     if run.first_violation is None:
         row |= meters[0].row(run)
         if NO_ANSWER in metrics:
             row[NO_ANSWER_IS_OPEN] = None
-        return row | own_columns(metrics, run, task.cells)
+        return _Measured(row, own_columns(metrics, run, task.cells), meters[0].down)
     # The run stopped at the violation: its measurements would mean something else.
     row["violation"] = check = run.first_violation.check
-    try:  # a failure file has no `extend`, so there is none for a violation that needs it
+    with suppress(InputError):  # it is too large for a file: the seed replays it
+        # A failure file has no `extend`, so there is none for a violation that needs it.
         found = Failure.of(task.scenario, run.schedule, check, {"seed": seed, "strategy": "sweep"})
-    except InputError:  # it is too large for a file: the seed replays it
-        return row
-    return row | {"failure": None if found is None else format_json(found.to_dict())}
+        row["failure"] = None if found is None else format_json(found.to_dict())
+    return _Measured(row, dict.fromkeys(metrics, math.nan))

@@ -20,6 +20,7 @@ from paxos_des.errors import InputError
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import ARRIVAL_TIMER
 from paxos_des.node.runtime.commands import Command
+from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import (
@@ -33,6 +34,8 @@ from paxos_des.sweep.outages import OutageMeter
 
 FIRST_REQUESTS = 15
 """They show how long an answer takes before queues have grown."""
+ADVISED_REQUESTS, ADVISED_US = 10, 2_000_000
+"""An advised horizon has room for about so many requests of a client, and at least this time."""
 
 RequestId = tuple[NodeId, int]
 """A client, and a sequence number."""
@@ -91,7 +94,7 @@ class ServiceMeter:
         is_stuck = any(one.arrived_us < warm_up_us <= last_us for one in unanswered)
         had_time = self._is_finished or warm_up_us < last_us
         if not (found or had_time or is_stuck or self._is_blocked(end_us)):
-            refuse_empty(run.scenario, run.seed, end_us, self._window)
+            refuse_empty(run.scenario, run.seed, end_us, self._window, is_finished=False)
         return found
 
     def last_us(self, end_us: int) -> int:
@@ -216,12 +219,28 @@ def request_id(command: Command) -> RequestId:
     return command.client, command.sequence
 
 
-def refuse_empty(scenario: Scenario, seed: int | None, end_us: int, window: Window) -> NoReturn:
+def refuse_empty(
+    scenario: Scenario, seed: int | None, end_us: int, window: Window, *, is_finished: bool
+) -> NoReturn:
+    """Refuse a run without a request that counts. If it `is_finished`, its clients are done."""
+    if is_finished:
+        advice = "set a warm-up of 0s"
+    elif end_us < scenario.horizon_us:
+        horizon = unparse_duration(window.deadline_us + ADVISED_US)
+        advice = f"set a warm-up of 0s and stop_when=horizon and horizon={horizon}"
+    else:
+        gap_us = scenario.think_max_us
+        if scenario.arrivals == "open":
+            gap_us = scenario.interarrival_max_us
+        elif scenario.arrivals == "poisson":
+            gap_us = round(1e6 / scenario.arrival_rate)
+        measured_us = max(ADVISED_REQUESTS * gap_us, ADVISED_US)
+        horizon_us = max(end_us, window.warm_up_us + window.deadline_us) + measured_us
+        advice = f"set horizon={unparse_duration(horizon_us)}"
     warm_up, deadline, end = map(format_duration, (*window, end_us))
     key = "failed_at" if 0 < window.warm_up_us == scenario.failed_at_us else "warm_up"
     message = (
         f"nothing to measure: the run with seed {seed} ended at {end}, and no request was made "
-        f"from {warm_up} ({key}) up to {deadline} before that (deadline); change one of them, as "
-        "with --deadline 10ms, or set more requests or a later horizon"
+        f"from {warm_up} ({key}) up to {deadline} before that (deadline); {advice}"
     )
     raise InputError(message)

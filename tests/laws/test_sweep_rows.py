@@ -96,6 +96,7 @@ def test_a_row_has_the_throughput_of_its_load_or_names_the_start_up(seed, tmp_pa
         {"drop": 0.05},
     ],
 )
+@pytest.mark.lengthy
 def test_overload_outages_and_loss_are_not_called_start_up(keys):
     assert abs(sweep({}, STEADY.replace(**keys), replications=1)["start_up_bias"][0]) < 0.025
 
@@ -144,6 +145,7 @@ def test_a_cluster_that_falls_behind_has_the_throughput_of_its_processor(delay):
     )
 
 
+@pytest.mark.lengthy
 def test_a_backlog_at_the_start_does_not_raise_the_throughput_above_the_load():
     scenario = STEADY.replace(initial_primaries="none", request_timeout="300ms")
 
@@ -251,12 +253,25 @@ def test_text_json_and_table_agree_and_chance_has_an_interval(seed, tmp_path):
         assert_agree(row, point, runs[runs["verdict"] != "violated"])
 
 
+def in_one_unit(cell):
+    """Return `over 2 s (0.003-inf)` for `over 2 s (3 ms-inf)`."""
+    if not (found := re.fullmatch(r"(.*\d( .?s)) \((\S+ .?s)(?: to |-)(.+)\)", cell)):
+        return cell
+    ends = [one.partition(" ") for one in found.groups()[2:]]
+    low, high = (float(end) * UNITS.get(f" {unit}", 1) / UNITS[found[2]] for end, _, unit in ends)
+    return f"{found[1]} ({low:f}-{high:f})"
+
+
 def assert_agree(row, point, runs):
     made = runs["measured_requests"]
     assert (runs["latency_us"].map(len) == made).all()
     assert ((runs["availability"] * made).round() + runs["unanswered"] <= made).all()
     latencies = np.concatenate(list(runs["latency_us"]))
-    exact = {one: runs[one].mean() for one in ("availability", "throughput", "no_answer_us")}
+    exact = {one: runs[one].mean() for one in ("availability", "throughput")}
+    assert point["no_answer_us"] == pytest.approx(runs["no_answer_us"].mean())
+    if "leader_changes" in point and runs["leader_changes"].notna().any():
+        assert point["leader_changes"] == pytest.approx(runs["leader_changes"].mean())
+    exact["no_answer_max_us"] = runs["no_answer_us"].max()
     for rank in (50, 99):
         exact[f"latency_p{rank}_us"] = np.percentile(latencies, rank, method="inverted_cdf")
     for name, value in exact.items():
@@ -264,6 +279,7 @@ def assert_agree(row, point, runs):
         assert "inf" not in cell
         cell = cell.replace("too few runs", "0-inf").replace(" or more", "-inf")
         cell = cell.removesuffix(" incl. start-up")
+        cell = in_one_unit(cell)
         over, number, unit, low, high = re.fullmatch(
             r"(over )?([\d.]+)(.+?)(?: \((.+)-(.+)\))?", cell
         ).groups()
@@ -275,8 +291,72 @@ def assert_agree(row, point, runs):
             assert float(low) <= float(number) <= float(high)
             key = re.sub(r"(_us)?$", r"_low\1", name, count=1)
             assert float(low) == pytest.approx(point[key] / UNITS[unit], abs=0.1 + shown / 100)
+        elif over and name.startswith("latency") and runs["availability"].any():
+            assert point[name.replace("_us", "_low_us")] == point[name], "an interval is hidden"
         elif name in runs and not over:
             assert len(set(runs[name])) == 1
+
+
+@seeds(0, 4)
+def test_a_row_with_dead_and_healthy_runs_reads_right(seed, tmp_path):
+    """The numbers are those of the traces. A run without a quorum answers nothing."""
+    scenario = SPARSE.replace(failure_probability=0.35, acceptors=3)
+    options = (
+        "--vary failure_probability=0.35 --set acceptors=3 --set horizon=800ms --deadline 300ms "
+        f"--set interarrival_min=100ms --set interarrival_max=100ms --seeds {20 * seed}:"
+        f"{20 * seed + 20} --csv {tmp_path / 's.csv'}"
+    )
+    traces = [list(simulate(scenario, seed=20 * seed + at).trace) for at in range(20)]
+    is_dead = [sum(one["event"] == "fail" for one in trace) > 1 for trace in traces]
+    assert 0 < sum(is_dead) < 10
+
+    (row,) = rows_of(printed(options, tmp_path))
+
+    share = f"{100 - 5 * sum(is_dead):.1f}%"
+    assert row["availability"].split()[0] == row["quorum up"].split()[0] == share
+    assert row["no answer max"] == "over 700 ms"  # from the first request to the end
+    assert "late by timeout" not in row
+    (saved,) = pd.read_csv(tmp_path / "s.csv").itertuples()
+    assert (saved.no_answer_max_us, saved.late_by_timeout, saved.leader_changes) == (700_000, 0, 0)
+    for rank in (50, 99):
+        cell = in_one_unit(row[f"latency p{rank}"].replace(" or more", "-inf"))
+        number, unit, low = re.match(r"(?:over )?([\d.]+)( .?s)(?: \(([\d.]+)-)?", cell).groups()
+        low_us = getattr(saved, f"latency_p{rank}_low_us")
+        assert float(low or number) * UNITS[unit] == pytest.approx(low_us, rel=0.02)
+
+
+@pytest.mark.lengthy
+def test_one_dead_run_does_not_hide_that_the_quantile_may_be_small(tmp_path):
+    (row,) = rows_of(printed("--vary failure_probability=0.1 --seeds 0:30", tmp_path))
+    axes = plot_service(pd.read_parquet(tmp_path / "table.parquet")).axes[-1]
+
+    assert re.fullmatch(r"over 2\.\d+ s \([23]\.\d+ ms or more\)", row["latency p99"])
+    ((low, _),) = (one[:, 1] for bars in axes.collections for one in bars.get_segments())
+    assert 0.002 < low < 0.004
+
+
+@pytest.mark.lengthy
+def test_a_row_has_the_changes_of_leader(tmp_path):
+    options = (
+        """--set 'faults=[{at="1500ms",crash="primary",duration="1s"}]' --set horizon=8s """
+        "--vary faults.duration=200ms,3s --set request_timeout=50ms --replications 1"
+    )
+
+    rows = rows_of(printed(options, tmp_path))
+
+    assert [one["leader changes"] for one in rows] == ["2/run", "1/run"]
+    assert list(summarize(pd.read_parquet(tmp_path / "table.parquet"))["leader_changes"]) == [2, 1]
+
+
+@seeds(1, 8)
+def test_no_request_waits_for_its_client_if_only_the_leaders_lose_messages(seed):
+    links = [{"from": "leader-*", "to": "acceptor-*", "drop": Random(seed).choice([0.1, 0.2])}]
+    scenario = STEADY.replace(links=links, failed_acceptors=2, state_machine="kv")
+
+    table = sweep({}, scenario, replications=1, seed=seed, deadline="2s", warm_up="100ms")
+
+    assert table["queueing_us"][0].any(), "no reply waited for an earlier slot"
+    assert not table["client_retry_us"][0].any()
 
 
 def test_a_throughput_of_zero_is_not_taken_for_a_share():
@@ -300,6 +380,7 @@ def test_a_row_says_whether_the_primary_failed(seed):
         assert row.primary_failed == (trace[at]["node"] == named[-1])
 
 
+@pytest.mark.lengthy
 def test_a_sweep_that_spares_the_primary_says_how_to_fail_it(tmp_path):
     options = "--vary failed_leaders=0,1 --set failed_at=1s --replications 1"
 
@@ -372,6 +453,7 @@ def test_a_recovering_node_is_not_up(seed):
     assert row.quorum_up == pytest.approx(1 - 1000 * down_ms / row.simulated_us)
 
 
+@pytest.mark.lengthy
 def test_keys_only_have_to_fit_the_protocols_that_run(tmp_path):
     faults = 'faults=[{at="1s",fail="node-2"}]'
     plan, full = tmp_path / "plan.toml", tmp_path / "full.toml"
@@ -392,6 +474,7 @@ def test_a_lower_bound_is_that_of_the_summary(tmp_path):
     assert point.unknown == 2
 
 
+@pytest.mark.lengthy
 def test_a_quantile_in_which_all_runs_agree_has_no_interval(tmp_path):
     options = "--vary delay=26ms --deadline 100ms --warm-up 500ms --replications 3"
 

@@ -15,7 +15,7 @@ from shell import in_process
 
 from paxos_des import Scenario
 from paxos_des.errors import InputError
-from paxos_des.sweep import compare, plot_metric, plot_service, save, summarize, sweep
+from paxos_des.sweep import compare, load_table, plot_metric, plot_service, save, summarize, sweep
 from paxos_des.sweep.plan import parse_vary
 from paxos_des.sweep.provenance import protocol_names
 
@@ -92,6 +92,26 @@ def test_a_csv_has_every_latency():
     assert isinstance(table["latency_us"][0].mean(), float)
 
 
+@pytest.mark.parametrize("file", ["out/table.parquet", "saved.parquet"])
+def test_a_table_that_is_read_again_gives_the_same_csv(file):
+    table = sweep({"acceptors": [3, 5]}, SHORT.replace(requests=9), replications=2, out="out")
+    table.to_parquet("saved.parquet")
+
+    again = load_table(file)
+
+    with np.printoptions(threshold=7):
+        assert again[again["seed"] == 1].to_csv() == table[table["seed"] == 1].to_csv()
+    assert again.attrs == table.attrs
+
+
+@pytest.mark.parametrize(("file", "says"), [("none", "cannot read file"), ("text", "in Parquet")])
+def test_a_file_that_is_no_table_is_refused(file, says):
+    Path("text").write_text("seed,verdict")
+
+    with pytest.raises(InputError, match=says):
+        load_table(file)
+
+
 @pytest.mark.lengthy
 def test_one_panel_is_saved_alone():
     axes = plot_metric(sweep({"acceptors": "3:6:2"}, SHORT, replications=1), "latency_us")
@@ -139,7 +159,9 @@ def test_protocols_have_the_shortest_names_that_differ(names):
     assert protocol_names(names) == names
 
 
-@pytest.mark.parametrize("key", ["latency_p50_us", "latency_p99_us", "no_answer_us"])
+@pytest.mark.parametrize(
+    "key", ["latency_p50_us", "latency_p99_us", "no_answer_us", "no_answer_max_us"]
+)
 def test_printed_names_work_in_functions(key):
     table = sweep({"acceptors": [3, 5]}, SHORT, replications=2)
     expected, short = summarize(table)[key], key.removesuffix("_us")

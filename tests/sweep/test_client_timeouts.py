@@ -116,6 +116,7 @@ def row_of(keys, **settings):
         TAKEOVER | {"heartbeat_timeout": "200ms"},
     ],
 )
+@pytest.mark.lengthy
 def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
     row = row_of(keys)
 
@@ -132,20 +133,35 @@ def test_all_late_requests_are_due_to_clients_if_the_cluster_works(keys):
         {"failed_acceptors": 3, "failed_at": "1s", "max_in_flight": 1},
         {"protocol": Echo, "faults": [{"at": "0s", "cut": ["client-0", "*"]}]},
         {"protocol": Slow, "nodes": 1, "horizon": "3s"},
-        {"protocol": OnlyReads, "failed_nodes": 2},
         {"protocol": NeedsAll, "failed_nodes": 1, "failed_at": "1s"},
-        {"protocol": NeedsAll, "failed_nodes": 1, "params.shards": True},
         {"failed_acceptors": 3, "failed_at": "1s", "drop": 0.1},
         {"faults": [{"at": "50ms", "partition": "quorum-loss"}], "drop": 0.1},
         {"faults": [{"at": "500ms", "crash": "primary"}], "heartbeats": "off"},
     ],
 )
+@pytest.mark.lengthy
 def test_none_is_if_the_cluster_could_not_have_answered(keys):
     row = row_of(keys)
 
     assert (row["late_by_timeout"], row["availability"] < 0.9) == (0, True)
 
 
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"protocol": OnlyReads, "failed_nodes": 2},
+        {"protocol": NeedsAll, "failed_nodes": 1, "params.shards": True},
+    ],
+)
+@pytest.mark.lengthy
+def test_only_those_are_that_another_node_would_have_answered(keys):
+    row, short = row_of(keys), row_of(keys | {"request_timeout": "50ms"})
+
+    assert row["availability"] + row["late_by_timeout"] == pytest.approx(short["availability"])
+    assert short["availability"] < 0.9
+
+
+@pytest.mark.lengthy
 def test_only_requests_count_whose_deadline_is_after_the_takeover():
     row = row_of(TAKEOVER | {"heartbeat_timeout": "1500ms"})
 
@@ -163,6 +179,7 @@ def test_only_requests_count_whose_deadline_is_after_the_takeover():
         ({"protocol": NeedsAll, "failed_nodes": 1, "failed_at": "1s"}, (0, 0)),  # a majority is up
     ],
 )
+@pytest.mark.lengthy
 def test_a_cluster_that_answers_has_its_quorum(keys, expected):
     row = row_of(keys)
 
@@ -211,7 +228,7 @@ def test_a_sweep_warns_if_the_timeout_hides_when_the_cluster_works_again(vary, k
     with warnings.catch_warnings(record=True, action="always") as caught:
         sweep(vary, CLOSED.replace(**keys), replications=1, deadline="100ms")
 
-    assert sum("request_timeout far below" in str(one.message) for one in caught) == is_hidden
+    assert sum(" timeout" in str(one.message) for one in caught) == is_hidden
 
 
 @pytest.mark.slow
@@ -242,6 +259,6 @@ def test_a_hidden_takeover_is_reported_also_when_the_sweep_is_repeated(tmp_path)
     (warning,) = json.loads(in_process(*arguments, "--json")[1])["warnings"]
     code, printed, _ = in_process(*arguments)
 
-    assert "57% of the requests were late only because their client waited" in warning
+    assert "57.0% of the requests were late only because their client waited" in warning
     assert (code, printed.splitlines()[0]) == (0, warning)
     assert "late by timeout" in printed

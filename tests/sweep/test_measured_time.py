@@ -90,14 +90,14 @@ RANDOM = {"node": "acceptor-0", "time_to_failure": "200ms", "time_to_repair": "1
 )
 def test_a_fault_after_the_last_request_is_reported_with_a_horizon_that_shows_it(keys):
     assert "fault at 2.5 s comes after the last request" in (sentence := said(**keys))
-    assert "set a horizon of 4500ms or more" in sentence
+    assert "(set horizon=4500ms)" in sentence
     assert "after the last request" not in said(**keys, horizon="4500ms")
 
 
 def test_so_is_the_latest_of_several_also_beyond_the_horizon():
     scenario = STEADY.replace(failed_acceptors=3)
 
-    with pytest.warns(UserWarning, match=r"failed_at=5s, a fault at 5 s .* 7s .*in 1 other comb"):
+    with pytest.warns(UserWarning, match=r"failed_at=5s, a fault at 5 s .*=7s\).*in 1 other comb"):
         sweep({"failed_at": ["1s", "2500ms", "5s"]}, scenario, replications=1, warm_up="0s")
 
 
@@ -109,7 +109,7 @@ def test_so_is_a_fault_of_a_users_process():
 
 
 def test_clients_that_have_finished_need_more_requests():
-    assert "(set more requests)" in said(requests=3, faults=[{"at": "1s", "fail": "acceptor-0"}])
+    assert "(set requests=40)" in said(requests=3, faults=[{"at": "1s", "fail": "acceptor-0"}])
 
 
 @pytest.mark.parametrize(
@@ -138,4 +138,4 @@ def test_a_run_that_is_short_for_its_random_failures_gets_a_warning(time, rest, 
     times = dict.fromkeys(("time_to_failure", "time_to_repair"), f"exponential {time}")
     sentence = said(protocol=Echo, random_failures=[{"node": "node-*", **times, **rest}])
 
-    assert ('set start = "stationary"' in sentence) == warns
+    assert ("set random_failures.start=stationary" in sentence) == warns

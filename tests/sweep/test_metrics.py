@@ -174,9 +174,27 @@ class NeedsNoLeader(Elected):
         self.reply(request)
 
 
+def take_over(node):
+    node.believes(node.name)
+
+
+class ElectedByFunction(Silent):
+    def on_start(self):
+        self.set_timer("election", 1)
+
+    def on_timer(self, _):
+        take_over(self)
+
+
 @pytest.mark.parametrize(
     ("protocol", "failed", "lengths_us"),
-    [(Elected, 0, [1_000_000]), (Elected, 1, [3_000_000]), (Silent, 1, []), (NeedsNoLeader, 1, [])],
+    [
+        (Elected, 0, [1_000_000]),
+        (Elected, 1, [3_000_000]),
+        (ElectedByFunction, 3, [3_000_000]),
+        (Silent, 1, []),
+        (NeedsNoLeader, 1, []),
+    ],
 )
 def test_only_a_protocol_with_leaders_is_without_one(protocol, failed, lengths_us):
     scenario = Scenario(protocol=protocol, requests=3, failed_nodes=failed, horizon="3s")

@@ -49,6 +49,15 @@ def test_what_is_beyond_the_deadline_is_marked_and_not_drawn_as_a_number(
     assert axes.get_title("right") == "▲ over 10 ms"
 
 
+@pytest.mark.lengthy
+def test_the_title_has_the_time_of_the_earliest_fault() -> None:
+    faults = [{"at": "900ms", "fail": "acceptor-0"}, {"at": "80ms", "fail": "acceptor-1"}]
+
+    figure = plot_service(sweep({"drop": [0]}, faults=faults, replications=1), details=True)
+
+    assert figure.get_suptitle().endswith("faults begin at 80 ms")
+
+
 def test_theory_is_a_line_in_the_colour_of_its_series(table: pd.DataFrame) -> None:
     _, axes = new_figure()
 

@@ -113,7 +113,6 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
     assert sorted(row["latency_us"][len(latencies) :]) == sorted(waits)
     if counted:
         assert row["availability"] == sum(one < deadline for one in latencies) / len(counted)
-        assert 0 <= row["late_by_timeout"] <= 1 - row["availability"] + 1e-9
     if busy > 0:
         assert row["throughput"] == pytest.approx(sum(at >= warm_up for at in answers) / busy * 1e6)
     if not any(one["event"] in ("crash", "pause") and "client" in one["node"] for one in run.trace):

@@ -1,6 +1,6 @@
 """The columns that only Paxos has: the parts of a latency, and what was chosen at what cost."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -15,6 +15,9 @@ from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Prepare, Redirect, Reply, Request
 from paxos_des.paxos.settings import settings_of
 from paxos_des.paxos.types import Ballot, Slot
+from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.delays import median_us
 from paxos_des.sim.events import (
     CompleteEvent,
     CrashEvent,
@@ -24,7 +27,10 @@ from paxos_des.sim.events import (
 )
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.service import MeasuredRequest, RequestId, request_id
-from paxos_des.sweep.sweep_hooks import SweepHooks
+from paxos_des.sweep.sweep_hooks import Keys, SweepHooks
+
+BEATS_PER_TIMEOUT = 4
+"""A short `heartbeat_timeout` still allows for three lost heartbeats."""
 
 
 class Parts(NamedTuple):
@@ -65,6 +71,8 @@ class Wait:
         was sent again last at `resent_us`.
     before
         The parts of the time before that, or, if the leader has learned the value, up to then.
+    held_us
+        How long the first reply waited for earlier slots, after the value was learned.
     """
 
     asked_us: int
@@ -76,7 +84,14 @@ class Wait:
     leaderless_at_proposal_us: int = 0
     before: Parts = _NOTHING
     learned_us: int | None = None
+    held_us: int | None = None
     replied_us: int | None = None
+
+    def held_by_us(self, node: NodeId, now_us: int) -> int:
+        """Return for how long a node has had the request while its value was learned."""
+        if self.learned_us is None or (copy := self.copies.get(node)) is None:
+            return 0
+        return max(now_us - max(self.learned_us, copy.sent_us + copy.way_us), 0)
 
 
 class PaxosMeter:
@@ -153,7 +168,11 @@ class PaxosMeter:
 
     def _on_reply(self, entry: SendEvent) -> None:
         wait = self._open.get((entry.to[0], entry.message.sequence))
-        if wait is not None and wait.replied_us is None and entry.delays_us[0] is not None:
+        if wait is None:
+            return
+        if wait.held_us is None:
+            wait.held_us = wait.held_by_us(entry.node, entry.time_us)
+        if wait.replied_us is None and entry.delays_us[0] is not None:
             wait.replied_us = entry.time_us
 
     def _on_redirect(self, entry: SendEvent) -> None:
@@ -214,10 +233,16 @@ class PaxosMeter:
             return parts
         if wait.learned_us is None:
             return self._with_phase_2(wait, now_us)
-        # If the reply is lost, the client waits until it asks again.
+        # The leader replies when it has learned all earlier slots. If the reply is lost, the client
+        # waits until it asks again.
         again_us = max((wait.replied_us or now_us) - wait.learned_us, 0)
+        held_us = (
+            wait.held_by_us(wait.proposal[0], now_us) if wait.held_us is None else wait.held_us
+        )
+        queued_us = min(held_us, again_us)
         return wait.before._replace(
-            client_retry_us=wait.before.client_retry_us + again_us,
+            client_retry_us=wait.before.client_retry_us + again_us - queued_us,
+            queueing_us=wait.before.queueing_us + queued_us,
             network_us=wait.before.network_us + now_us - wait.learned_us - again_us,
         )
 
@@ -256,4 +281,26 @@ class PaxosMeter:
         )
 
 
-PAXOS_SWEEP = SweepHooks(lambda cluster, nodes: PaxosMeter(cluster, nodes).row)
+def short_timers(scenario: Scenario, short_us: int) -> Iterator[Keys]:
+    """Yield the keys that shorten each long timer of the leaders."""
+    settings, short = settings_of(scenario), unparse_duration(short_us)
+    if settings.retransmit_timeout_us > short_us:
+        yield {"retransmit_timeout": short}
+    silence_us = BEATS_PER_TIMEOUT * short_us
+    if settings.heartbeats == "on" and median_us(settings.heartbeat_timeout) > silence_us:
+        interval = (
+            {"heartbeat_interval": short} if settings.heartbeat_interval_us > short_us else {}
+        )
+        yield {"heartbeat_timeout": unparse_duration(silence_us)} | interval
+    if settings.reads == "lease" and settings.lease_duration_us > silence_us:
+        yield {"lease_duration": unparse_duration(silence_us)}
+    if settings.batch_wait_us > short_us:
+        yield {"batch_wait": short}
+    if settings.backoff_max_us > short_us:
+        shortest = {"backoff_min": short} if settings.backoff_min_us > short_us else {}
+        yield {"backoff_max": short} | shortest
+    if settings.gap_timeout_us > short_us:
+        yield {"gap_timeout": short}
+
+
+PAXOS_SWEEP = SweepHooks(lambda cluster, nodes: PaxosMeter(cluster, nodes).row, short_timers)

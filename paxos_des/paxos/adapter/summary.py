@@ -7,10 +7,12 @@ from paxos_des.paxos.settings import settings_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 
 PARTS = {
-    "client_retry_us": "until the client asked the leader that proposed its command",
+    "client_retry_us": "until the client asked the leader that proposed its command, or asked "
+    "again after a lost reply",
     "election_us": "no primary was running",
     "phase_1_us": "the leader prepared its ballot, refused ballots included",
-    "queueing_us": "the request waited in the client, or the leader did something else",
+    "queueing_us": "the request waited in the client or for earlier slots, or the leader did "
+    "something else",
     "resend_us": "until the leader sent the last Accept again that was needed",
     "phase_2_us": "from there until the leader had a quorum of votes",
     "network_us": "the way to the leader and back",

@@ -43,7 +43,7 @@ from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.provenance import (
     FAILED,
     cluster_sizes,
-    has_closed_loop,
+    is_closed_loop,
     point_keys,
     protocol_names,
     provenance_of,
@@ -177,13 +177,15 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
             panels += measured("late_by_timeout")
         if any(one["random_failures"] for one in scenarios_of(origin)):
             panels += measured("quorum_up")
-        if has_closed_loop(origin) or LOAD & _changed_keys(origin):
+        if any(map(is_closed_loop, scenarios_of(origin))) or LOAD & _changed_keys(origin):
             panels += measured("throughput")
         panels += measured("utilisation")
         panels += measured("latency_us", statistic="p50")
     panels += measured("latency_us", statistic="p99")
     metrics = origin.get("metrics", ())
-    panels += measured(*([NO_ANSWER] if details and NO_ANSWER not in metrics else []), *metrics)
+    if details and NO_ANSWER not in metrics:
+        panels += measured(NO_ANSWER, statistic="max")
+    panels += measured(*metrics)
     if not panels:  # no client hears an answer
         panels = measured("chosen", "leader_changes", "leaderless_us")
     return measured("violated") + panels if table["violated"].any() or not panels else panels
@@ -211,8 +213,9 @@ def _draw(axes: Axes, panel: Panel, horizontal: Horizontal, lines: Sequence[pd.S
 def _title(panel: Panel, table: pd.DataFrame) -> str | None:
     if panel.column == "availability" and "deadline_us" in table:
         return f"requests answered\nin {format_duration(int(table['deadline_us'].max()))}"
+    if (panel.column, panel.statistic) == (NO_ANSWER, "max"):
+        return f"longest time without\nan answer{panel.unit}"
     return {
-        NO_ANSWER: f"longest time without\nan answer{panel.unit}",
         "late_by_timeout": "requests late only by\ntheir client's timeout",
         "quorum_up": "time with a quorum",
         "violated": "runs that violate a check",
@@ -269,9 +272,12 @@ def _when_failed(origin: Mapping[str, Any]) -> Iterator[str]:
         for one in scenarios
         if any(map(one.get, (*FAILED, "failure_probability")))
     }
-    faults_at = {fault.get("at") for one in scenarios for fault in one["faults"][:1]} - {None}
-    for what, times in (("nodes fail", failed_at), ("faults begin", faults_at)):
-        if times_us := sorted(duration_us(one, "title") for one in times):
+    faults_at = set()
+    for keys in scenarios:
+        if times := [fault["at"] for fault in keys["faults"] if fault.get("at")]:
+            faults_at.add(min(times, key=lambda one: duration_us(one, "title")))
+    for what, starts in (("nodes fail", failed_at), ("faults begin", faults_at)):
+        if times_us := sorted(duration_us(one, "title") for one in starts):
             first, last = map(format_duration, (times_us[0], times_us[-1]))
             when = f"at {first}" if first == last else f"at {first} to {last}"
             yield f"{what} {when if times_us[-1] else 'at the start'}"

@@ -236,6 +236,12 @@ class Panel:
         known_us = values.mask(is_bound).max()
         is_in_time = known_us < deadline_us
         self._is_at_edge = is_bound & (values >= (deadline_us if is_in_time else FAR * known_us))
+        # Where few runs make such a bound, its interval begins among the known latencies.
+        self._is_unsure = pd.Series(data=False, index=found.index)
+        if has_deadline and statistic != "mean" and is_bound.any() and "availability" in table:
+            has_answers = estimates(table, "availability", by, "mean")["estimate"] > 0
+            self._is_unsure = is_bound & has_answers & (found["low"] < deadline_us)
+        self._is_at_edge &= ~self._is_unsure
         if can_be_logarithmic and self._is_at_edge.sum() > (values.notna() & ~is_bound).sum():
             self._is_at_edge &= False  # the panel would be nearly empty
         self._edge_us = deadline_us if is_in_time else values[self._is_at_edge].min()
@@ -282,7 +288,7 @@ class Panel:
         inner = known.ffill().notna() & known.bfill().notna()  # the line has a gap for the unknown
         style = {"drawstyle": "steps-mid"} if look["linestyle"] == "-" else {"linewidth": 1}
         axes.plot(places[inner], known[inner], **{**look, **style})
-        self._draw_intervals(axes, places[known.notna()], look["color"])
+        self._draw_intervals(axes, places[known.notna() | self._is_unsure], look["color"])
         axes.update_datalim([(place, 0) for place in places], updatey=False)
         above = axes.get_xaxis_transform()
         mark = partial(axes.annotate, xycoords=above, ha="center", va="bottom", color=look["color"])

@@ -1,0 +1,43 @@
+"""The words that the warnings of a sweep have in common."""
+
+from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sim.describe import format_duration
+from paxos_des.sweep.plan import Point
+from paxos_des.sweep.sweep_hooks import Keys
+
+
+def where(point: Point) -> str:
+    cells = ", ".join(f"{key}={cell}" for key, cell in point.cells.items())
+    return cells and f"with {cells}, "
+
+
+def set_keys(keys: Keys, point: Point) -> str:
+    """Return the advice to set some keys. A varied key keeps its values, whatever is set."""
+    words = " and ".join(f"{key}={value}" for key, value in keys.items())
+    varied = " and ".join(key for key in keys if key in point.cells)
+    return f"set {words}, and do not vary {varied}," if varied else f"set {words}"
+
+
+def open_arrivals(scenario: Scenario) -> Keys:
+    """Return the keys that make clients ask while they wait. Such clients do not think."""
+    keys: Keys = {"arrivals": "open"}
+    if scenario.think_min_us:
+        keys["think_min"] = "0us"
+    if scenario.think_max_us:
+        keys["think_max"] = "0us"
+    return keys
+
+
+def percent(share: float) -> str:
+    """Only all and none are 100 and 0."""
+    return f"{100 * (min(max(share, 0.001), 0.999) if 0 < share < 1 else share):.1f}"
+
+
+def rounded_time(time_us: float) -> str:
+    return format_duration(int(float(f"{time_us:.3g}")))
+
+
+def time_to_set(time_us: float, digits: int = 3) -> str:
+    """Return a time with few digits, as the value of a key."""
+    return unparse_duration(int(float(f"{time_us:.{digits}g}")))

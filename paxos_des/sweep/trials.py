@@ -1,0 +1,137 @@
+"""Repeats a run of a sweep with other keys, to see what these keys change.
+
+A sweep does not infer from a run why its requests were late. It runs the same seed again with a
+short `request_timeout`. The availability that the run gains is its `late_by_timeout`, and the time
+without an answer that it saves is its `timeout_wait_us`.
+"""
+
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, NamedTuple
+
+from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.check_selection import current_checks
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.run import Run
+from paxos_des.errors import InputError
+from paxos_des.names import NodeId
+from paxos_des.node.runtime.messages import Request
+from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.sweep.leadership import Nodes
+from paxos_des.sweep.outages import NO_ANSWER
+from paxos_des.sweep.service import ServiceMeter, Window
+from paxos_des.sweep.sweep_hooks import Keys, Row
+
+LATE_BY_TIMEOUT, TIMEOUT_WAIT = "late_by_timeout", "timeout_wait_us"
+TIMERS_PER_DEADLINE = 20
+"""A short timer fires this often within one deadline, so that a client can try each node."""
+SENDS_MIN, SENDS_PER_MESSAGE = 20_000, 5
+"""In a long outage, the retries of open clients grow with the square of its length. So a repetition
+is given up once they have sent this many requests, and this many for each message of the first run.
+"""
+
+
+class Trial(NamedTuple):
+    """What the runs of one point have in common."""
+
+    scenario: Scenario
+    window: Window
+    extend: Callable[[Cluster], object] | None = None
+
+    @property
+    def short_us(self) -> int:
+        return max(self.window.deadline_us // TIMERS_PER_DEADLINE, 1)
+
+    @property
+    def short_timeout(self) -> Keys:
+        """The keys that make clients ask again soon; none if they do so already."""
+        keys: Keys = {}
+        if self.scenario.request_timeout_us > self.short_us:
+            keys["request_timeout"] = unparse_duration(self.short_us)
+        if self.scenario.request_timeout_max_us > self.short_us:
+            keys["request_timeout_max"] = "0us"
+        if self.scenario.client_retries == "off":
+            keys["client_retries"] = "on"
+        return keys
+
+    def repeat(
+        self, row: Mapping[str, Any], keys: Keys, checks: Collection[str] = CHECKS
+    ) -> Row | None:
+        """Return what the clients see in the run of a row with other keys. Return None if the keys
+        do not fit, or if that run violates a check, is given up, or has nothing to measure.
+        """
+        sends_max = max(SENDS_MIN, SENDS_PER_MESSAGE * (row["messages"] + row["measured_requests"]))
+        meters: list[_TrialMeter] = []
+
+        def observe(cluster: Cluster, _: object) -> None:
+            meters.append(_TrialMeter(cluster, self.window, sends_max))
+
+        try:
+            scenario = self.scenario.replace(**keys)
+            names = current_checks(scenario, checks)
+            with quiet_nodes():
+                run = Run(scenario, int(row["seed"]), (), "nothing", names, self.extend, observe)
+            return meters[0].row(run)
+        except InputError:
+            return None
+
+
+class _TrialMeter:
+    """Measures only what clients see and who leads, and ends a run with too many retries."""
+
+    def __init__(self, cluster: Cluster, window: Window, sends_max: int) -> None:
+        self._window, self._env, self._sends_left = window, cluster.env, sends_max
+        self._nodes = Nodes(cluster)
+        self._service = ServiceMeter(cluster, window, self._nodes)
+        cluster.trace.observe(Request, self._on_request)
+
+    def row(self, run: Run) -> Row | None:
+        if run.first_violation is not None or run.gap is not None or self._sends_left <= 0:
+            return None
+        found = self._service.row(run, self._service.requests(run))
+        if "availability" not in found:
+            return None
+        return found | self._nodes.row(self._window.warm_up_us, run.stats.simulated_us)
+
+    def _on_request(self, _: object) -> None:
+        self._sends_left -= 1
+        if self._sends_left == 0:
+            self._env.stop()
+
+
+class TimeoutTrials:
+    """Finds what some runs of one point gain from a short timeout.
+
+    It repeats only runs with late requests, and without checks, which would take half of the time.
+    If a run without a quorum answers nothing even with a short timeout, it stands for later ones in
+    which the same nodes are down.
+    """
+
+    def __init__(self, trial: Trial) -> None:
+        self._trial = trial
+        self._too_many_down: set[frozenset[NodeId]] = set()
+        self._has_given_up = False  # then the point has no mean, whatever other runs gain
+
+    def columns(self, row: Row, down: frozenset[NodeId]) -> Row:
+        """Return the columns for a measured run, at whose end these nodes are down."""
+        availability, keys = row["availability"], self._trial.short_timeout
+        no_gain = {LATE_BY_TIMEOUT: 0.0, TIMEOUT_WAIT: 0}
+        if availability is None:
+            return {}
+        is_dead = availability == 0 and row["quorum_up"] == 0
+        if availability == 1 or not keys or (is_dead and down in self._too_many_down):
+            return no_gain
+        if self._has_given_up:
+            return {}
+        again = self._trial.repeat(row, keys, checks=())
+        if is_dead and (again is None or again["availability"] == 0):
+            self._too_many_down.add(down)
+            return no_gain
+        if again is None:
+            self._has_given_up = True
+            return {}
+        return {
+            LATE_BY_TIMEOUT: max(again["availability"] - availability, 0.0),
+            TIMEOUT_WAIT: max(row[NO_ANSWER] - again[NO_ANSWER], 0),
+        }

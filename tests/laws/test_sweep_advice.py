@@ -1,0 +1,328 @@
+"""Each piece of advice of a sweep has the effect that it promises, and each cause is a true one."""
+
+# ruff: noqa: S311 - seeded test data
+
+import json
+import re
+import shlex
+import warnings
+from pathlib import Path
+from random import Random
+
+import pandas as pd
+import pytest
+from shell import in_process
+
+from paxos_des import Node, Scenario
+from paxos_des.errors import InputError
+from paxos_des.sweep import summarize, sweep
+from paxos_des.sweep.trials import Trial
+
+RAFT = f"{Path(__file__).parents[2].as_posix()}/experiments/raft/raft.py:Raft"
+SPARSE = Scenario.named("steady").replace(interarrival_min="40ms", interarrival_max="120ms")
+CLOSED = {"arrivals": "closed", "max_in_flight": 1, "think_min": "50ms", "think_max": "90ms"}
+TO_ACCEPTORS = [{"from": "leader-*", "to": "acceptor-*", "drop": 0.2}]
+OF_CLIENTS = [{"from": "client-*", "to": "*", "drop": 0.2}]
+CRASH = [{"at": "500ms", "crash": "primary"}]
+SHORT = {"request_timeout": "50ms", "request_timeout_max": "0us", "client_retries": "on"}
+UNITS_US = {"µs": 1, "ms": 1e3, "s": 1e6}
+
+
+class Echo(Node):
+    def on_request(self, request):
+        self.reply(request)
+
+
+class Flushes(Node):
+    """Answers at the next tick of a slow timer."""
+
+    params = {"color": 3, "flush": 1.8}  # noqa: RUF012
+
+    def on_start(self):
+        self.waiting = []
+        self.set_timer("flush", self.params["flush"])
+
+    def on_request(self, request):
+        self.waiting.append(request)
+
+    def on_timer(self, _):
+        for request in self.waiting:
+            self.reply(request)
+        self.on_start()
+
+
+class FailsOnRetries(Node):
+    def on_start(self):
+        self.seen = set()
+
+    def on_request(self, request):
+        assert request.number not in self.seen
+        self.seen.add(request.number)
+        self.reply(request)
+
+
+def seeds(quick, lengthy):
+    more = (pytest.param(one, marks=pytest.mark.lengthy) for one in range(quick, lengthy))
+    return pytest.mark.parametrize("seed", [*range(quick), *more])
+
+
+def swept(scenario, vary=None, **settings):
+    """Return a table, and the warnings of its sweep."""
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        table = sweep(vary or {}, scenario, **{"replications": 2} | settings)
+    return table, [str(one.message) for one in caught]
+
+
+def followed(sentence, scenario, settings):
+    """Return the scenario and the settings with the advice of a sentence."""
+    advice = re.search(r"[(;] ?set (.*?)(, and do not vary .*| to .*|\).*)?$", sentence)[1]
+    keys, settings = [], dict(settings)
+    for part in advice.split(" and "):
+        if found := re.fullmatch(r"a (warm-up|deadline) of (\S+)", part):
+            settings[found[1].replace("-", "_")] = found[2]
+        else:
+            keys.append(part)
+    return scenario.with_settings(keys), settings
+
+
+def with_late_requests(seed):
+    pick = Random(seed).choice
+    troubles = [
+        {"drop": 0.1},
+        {"links": TO_ACCEPTORS, "failed_acceptors": 2},
+        {"links": OF_CLIENTS},
+        {"faults": CRASH},
+        {"failure_probability": 0.4, "drop": 0.05},
+        {"protocol": Echo, "failure_probability": 0.6},
+        {"protocol": Flushes},
+        {"protocol": RAFT, "faults": CRASH, "params.election_timeout": pick([0.15, 0.4])},
+        {"faults": [{"at": "300ms", "partition": "quorum-loss", "duration": "1500ms"}]},
+        {"transport": "ordered", "transport_retry": "1200ms", "drop": 0.02},
+    ]
+    clients = [
+        {},
+        {"request_timeout": pick(["20ms", "50ms", "400ms"])},
+        {"request_timeout": "300ms", "request_timeout_max": "2s"},
+        {"client_retries": "off"},
+        CLOSED | {"horizon": "6s"},
+    ]
+    return SPARSE.replace(**troubles[seed % len(troubles)], **pick(clients))
+
+
+@seeds(1, 30)
+def test_late_by_timeout_is_what_each_seed_gains_and_advice_keeps_its_promise(seed):
+    scenario, settings = with_late_requests(seed), {"seed": seed, "replications": 3}
+
+    table, said = swept(scenario, **settings)
+
+    short = table
+    if scenario.request_timeout_us > 50_000:
+        short, _ = swept(scenario.replace(**SHORT), **settings)
+    gains = (short["availability"] - table["availability"]).clip(lower=0)
+    assert list(table["late_by_timeout"]) == pytest.approx(list(gains))
+    for sentence in (one for one in said if "waited for" in one):
+        better, _ = followed(sentence, scenario, settings)
+        assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
+
+
+def assert_promise_is_kept(sentence, before, after):
+    first, last, old, new = re.search(
+        r"seeds? (\d+)(?: to (\d+))? from (.+) to (.+)\)$", sentence
+    ).groups()
+    for table, promise in ((before, old), (after, new)):
+        runs = table[table["seed"].between(int(first), int(last or first))]
+        assert "violated" not in set(runs["verdict"])
+        if promise.endswith("%"):
+            assert 100 * runs["availability"].mean() == pytest.approx(float(promise[:-1]), abs=0.1)
+        else:
+            number, unit = promise.split()
+            promised_us = float(number) * UNITS_US[unit]
+            assert runs["no_answer_us"].max() == pytest.approx(promised_us, rel=0.01)
+
+
+@pytest.mark.parametrize(
+    ("keys", "cause"),
+    [
+        ({"links": OF_CLIENTS}, "its timeout"),
+        ({"links": TO_ACCEPTORS, "failed_acceptors": 2}, "retransmit_timeout"),
+        ({"links": TO_ACCEPTORS, "failed_acceptors": 2} | SHORT, "retransmit_timeout"),
+        ({"faults": CRASH} | SHORT, "heartbeat_timeout"),
+        ({"faults": CRASH, "heartbeat_timeout": "5s"}, "heartbeat_timeout"),
+        ({"batch_size": 50, "batch_wait": "1500ms"}, "batch_wait"),
+        (
+            {"transport": "ordered", "transport_retry": "3s", "links": TO_ACCEPTORS},
+            "transport_retry",
+        ),
+        ({"protocol": Flushes}, "params.flush"),
+        ({"failed_acceptors": 3}, None),
+        ({"delay": "400ms"}, None),
+        ({"protocol": FailsOnRetries, "drop": 0.2, "nodes": 1, "horizon": "2s"}, None),
+    ],
+)
+@pytest.mark.lengthy
+def test_a_sweep_names_the_timer_that_late_requests_waited_for(keys, cause):
+    scenario = SPARSE.replace(**keys)
+
+    table, said = swept(scenario)
+
+    assert table["availability"].mean() < 1
+    assert re.findall(r"waited for (its timeout|\S+)", " ".join(said)) == [cause] * bool(cause)
+    for sentence in (one for one in said if "waited for" in one):
+        assert_promise_is_kept(sentence, table, swept(followed(sentence, scenario, {})[0])[0])
+
+
+@pytest.mark.lengthy
+def test_advice_on_a_varied_key_says_so():
+    _, (sentence,) = swept(SPARSE.replace(links=OF_CLIENTS), {"request_timeout": ["2s", "40ms"]})
+
+    assert "(set request_timeout=50ms, and do not vary request_timeout, to raise" in sentence
+
+
+@pytest.mark.lengthy
+def test_only_late_runs_are_repeated_and_of_those_without_a_quorum_only_one(monkeypatch):
+    repeated, repeat = [], Trial.repeat
+
+    def counted(trial, row, *others, **keywords):
+        repeated.append((trial.scenario.failed_acceptors, row["seed"]))
+        return repeat(trial, row, *others, **keywords)
+
+    monkeypatch.setattr(Trial, "repeat", counted)
+    swept(SPARSE, {"failed_acceptors": [2, 3]}, replications=4)
+
+    assert repeated == [(3, 0)]
+
+
+@pytest.mark.lengthy
+def test_a_point_has_no_mean_if_a_repetition_is_given_up(monkeypatch):
+    monkeypatch.setattr("paxos_des.sweep.trials.SENDS_MIN", 40)
+    monkeypatch.setattr("paxos_des.sweep.trials.SENDS_PER_MESSAGE", 0)
+
+    table, said = swept(SPARSE.replace(protocol=Echo, drop=0.02), replications=6)
+
+    assert table["late_by_timeout"].isna().any()
+    assert table["late_by_timeout"].notna().any()
+    assert (summarize(table)["late_by_timeout"].isna().all(), said) == (True, [])
+
+
+@seeds(2, 24)
+def test_advice_brings_a_late_fault_into_the_measured_time(seed):
+    pick = Random(seed).choice
+    load = [{}, CLOSED, {"arrivals": "poisson", "arrival_rate": 10}, {"clients": 3}]
+    outage = {"at": "200ms", "fail": "node-*"}
+    at_s = pick([2.5, 4, 7])
+    scenario = SPARSE.replace(
+        protocol=Echo, **pick(load), requests=pick([5, 30, 3_000]), horizon=pick(["3s", "9s"]),
+        stop_when=pick(["horizon", "answered"]),
+        faults=[*pick([[], [], [outage]]), {"at": f"{at_s}s", "crash": "node-0"}],
+    )  # fmt: skip
+    settings = {"seed": seed, "deadline": pick(["1s", "100ms"])}
+
+    def complaints(scenario):
+        return [one for one in swept(scenario, **settings)[1] if "after the last request" in one]
+
+    for sentence in complaints(scenario):
+        assert complaints(followed(sentence, scenario, settings)[0]) == [], sentence
+
+
+@seeds(2, 24)
+def test_advice_gives_a_sweep_something_to_measure(seed):
+    pick = Random(seed).choice
+    load = [{}, CLOSED, {"arrivals": "poisson", "arrival_rate": 0.3}]
+    scenario = SPARSE.replace(
+        protocol=Echo, **pick(load), requests=pick([2, 3_000]), horizon=pick(["500ms", "1s", "3s"]),
+        stop_when=pick(["horizon", "answered"]),
+    )  # fmt: skip
+    scenario = pick([scenario, scenario, Scenario.named("duel")])
+    settings = {"seed": seed, "deadline": pick(["1s", "4s"]), "warm_up": pick(["0s", "2s", "5s"])}
+
+    try:
+        table, _ = swept(scenario, **settings)
+    except InputError as error:
+        scenario, settings = followed(str(error), scenario, settings)
+        table, _ = swept(scenario, **settings)
+
+    assert table["availability"].notna().any()
+
+
+@seeds(1, 8)
+def test_an_advised_warm_up_leaves_the_start_up_out(seed):
+    pick = Random(seed).choice
+    delay, horizon = pick([("200ms", "3s"), ("400ms", "2s"), ("450ms", "2200ms"), ("90ms", "2s")])
+    scenario = Scenario.named("steady").replace(protocol=Echo, delay=delay, horizon=horizon)
+
+    _, (sentence,) = swept(scenario, seed=seed)
+    scenario, settings = followed(sentence, scenario, {"seed": seed})
+    table, said = swept(scenario, **settings)
+
+    assert (table["throughput"].mean(), said) == (pytest.approx(50, rel=0.08), [])
+
+
+@seeds(0, 3)
+def test_a_stationary_start_has_the_share_of_time_down_of_a_long_run(seed):
+    random = Random(seed)
+    up_s, down_s = random.choice([(60, 60), (30, 90), (90, 45)])
+    kind = random.choice(["", "exponential "])
+    rule = {"node": "node-0", "time_to_failure": f"{kind}{up_s}s", "time_to_repair": f"{down_s}s"}
+    others = [{"node": "client-0", "time_to_failure": "5h", "time_to_repair": "1ms"}][: seed % 2]
+    scenario = SPARSE.replace(
+        protocol=Echo, nodes=1, random_failures=[*others, rule], horizon="200ms"
+    )
+
+    (sentence,) = (one for one in swept(scenario, deadline="10ms")[1] if "start up" in one)
+    table, _ = swept(followed(sentence, scenario, {})[0], deadline="10ms", replications=150)
+
+    assert table["quorum_up"].mean() == pytest.approx(up_s / (up_s + down_s), abs=0.12)
+
+
+def printed(options, out):
+    code, text, complaint = in_process(
+        "sweep", *shlex.split(options), "--replications=1", "--jobs=1", "--json", f"--out={out}"
+    )
+    assert code != 2, complaint
+    document = json.loads(text)
+    return pd.read_parquet(document["table"]), " ".join(document["warnings"])
+
+
+@seeds(0, 8)
+def test_the_advised_fault_fails_the_primary_in_the_measured_time(seed, tmp_path):
+    pick = Random(seed).choice
+    time = pick(["--set horizon=800ms --deadline 100ms", "--warm-up 1500ms", "--set failed_at=2s"])
+    own = pick([[], ['{at="1ms",fail="acceptor-0"}']])
+    options = (
+        f"--vary failed_leaders=1 --set leaders=3 --set interarrival_max=200ms {time} "
+        f"--set 'faults=[{','.join(own)}]' --seed {seed}"
+    )
+
+    _, said = printed(options, tmp_path)
+    (fault,) = re.findall(r"To fail it.*?(\{.*\})", said)
+    table, _ = printed(f"{options} --set 'faults=[{','.join([*own, fault])}]'", tmp_path)
+
+    assert ("add this" in said) == bool(own)
+    assert (table["primary_failed"][0], table["availability"][0] < 1) == (1, True)
+
+
+@seeds(0, 4)
+def test_open_arrivals_keep_requests_coming_in_an_outage(seed, tmp_path):
+    think = ["", "--set think_max=20ms", "--set think_min=20ms --set think_max=20ms"][seed % 3]
+    options = (
+        f"--vary failed_acceptors=3 --set failed_at=100ms --warm-up 0s --set arrivals=closed "
+        f"--set max_in_flight={Random(seed).choice([1, 4])} {think} --seed {seed}"
+    )
+
+    closed, said = printed(options, tmp_path)
+    (advice,) = re.findall(r"understate an outage \(set (.*?) to keep", said)
+    table, said = printed(f"{options} --set {advice.replace(' and ', ' --set ')}", tmp_path)
+
+    assert table["availability"][0] < 0.1 < closed["availability"][0]
+    assert "understate" not in said
+
+
+@pytest.mark.lengthy
+def test_a_run_with_too_few_nodes_stands_only_for_those_with_the_same_ones_down():
+    scenario = SPARSE.replace(protocol=Echo, nodes=3, failure_probability=0.7, **CLOSED)
+
+    table, _ = swept(scenario, replications=20)
+    short, _ = swept(scenario.replace(**SHORT), replications=20)
+
+    assert set(table["late_by_timeout"][table["quorum_up"] == 0]) == {0, 1}
+    assert list(table["availability"] + table["late_by_timeout"]) == list(short["availability"])
