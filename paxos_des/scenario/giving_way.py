@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
 
 _LISTS = ("faults", "links", "clocks", "random_failures", "regions")
+_OF_PACING = ("think_min", "think_max", "interarrival_min", "arrival_rate", "request_timeout_max")
+"""Keys that only refine others. Their defaults fit whatever a user sets for those."""
 _NODE = re.compile(r"'([a-z]\w*-\d+)'")
 
 
@@ -39,8 +41,10 @@ def concession(
     if key in _LISTS and (missing := dict.fromkeys(_missing(draft, value))):
         kept = tuple(one for one in value if not any(_missing(draft, one)))
         return key, kept, f"its {key} for {', '.join(missing)} are left out"
-    if has_other_nodes and (key == "first_contact" or attribute not in FIELDS):
-        return key, draft.fields[attribute].default, f"its key {key} is left out"
+    is_about_nodes = key == "first_contact" or attribute not in FIELDS
+    if key in _OF_PACING or (has_other_nodes and is_about_nodes):
+        default = unparse(attribute, draft.fields[attribute].default)
+        return key, default, f"its key {key} is left out"
     return None
 
 
