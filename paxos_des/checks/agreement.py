@@ -165,8 +165,10 @@ class SomethingChosen(Check):
         return "ok" if self._is_answered or has_learned else "unknown"
 
     def why_unknown(self) -> str:
-        missing = "no request is answered"
-        if self._awaits_slots:
-            missing = "only no-ops are learned" if self._learned.first else "nothing is learned"
+        missing = "only no-ops are learned" if self._learned.first else "nothing is learned"
+        if self._needs_answer:
+            missing = "no request is answered"
+        elif not self._awaits_slots:  # either one would have been enough
+            missing = f"no request is answered and {missing}"
         cause = f"{missing}, so that the checks have nothing to judge"
         return f"{cause}: {self.activity}" if self.activity else cause
