@@ -521,6 +521,8 @@ def _option_advice(name: str, command: click.Command) -> str:
     setting = f"{key}=VALUE" if _key_of(name) else setting_for(key)
     if setting and "--set" in known:
         return f"{typo}: use --set '{setting}'" + ", or --vary" * ("--vary" in known)
+    if name == "--plot":  # that of `sweep` draws no run
+        return ": use --svg FILE" if "--svg" in known else ": `show --svg FILE` draws a failure"
     has = [at for at, one in PROGRAM.commands.items() if any(name in it.opts for it in one.params)]
     others = f"; it belongs to {', '.join(has)}" if has else ""
     return typo + others + ("" if typo else f"; {command.name} has {', '.join(known)}")

@@ -26,7 +26,8 @@ def why_no_contact(cluster: Cluster) -> str | None:
         return f"{NO_CONTACT}: {cause}"
     if has_sent:
         return None
-    return f"{NO_CONTACT}: none has sent anything to another. If one node is enough, set nodes=1"
+    advice = ". If one node is enough, set nodes=1" if len(protocol.kinds) == 1 else ""
+    return f"{NO_CONTACT}: none has sent anything to another{advice}"
 
 
 def describe_activity(cluster: Cluster) -> str:

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.names import NodeId, index_of
 
+NEED_NOT_MEET = "quorums need not meet"
+
 
 @dataclass(frozen=True, slots=True)
 class Majority:
@@ -39,9 +41,7 @@ class Flexible:
         for name, size in (("phase1", self.phase1), ("phase2", self.phase2)):
             _require(1 <= size <= self.acceptors, f"1 to {most}", f"{name} = {size}")
         sizes = f"phase1 + phase2 = {self.phase1} + {self.phase2} = {both}"
-        way = "to see what then goes wrong, run `paxos-des fuzz flexible-sum-n --seeds 100`"
-        got = f"{sizes}, so quorums need not meet; {way}"
-        _require(both > self.acceptors, f"more than {most}", got)
+        _require(both > self.acceptors, f"more than {most}", f"{sizes}, so {NEED_NOT_MEET}")
 
     def is_phase1(self, voters: Collection[NodeId]) -> bool:
         return len(voters) >= self.phase1

@@ -495,7 +495,7 @@ def test_a_crash_at_a_write_needs_a_write_while_it_lasts(when):
 
     (said,) = said_by(simulate, short)
 
-    assert "raise its duration" in said
+    assert ("a longer duration" if when == "after-send" else "raise its duration") in said
     assert said_by(simulate, long) == []
     assert len(said_by(simulate, short.replace(requests=1, stop_when="horizon", horizon="1s"))) == 1
 
@@ -531,7 +531,7 @@ ROUND_TRIPS = {one: {other: "2ms" for other in "abc" if other != one} for one in
         (own, nemesis(kinds=["clock-jump"], lasts=["1ms", "2ms"]), "nemesis.lasts has no"),
         (own, nemesis(kinds=["clock-rate"], drift=0), "nemesis.drift is 0"),
         (own, nemesis(kinds=["cut"]) | {"nodes": 1}, "no such link"),
-        (paxos, {"client_retries": "off", "timed_out": "ended"}, "no state_machine"),
+        (paxos, {"client_retries": "off", "timed_out": "ended"}, "it needs a state_machine"),
         (paxos, faults(ASKS) | STALLED | {"max_in_flight": 1}, "waited for earlier answers"),
         (paxos, nemesis(leaves=["crash"]) | faults({"at": "90ms", "heal": "all"})
          | {"liveness_deadline": "9s"}, "on the deadline"),

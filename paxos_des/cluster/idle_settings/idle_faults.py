@@ -1,6 +1,7 @@
 """Which faults and clocks that a user has set may have no effect."""
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import partial
 from itertools import chain
@@ -17,11 +18,13 @@ from paxos_des.cluster.idle_settings.idle_keys import (
     has_carried,
     has_stored,
 )
+from paxos_des.errors import ScenarioError
 from paxos_des.node.runtime.client import Client
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.nemesis_config import DRAWN, NemesisConfig
 from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.protocol.topology import PRIMARY, Names
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.script_rules import possible_takers, scripted_clients
@@ -31,7 +34,7 @@ from paxos_des.sim.describe import describe_moment
 from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 _DRAWS_TRIED = 6
-_ENDED_BEFORE = 'the run ended before (set stop_when = "horizon", or more requests)'
+_ENDED_BEFORE = 'the run ended before (set stop_when = "horizon")'
 _NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
 _NO_WRITE = "no write came while it lasted"
 _NOT_READ = "the node did not read the damage: it reads its disk only after a crash"
@@ -73,7 +76,10 @@ def doubts_about_faults(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     for place, _ in asked.items("clocks"):
         yield from _doubts_about_clock(it, place)
     if it.nemesis is not None and it.nemesis.leaves:
-        why = "the protocol needs all its nodes (add nodes, or declare nodes_needed)"
+        why = "the protocol needs all its nodes"
+        classes = it.definition.kinds.values()
+        if classes and all(declaration_of(kind) is None for kind in classes):
+            why += " (add nodes, or declare nodes_needed)"
         yield Doubt("nemesis.leaves", why, bool(spare_nodes(it)))
         why = 'a later fault heal = "all" ends them'
         yield Doubt("nemesis.leaves", why, not is_healed_later(it), " on the deadline")
@@ -119,9 +125,13 @@ def _ended_by_nemesis(it: Scenario, asked: Asked, faults: dict[Fault, str]) -> I
     """Yield the user's faults that may last longer without the nemesis."""
     if it.nemesis is None:
         return
-    why = "the nemesis then ends all faults (to prevent that, set nemesis=none)"
-    rest = f" after {unparse_duration(it.nemesis.until_us)}"
     keys = {"failed_nodes", "failure_probability", *it.definition.failed_keys}
+    why = "the nemesis then ends all faults"
+    if faults or asked.keys & keys:
+        with suppress(ScenarioError):  # under a deadline, faults that last have to leave a quorum
+            it.replace(nemesis="none")
+            why += " (to prevent that, set nemesis=none)"
+    rest = f" after {unparse_duration(it.nemesis.until_us)}"
     for key in (
         sorted(asked.keys & keys)
         if it.may_fail_nodes and it.failed_at_us <= it.nemesis.until_us
@@ -138,7 +148,8 @@ def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
     at_us, centre = it.failed_at_us, it.failed_centre
     for key in ("failed_at", "failed_order", "failure_probability"):
         fails = bool(it.failed_names) if key == "failed_order" else it.may_fail_nodes
-        yield Doubt(key, f"no node fails (set {_failed_key(it)})", fails)
+        advice = f" (set {_failed_key(it)})" * (key == "failed_at")  # an order needs more
+        yield Doubt(key, f"no node fails{advice}", fails)
         rest = " beyond keeping the nodes up" * (key == "failed_at")
         yield Doubt(key, "the run ends before, at its horizon", at_us < it.horizon_us, rest)
         yield Doubt(key, _ENDED_BEFORE, partial(_has_reached, at_us), rest)
@@ -150,7 +161,9 @@ def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
             for one in (it.leader_names if it.failed_needs_primary else (centre,))
             for names in groups
         )
-        why = "all nodes are equally far from the primary (set latency_matrix, or links)"
+        why = "all nodes are equally far from the primary"
+        if any(len(set(names) - {centre}) > 1 for names in groups):
+            why += " (set latency_matrix and regions, or links)"
         yield Doubt("failed_order", why, differs or _spares_primary)
     if it.failed_needs_primary and it.failed_names:
         why = (
@@ -213,7 +226,7 @@ def _doubts_about_writes(fault: Fault, names: Names, subject: str) -> Iterator[D
     if fault.when == "after-send":
         rest = " but to delay the crash" if fault.duration_us else ""
         yield Doubt(f"when of {subject}", why, is_written, rest)
-        advice = "that needs an fsync above 0" + "; or raise its duration" * bool(rest)
+        advice = "that needs an fsync above 0" + " and a longer duration" * bool(rest)
         why = f"no message waited for a write, or came just before one ({advice})"
         yield Doubt(f"when of {subject}", why, partial(_has_crashed_at_write, fault), rest)
     else:

@@ -37,6 +37,7 @@ _OF_MESSAGES = (
 _OF_LINKS = ("delay", "drop", "duplicate", "bandwidth")
 NOTHING_STORED = "nothing was written to storage"
 NEEDS_THREADS = "it needs a Program with threads = True"
+_NEEDS = "it needs "
 _OF_CLASSES_TOO = {"name", "params", "operations", "stall_max"}
 
 
@@ -84,11 +85,7 @@ _Rule = tuple[tuple[str, ...], str, bool | Callable[[Cluster], bool]]
 
 
 def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
-    for keys, why, is_wrong in (*_general_rules(it), *_rules_of_network(it, asked)):
-        yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
-    for keys, why, need, *rest in it.definition.key_needs(it):
-        is_wrong = partial(_of_leaders, need) if callable(need) else need
-        yield from (Doubt(key, why, is_wrong, "".join(rest)) for key in keys if key in asked.keys)
+    yield from _with_needs_joined(_doubts_of_rules(it, asked))
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
     yield from _doubts_about_files(it, asked)
@@ -111,6 +108,32 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
         yield from _doubts_about_link_rule(it, place, rule)
     yield from _doubts_about_regions(it, asked)
     yield from _doubts_about_costs(it, asked)
+
+
+def _doubts_of_rules(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    for keys, why, is_wrong in (*_general_rules(it), *_rules_of_network(it, asked)):
+        yield from (Doubt(key, why, is_wrong) for key in keys if key in asked.keys)
+    for keys, why, need, *rest in it.definition.key_needs(it):
+        is_wrong = partial(_of_leaders, need) if callable(need) else need
+        yield from (Doubt(key, why, is_wrong, "".join(rest)) for key in keys if key in asked.keys)
+
+
+def _with_needs_joined(doubts: Iterable[Doubt]) -> list[Doubt]:
+    """Name all that a key lacks in its first such doubt. A user who sets only one of these would
+    get the next warning, or a refusal.
+    """
+    joined: list[Doubt] = []
+    first_places: dict[str, int] = {}
+    for doubt in doubts:
+        if doubt.is_wrong is False and doubt.why.startswith(_NEEDS):
+            place = first_places.setdefault(doubt.subject, len(joined))
+            if place < len(joined):
+                earlier = joined[place].why.replace(" and ", ", ")
+                why = f"{earlier} and {doubt.why.removeprefix(_NEEDS)}"
+                joined[place] = joined[place]._replace(why=why)
+                continue
+        joined.append(doubt)
+    return joined
 
 
 def _doubts_about_attributes(it: Scenario) -> Iterator[Doubt]:
@@ -243,7 +266,7 @@ def _general_rules(it: Scenario) -> list[_Rule]:
         (("request_timeout_max",), 'it needs client_retries = "on"',
          it.client_retries == "on" or bool(it.definition.further_requests(it))),
         (("timed_out",), 'it needs client_retries = "off"', it.client_retries == "off"),
-        (("timed_out",), "there is no state_machine or model",
+        (("timed_out",), "it needs a state_machine or a model",
          has_model or it.state_machine != "none"),
         (("request_timeout_max",), "it is not above request_timeout",
          it.request_timeout_max_us > it.request_timeout_us or _may_back_off),
@@ -272,16 +295,17 @@ def _general_rules(it: Scenario) -> list[_Rule]:
 
 def _rules_of_network(it: Scenario, asked: Asked) -> Iterator[_Rule]:
     is_ordered = it.transport == "ordered"
-    yield ("delay",), "latency_matrix replaces it", it.latency_matrix is None
-    yield ("intra_region_delay",), "it needs latency_matrix", it.latency_matrix is not None
-    if it.latency_matrix is not None and "intra_region_delay" in asked.keys:
+    has_matrix = it.latency_matrix is not None
+    yield ("delay",), "latency_matrix replaces it", not has_matrix
+    yield ("intra_region_delay",), "it needs latency_matrix and regions", has_matrix
+    if has_matrix and "intra_region_delay" in asked.keys:
         is_near = any(it._regions[one] == it._regions[other] for one, other in it.roles.pairs())
         yield ("intra_region_delay",), "no link is within a region", is_near
     yield ("duplicate",), "ordered links duplicate nothing", not is_ordered
     yield ("transport_retry",), 'it needs transport = "ordered"', is_ordered
     has_faults = it.faults or it.nemesis or it.random_failures
     may_lose = it.drop or any(rule.drop for rule in it.links) or has_faults
-    yield ("transport_retry",), "no link loses messages", bool(may_lose)
+    yield ("transport_retry",), "it needs a link that loses messages", bool(may_lose)
     for key in asked.keys.intersection(_OF_LINKS) if it.links else ():
         is_left = any(_last_rule(it, key, link) is None for link in _links_of(it))
         yield (key,), "links replaces it on every link", is_left

@@ -2,9 +2,11 @@
 
 from collections.abc import Mapping
 
+from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.paxos.lease import holder_duration_us
+from paxos_des.paxos.quorum import NEED_NOT_MEET
 from paxos_des.paxos.settings import PaxosSettings, asked_for, settings_of
 from paxos_des.scenario.parse import reject, unparse_duration
 from paxos_des.scenario.protocol.definition import KeyNeed
@@ -13,10 +15,12 @@ from paxos_des.scenario.topology import require_known
 from paxos_des.scenario.validate import check_rules, check_value
 from paxos_des.sim.delays import median_us
 
+_OF_LEASES = ("lease_duration", "max_clock_drift")
+
 
 def validate_settings(scenario: Scenario) -> None:
     it = settings_of(scenario)
-    check_value("quorums", lambda: it.quorum_system)
+    _check_quorums(scenario)
     has_replicas, can_change = scenario.state_machine != "none", it.reconfiguration_lag != "never"
     rules = [
         (it.failed_acceptors > it.acceptors, "failed_acceptors", f"0 to {it.acceptors}"),
@@ -41,6 +45,21 @@ def validate_settings(scenario: Scenario) -> None:
         require_known("initial_primaries", name, it.leader_names)
 
 
+def _check_quorums(scenario: Scenario) -> None:
+    """Refuse wrong quorums. If they need not meet, say how to see what that leads to."""
+    try:
+        check_value("quorums", lambda: settings_of(scenario).quorum_system)
+    except ScenarioError as error:
+        if not str(error).endswith(NEED_NOT_MEET):
+            raise
+        bug = "flexible-sum-n"
+        way = f"to see what then goes wrong, run `paxos-des fuzz {bug} --seeds 100`"
+        if getattr(scenario.definition, "bug", "") == bug:
+            way = f"{bug} makes such quorums itself: leave out quorums"
+        message = f"{error}; {way}"
+        raise ScenarioError(message) from None
+
+
 def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
     """Return the keys that matter only with others: see `ProtocolDefinition.key_needs`."""
     it = settings_of(scenario)
@@ -62,7 +81,10 @@ def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
         (("batch_size",), 'it needs a batch_wait, or phase1 = "stable"',
          bool(it.batch_wait_us) or it.phase1 == "stable"),
         (("peer_timeout",), "it needs a snapshot_interval", it.snapshot_interval != "never"),
-        (("lease_duration", "max_clock_drift"), 'it needs reads = "lease"', it.reads == "lease"),
+        (_OF_LEASES, 'it needs reads = "lease"', it.reads == "lease"),
+        (_OF_LEASES, 'it needs phase1 = "stable"', it.phase1 == "stable"),
+        (("peer_timeout", *_OF_LEASES), "it needs a state_machine",
+         scenario.state_machine != "none"),
         (("reads",), "operations has no reads", bool(mix.get or mix.read or own_operations),
          " beyond holding leases"),
         (("snapshot_interval",), "too few slots were chosen for a snapshot", _has_snapshot,
