@@ -53,6 +53,7 @@ from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
 from paxos_des.search.fuzzing.fuzz import results_folder
 from paxos_des.search.fuzzing.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.search.fuzzing.strategies import DEFAULT
+from paxos_des.search.fuzzing.untried import options_for_deadline
 from paxos_des.sim.describe import MOVED_TIMERS
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
@@ -234,7 +235,10 @@ def _coverage(report: FuzzReport) -> Iterator[Row]:
     is_judged = scenario.liveness_deadline_us is not None or report.stuck or report.is_drawn
     if report.unanswered and expects_answers and not is_judged:
         runs = pluralize(report.unanswered, "schedule")
-        yield "unanswered", f"requests in {runs}; to check that, set liveness_deadline"
+        is_selected = not report.named_checks or "liveness" in report.named_checks
+        options = is_selected and options_for_deadline(scenario, report.strategy)
+        advice = f"; to check that, add {options}" if options else ""
+        yield "unanswered", f"requests in {runs}{advice}"
     yield from caveat_rows(report.no_contact, report.tolerated, report.logged)
     yield from _marks(report)
     if report.is_drawn:

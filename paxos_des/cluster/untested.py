@@ -62,12 +62,15 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
     if check in deadline_checks(scenario):
         if scenario.liveness_deadline_us is None:
             return "liveness_deadline is not set"
-        unbounded = "the faults were not bounded (set nemesis.bounded=yes)"
-        scheduled = "the strategy ran them without deadlines (use --strategy random-delays)"
+        unbounded = "the faults were not bounded"
+        scheduled = "the strategy ran them without deadlines"
         bounded = "yes" if scenario.nemesis is None else scenario.nemesis.bounded
-        if is_timed or bounded == "no":
-            return unbounded
-        return scheduled if bounded == "yes" else f"{unbounded}, or {scheduled}"
+        if is_timed:
+            return f"{unbounded} (set nemesis.bounded=yes)"
+        if bounded == "yes":
+            return f"{scheduled} (use --strategy random-delays)"
+        why = unbounded if bounded == "no" else f"{unbounded}, or {scheduled}"
+        return f"{why} (use --set nemesis.bounded=yes --strategy random-delays)"
     return {
         "agreement": "no node called learned",
         "stable-history": "no node called learned",

@@ -45,7 +45,7 @@ def test_it_says_in_how_many_schedules_requests_have_no_answer(tmp_path: Path) -
         encoding="utf-8",
     )
     arguments = ("fuzz", "--protocol", f"{tmp_path}/silent.py:Silent", "--seeds", "0:3")
-    says = "unanswered   requests in 3 schedules; to check that, set liveness_deadline"
+    says = "unanswered   requests in 3 schedules; to check that, add --set liveness_deadline=20s"
 
     assert says in in_process(*arguments)[1]
     code, printed, _ = in_process(*arguments, "--set", "liveness_deadline=5s")

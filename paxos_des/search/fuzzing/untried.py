@@ -3,7 +3,7 @@
 The runs say which situations they have had. The scenario only decides what the advice is.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
 
 from paxos_des.cluster.faults.lasting_faults import is_healed_later, spare_nodes
@@ -87,7 +87,8 @@ class Untried:
         scenario, elsewhere = self._scenario, list(self._in_default_search)
         yield from program_hooks().untried_in_scenario(scenario)
         is_drawn = self._is_default and scenario.definition.draws_scenarios
-        if LASTING_FAULTS in self._ruled_out and lacks_lasting_faults(scenario) and not is_drawn:
+        lacks_only_faults = lacks_lasting_faults(scenario) and _is_judged(scenario, self._strategy)
+        if LASTING_FAULTS in self._ruled_out and lacks_only_faults and not is_drawn:
             elsewhere = [one for one in elsewhere if one != LASTING_FAULTS]
             advice = _how_to_add_lasting_faults(scenario)
             yield f"faults during the deadline: no node was down or cut off then. {advice}"
@@ -101,7 +102,9 @@ class Untried:
 
     def _how_to_try(self, situations: list[str]) -> str:
         if self._is_default:
-            return "your settings allow none. Fuzz without them"
+            keys = _keys_in_the_way(situations, self._scenario)
+            advice = f". Fuzz without setting {_listed(keys)}" if keys else ""
+            return f"your settings allow none{advice}"
         advice = "this search has none. Fuzz without a scenario, settings and a strategy"
         name = "everything" if self._scenario.definition.draws_scenarios else "lasting"
         if _ruled_out(situations, Scenario.named(name), DEFAULT, is_default=False):
@@ -121,6 +124,32 @@ def _ruled_out(
     return situations
 
 
+def _keys_in_the_way(situations: list[str], scenario: Scenario) -> list[str]:
+    """Return keys of the user without which the default search allows all these situations.
+
+    Beginning without any, each key is put back if it rules out none of them.
+    """
+    values = scenario.to_full_dict()
+    given = {key: values[key] for key in values if key in scenario.given_keys - {"name"}}
+    kept = {"protocol": scenario.protocol}
+    # The class of a protocol may need these two.
+    kept |= {key: given[key] for key in ("nodes", "params") if key in given}
+    if not _allows_all(situations, kept):
+        return []
+    for key in (*given, *given):  # twice, as a key may need a later one
+        if key not in kept and _allows_all(situations, kept | {key: given[key]}):
+            kept[key] = given[key]
+    return [key for key in given if key not in kept]
+
+
+def _allows_all(situations: list[str], keys: Mapping[str, object]) -> bool:
+    try:
+        scenario = Unnamed(None, keys).scenario()
+    except ScenarioError:
+        return False
+    return not _ruled_out(situations, scenario, DEFAULT, is_default=True)
+
+
 def _scenarios_of_search(scenario: Scenario, *, is_default: bool) -> Iterator[Scenario]:
     if is_default and scenario.definition.draws_scenarios:
         fitter = fitter_around(scenario)
@@ -136,20 +165,37 @@ def _allowed_by(scenario: Scenario, strategy: str) -> dict[str, bool]:
     scheduled = strategy_class(strategy).scheduled_runs(scenario)
     kinds = set() if scheduled == "all" else scenario.fault_kinds - {"request"}
     may_crash = any(rule.stops == "down" for kind, rule in RULES.items() if kind in kinds)
-    nemesis = scenario.nemesis
-    is_judged = scenario.liveness_deadline_us is not None and scheduled != "all"
-    is_judged &= nemesis is None or nemesis.bounded != "no"
     may_be_silent = bool(kinds or scenario.drop or scenario.may_fail_nodes) or scheduled != "none"
     allowed = {
         RESTARTS: may_crash or (scheduled != "none" and scenario.has_disks),
         PAUSES: "pause" in kinds,
         PARTITIONS: not _BLOCK_LINKS.isdisjoint(kinds),
-        LASTING_FAULTS: is_judged and not lacks_lasting_faults(scenario),
+        LASTING_FAULTS: _is_judged(scenario, strategy) and not lacks_lasting_faults(scenario),
         LEADER_CHANGES: may_be_silent,
     }
     for name, is_allowed in search_hooks_of(scenario).situations(scenario).items():
         allowed[name] = is_allowed and allowed.get(name, True)
     return allowed
+
+
+def _is_judged(scenario: Scenario, strategy: str) -> bool:
+    """Return whether a search judges the progress of some runs of this scenario."""
+    is_unbounded = scenario.nemesis is not None and scenario.nemesis.bounded == "no"
+    has_deadline = scenario.liveness_deadline_us is not None and not is_unbounded
+    return has_deadline and strategy_class(strategy).checks_deadlines
+
+
+def options_for_deadline(scenario: Scenario, strategy: str) -> str | None:
+    """Return options with which a search judges each request that its runs have now; None if its
+    faults or its strategy allow no deadline.
+    """
+    deadline, horizon = map(unparse_duration, (scenario.horizon_us, 2 * scenario.horizon_us))
+    try:
+        judged = scenario.replace(liveness_deadline=deadline, horizon=horizon)
+    except ScenarioError:
+        return None
+    options = f"--set liveness_deadline={deadline} --set horizon={horizon}"
+    return options if _is_judged(judged, strategy) else None
 
 
 def _listed(names: list[str]) -> str:
@@ -161,9 +207,11 @@ def _how_to_add_lasting_faults(scenario: Scenario) -> str:
         return "The protocol needs all its nodes"
     if scenario.nemesis is None:
         return "Add a crash without a duration, or fuzz the preset lasting"
+    option = f"--set {quote_setting(_LEAVES)}"
     if is_healed_later(scenario):
-        return 'Remove the fault heal = "all"'
-    return f"Add --set {quote_setting(_LEAVES)}, as the preset lasting does"
+        more = "" if scenario.nemesis.leaves else f", and add {option}"
+        return f'Remove the fault heal = "all"{more}'
+    return f"Add {option}, as the preset lasting does"
 
 
 def untried_long_faults(scenario: Scenario, strategy: str) -> Iterator[str]:

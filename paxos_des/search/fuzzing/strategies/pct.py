@@ -90,6 +90,8 @@ class Pct:
 class PctStrategy(Strategy):
     """Random priorities of nodes, of which some drop at random steps."""
 
+    checks_deadlines = False
+
     def __init__(self, scenario: Scenario, checks: tuple[str, ...]) -> None:
         self._timed: RandomDelays | None = None
         if is_schedulable(scenario):

@@ -19,6 +19,8 @@ class Strategy:
     """Whether a schedule depends on the earlier seeds of its round, and not only on its own."""
     round_size = 1
     """The most seeds that a round has."""
+    checks_deadlines = True
+    """Whether some of its runs are judged by `liveness_deadline`."""
 
     def attempt(self, seed: int) -> Attempt:
         raise NotImplementedError  # each strategy has its own way to choose a schedule
