@@ -24,16 +24,18 @@ from paxos_des.errors import InputError, printable
 from paxos_des.report.comparison import comparison
 from paxos_des.report.failure_text import ITEMS_MAX, variation
 from paxos_des.search.failures import Failure, is_same_bug, shell_commands
-from paxos_des.search.failures.failure import DEFAULT_SEARCH, SHRINKING
+from paxos_des.search.failures.failure import DEFAULT_SEARCH, OBSOLETE, SHRINKING
 from paxos_des.search.failures.shell_commands import (
     file_command,
     given_words,
     replay_as_found,
     scenario_words,
     shell_command,
+    watch_of_command,
+    without_subjects,
 )
 from paxos_des.search.failures.similar_runs import as_searched
-from paxos_des.search.failures.verdict import Replayed, replay_failure
+from paxos_des.search.failures.verdict import Replayed, is_obsolete, replay_failure
 
 
 def replay(
@@ -64,6 +66,8 @@ def replay(
             notes.insert(0, ("as found", note))
         replayed = replay_failure(chosen, keeps_horizon=what_if.sets_horizon)
         notes += [] if replayed.run is None else moved_overrides(chosen, replayed.run)
+        if is_obsolete(replayed) and not what_if.settings:
+            notes.append(("note", OBSOLETE))
         is_compared = compare and replayed.verdict == "violated"
         picture = comparison(replayed.similar or chosen) if is_compared else None
     if as_json:
@@ -149,7 +153,7 @@ def _next_steps(
     failure, run = replayed.failure, replayed.run
     protocol = failure.scenario.protocol
     show = file_command("show", path, protocol, *what_if.words)
-    if run is None:
+    if run is None or ("note", OBSOLETE) in notes:
         return
     is_mute = replayed.verdict == "unknown" and "something-chosen" in run.reasons
     if replayed.verdict == "violated" and replayed.similar is None:
@@ -178,7 +182,9 @@ def _next_steps(
 
 def _search_command(failure: Failure, *options: str) -> str:
     scenario = as_searched(failure).scenario.replace(default_seed=None)
-    words = scenario_words(scenario)
+    doubts = watch_of_command(scenario).open
+    certain = (one for one in doubts if one.is_wrong is False and not one.rest)
+    words = scenario_words(without_subjects(scenario, certain))
     if isinstance(given := failure.found.get(DEFAULT_SEARCH), list):
         words = given_words(scenario.with_given_keys(map(str, given)))
     limits = "--max-seconds", "60", "--max-failures", "1", "--out", new_folder()

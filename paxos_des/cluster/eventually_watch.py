@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 Property = Callable[..., object]
 Core = tuple[NodeId, ...]
 """Nodes that run, reach each other, and are enough for the protocol."""
+TOO_FEW_NODES = "too few nodes run and reach each other"
 _ADVICE = "(set a horizon of liveness_deadline after the last fault and the last answer)"
 _LAST = 2**60
 """The order of a call after all messages of its instant."""
@@ -109,7 +110,7 @@ class EventuallyWatch:
         if self._env.now < self._last_fault_us:
             return f"{BEFORE_LAST_FAULT} {_ADVICE}"
         if not self._find_cores():
-            return "too few nodes run and reach each other"
+            return TOO_FEW_NODES
         for client in self._busy_clients():
             # A client that waits for a whole deadline may wait for ever.
             if not (client.asking and self._env.now >= self._due_us):

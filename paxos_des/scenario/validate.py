@@ -30,6 +30,7 @@ from paxos_des.sim.delays import Constant
 if TYPE_CHECKING:
     from paxos_des.scenario.scenario import Scenario
 
+NO_QUORUM = "liveness_deadline is set, and no quorum is left"
 _Lasting = dict[tuple[str, tuple[NodeId, ...]], Fault]
 
 
@@ -258,7 +259,7 @@ def _refuse_beside_leaves(it: "Scenario", last: Fault) -> NoReturn:
 
 
 def _refuse_without_quorum(it: "Scenario", lasting: _Lasting) -> NoReturn:
-    last, why = [*lasting.values()][-1], "liveness_deadline is set, and no quorum is left"
+    last, why = [*lasting.values()][-1], NO_QUORUM
     if it.definition.kinds:
         why += " (a class that needs fewer nodes says so with nodes_needed)"
     if last in it.faults:

@@ -7,10 +7,11 @@ from pathlib import Path
 from paxos_des.cluster.run import Run
 from paxos_des.report.failure_text import replay_rows, summary_of_file
 from paxos_des.search.failures import Failure
+from paxos_des.search.failures.failure import OBSOLETE
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.shell_commands import path_word, shell_command
 from paxos_des.search.failures.tokens import is_token
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.failures.verdict import is_obsolete, replay_failure
 from paxos_des.support.file_kinds import files_in
 from paxos_des.support.first_release import old_names
 
@@ -37,13 +38,15 @@ def _assert_fixed(failure: Failure, name: str | None) -> None:
     if replayed.verdict == "ok":
         return
     if (stuck := replayed.stuck) is not None:
-        command = f"\nTo see this run: {stuck.command}" if stuck.command else ""
+        command = f"\nTo see this run: {shown}" if (shown := stuck.command) else ""
         message = f"{replayed.reason}\n\n{stuck.run().explain()}{command}"
         raise AssertionError(message)
     commands = "\n".join(replay_rows(failure, name) if name else ())
     shown = replayed.similar or replayed.other or failure
     text = summary_of_file(failure, name) if name and shown is failure else shown.explain()
     more = f"\n\n{text}\n{commands}"
-    if name and replayed.verdict == "unknown" and replayed.other is None:
+    if is_obsolete(replayed):
+        more = f"; {OBSOLETE}"
+    elif name and replayed.verdict == "unknown" and replayed.other is None:
         more = f". To search for the failure again: {shell_command('shrink', path_word(name))}"
     raise AssertionError(replayed.reason + more)

@@ -18,7 +18,8 @@ under the rule of `trust`, and the size of what they ask for is limited.
 
 import zlib
 from base64 import b64decode, b64encode
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial, reduce
 from pathlib import Path
@@ -28,6 +29,7 @@ import msgspec
 from msgspec import Meta
 
 from paxos_des.checks.check import NoErrors, Violation, saved_violation
+from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import current_checks, is_final_check, known_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.corrected_rules import (
@@ -47,6 +49,7 @@ from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.scenario.user_code import is_library_file
+from paxos_des.scenario.validate import NO_QUORUM
 from paxos_des.search.failures.edits import checksum_of, with_code
 from paxos_des.search.failures.saved_scenario import scenario_with_code
 from paxos_des.search.failures.size_limits import check_lists, check_size, limit_trace
@@ -319,7 +322,10 @@ class Failure:
         if is_old_scenario(found.scenario):
             document = compat("old_failures").translate_failure(document, where)
             found = convert_json(document, _Document, where, FailureError)
-        scenario, violation = _parse_scenario(found, where, folder, trust=trust), found.violation
+        is_edited = found.checksum is not None and found.checksum != checksum_of(document)
+        with nullcontext() if is_edited else _naming_obsolete(found, where):
+            scenario = _parse_scenario(found, where, folder, trust=trust)
+        violation = found.violation
         known = known_checks(scenario)
         if violation.check not in known:
             hint = did_you_mean(violation.check[:100], known)
@@ -340,7 +346,7 @@ class Failure:
             core=found.core,
             numbers=tuple(item.get("number", 0) for item in found.schedule),
         )
-        if found.checksum is not None and found.checksum != checksum_of(document):
+        if is_edited:
             return failure.exactly()
         original = _unpacked(found.original, scenario, f"{where}, original")
         if found.checksum is not None:
@@ -364,6 +370,10 @@ BEFORE_VARYING = "before varying"
 """In `found`, the keys of the scenario that a search has varied, as the user gave them."""
 DEFAULT_SEARCH = "default search"
 """In `found`, if the search had no scenario: the names of the keys that the user has set."""
+OBSOLETE = (
+    "the failure is obsolete: by its nodes_needed, the protocol now need not go on under these "
+    "faults. If that is intended, delete the file and its test"
+)
 NOTES = (*_ANY_TIMES, NO_ANSWER)
 """The keys of `found` without which a replay may give a wrong verdict."""
 
@@ -513,6 +523,23 @@ def replay_schedule(
     """Simulate a schedule without random choices, with a single check, and within the limits."""
     run = simulate(scenario, schedule=schedule, record=record, checks=(check,), extend=limit_trace)
     return require_simulated(run)
+
+
+@contextmanager
+def _naming_obsolete(document: _Document, where: str) -> Iterator[None]:
+    """Explain why the scenario of a missed deadline is refused, which had a quorum when it was
+    saved. Only the protocol can have changed that.
+    """
+    try:
+        yield
+    except ScenarioError as error:
+        check = document.violation.check
+        # A search gives a `default_seed` only to failures of progress.
+        is_eventually = check not in CHECKS and "default_seed" in document.scenario
+        if (check == "liveness" or is_eventually) and NO_QUORUM in str(error):
+            message = f"{where}: {OBSOLETE}"
+            raise ScenarioError(message) from None
+        raise
 
 
 def _parse_scenario(

@@ -12,6 +12,8 @@ from functools import partial
 from itertools import pairwise
 from pathlib import Path
 
+from paxos_des.cluster.idle_settings.idle_keys import Doubt
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.errors import InputError
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocols import defining_module, module_to_import
@@ -84,12 +86,39 @@ def is_importable(protocol: str) -> bool:
     return defining_module(protocol) != "__main__"
 
 
+def _preset_name(scenario: Scenario) -> str:
+    """Return the preset from which a command for this scenario starts."""
+    return scenario.name if scenario.name in Scenario.names() else scenario.definition.preset
+
+
+def watch_of_command(scenario: Scenario) -> SettingsWatch:
+    """Return the doubts of a command with these `scenario_words`. It takes each of their keys for
+    one that the user has set, although a search may have drawn it.
+    """
+    usual, keys = _usual_keys(scenario), scenario.to_full_dict()
+    given = (key for key in keys if keys[key] != usual.get(key))
+    return SettingsWatch(scenario.with_given_keys(given))
+
+
+def without_subjects(scenario: Scenario, doubts: Iterable[Doubt]) -> Scenario:
+    """Return a scenario whose `scenario_words` lack the doubted keys, unless others need them."""
+    usual = _usual_keys(scenario)
+    keys = {one.subject: usual[one.subject] for one in doubts if one.subject in usual}
+    with suppress(InputError):
+        return scenario.replace(**keys)
+    return scenario
+
+
+def _usual_keys(scenario: Scenario) -> dict[str, object]:
+    preset = Scenario.named(_preset_name(scenario))
+    return preset.replace(protocol=scenario.protocol).to_full_dict()
+
+
 def scenario_words(scenario: Scenario, kept: Iterable[str] = ()) -> list[str]:
     """Return the arguments that describe a scenario, as changes of a preset. The keys `kept` are
     set even if the preset has their values.
     """
-    protocol = scenario.protocol
-    name = scenario.name if scenario.name in Scenario.names() else scenario.definition.preset
+    protocol, name = scenario.protocol, _preset_name(scenario)
     preset = Scenario.named(name)
     words = [name] if preset.protocol == protocol else [name, "--protocol", protocol]
     usual, kept = preset.replace(protocol=protocol).to_dict(), set(kept) - {"protocol"}

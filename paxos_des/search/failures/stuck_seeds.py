@@ -19,6 +19,7 @@ from typing import Annotated, Literal, NamedTuple
 
 import msgspec
 
+from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.result import summary_of
@@ -27,7 +28,13 @@ from paxos_des.errors import InputError, NotSimulatedError, raise_if_from_outsid
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import PROGRESS, Failure
-from paxos_des.search.failures.shell_commands import is_importable, scenario_words, shell_command
+from paxos_des.search.failures.shell_commands import (
+    is_importable,
+    scenario_words,
+    shell_command,
+    watch_of_command,
+    without_subjects,
+)
 from paxos_des.search.failures.similar_runs import EVENTS_PER_START, SEARCH_S, as_searched
 from paxos_des.search.failures.size_limits import limit_trace
 from paxos_des.sim.describe import format_duration
@@ -96,8 +103,31 @@ class StuckRun:
         """The command that shows the run; None if no command can import the protocol."""
         if not is_importable(self.scenario.protocol):
             return None
-        words = scenario_words(self.scenario)
+        words = words_of_stall(self.scenario, self.seed)
         return shell_command("run", *words, "--check", "liveness", "--seed", str(self.seed))
+
+
+def words_of_stall(scenario: Scenario, seed: int) -> list[str]:
+    """Return the arguments for a scenario in which a seed misses its deadline.
+
+    A command would warn of the keys that a search has drawn in vain, as if the user had set them.
+    They are left out if the seed is stuck without them, too.
+    """
+    watch = watch_of_command(scenario)
+    with suppress(InputError, NotSimulatedError):
+        with watch.watching():
+            missed = _missed_deadlines(scenario, seed)
+        plain = without_subjects(scenario, watch.open)
+        if plain != scenario and _missed_deadlines(plain, seed) == missed:
+            return scenario_words(plain)
+    return scenario_words(scenario)
+
+
+def _missed_deadlines(scenario: Scenario, seed: int) -> list[str]:
+    checks = deadline_checks(scenario)
+    with quiet_nodes():
+        run = simulate(scenario, seed=seed, schedule=(), record="nothing", checks=checks)
+    return [check for check in checks if run.verdicts[check] == "violated"]
 
 
 class ProgressReport(NamedTuple):

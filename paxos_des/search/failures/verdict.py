@@ -16,6 +16,7 @@ from paxos_des.cluster.check_selection import (
 )
 from paxos_des.cluster.cluster import declares_recovery, keys_without_nemesis
 from paxos_des.cluster.corrected_rules import unsound_rules
+from paxos_des.cluster.eventually_watch import TOO_FEW_NODES
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
 from paxos_des.errors import (
@@ -24,8 +25,9 @@ from paxos_des.errors import (
     raise_if_from_outside,
     short_repr,
 )
-from paxos_des.node.runtime.roster import never_recovers
+from paxos_des.node.runtime.roster import BEGINS_RECOVERY, never_recovers
 from paxos_des.scenario.parse import unparse_duration
+from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures.answers import calm_runs, unanswered
 from paxos_des.search.failures.failure import MADE_WITH, Failure, is_same_bug
@@ -107,6 +109,22 @@ class Replayed:
         saved = self.failure.found.get(MADE_WITH)
         protocol = self.failure.scenario.protocol
         return changes_since(saved, protocol) if isinstance(saved, dict) else None
+
+
+def is_obsolete(replayed: Replayed) -> bool:
+    """Return whether the faults of a missed deadline now leave too few nodes. They left enough when
+    it was saved, so if its scenario is the same, the protocol has declared that it needs more.
+    """
+    failure, run = replayed.failure, replayed.run
+    if run is None or replayed.verdict != "unknown" or replayed.other or run.first_violation:
+        return False
+    kinds = failure.scenario.definition.kinds.values()
+    if failure.is_edited or all(declaration_of(kind) is None for kind in kinds):
+        return False
+    if run.reached.get(BEGINS_RECOVERY):  # a recovering node counts for no quorum, either
+        return False
+    reason = run.reasons.get(failure.check)
+    return reason is not None and reason in (TOO_FEW_NODES, run.no_quorum)
 
 
 def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool = False) -> Replayed:

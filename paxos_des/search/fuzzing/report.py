@@ -26,6 +26,7 @@ from paxos_des.search.failures.shell_commands import (
     scenario_words,
     shell_command,
 )
+from paxos_des.search.failures.stuck_seeds import words_of_stall
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.strategies import strategy_class, varied_keys
 from paxos_des.search.fuzzing.strategies.many_scenarios import drawn_keys
@@ -227,7 +228,7 @@ class FuzzReport:
         """
         if (first := self.first_stuck) is None or not is_importable(self.scenario.protocol):
             return None
-        words = scenario_words(Scenario.from_dict(first.scenario, where="scenario"))
+        words = words_of_stall(Scenario.from_dict(first.scenario, where="scenario"), first.seed)
         words += ["--strategy", "random-delays", "--seeds", f"{first.seed}:{first.seed + 1}"]
         return shell_command("fuzz", *words, *options)
 
