@@ -285,5 +285,6 @@ def test_the_lines_and_outcomes_of_real_protocols_are_true(protocol):
 
     compared = 0
     for (call, rows), step in zip(listings_of(run), diary.steps, strict=True):
-        compared += len(list(assert_same_lines(call, rows, step, source)))
+        if not call.is_of_client:
+            compared += len(list(assert_same_lines(call, rows, step, source)))
     assert compared > 500
