@@ -52,6 +52,10 @@ class Mistake:
     new: str
     source: str  # of the whole file, with the mistake
 
+    @property
+    def method(self) -> str:
+        return self.name.split(".")[1]
+
     def __str__(self) -> str:
         return f"{self.name}, line {self.line}: `{self.old}` becomes `{self.new}`"
 

@@ -15,6 +15,7 @@ from statistics import median
 
 from experiments.arguments import parser_of, positive, run_until_interrupted
 from experiments.children import in_a_child
+from experiments.planted.explained import explain_mistake
 from experiments.planted.mistakes import PROTOCOLS, Mistake, mistakes_of, sample_of
 from experiments.planted.trial import Limits, Outcome, Result, try_mistake
 
@@ -79,6 +80,19 @@ def _row(*cells: object) -> str:
     return f"| {' | '.join(map(str, cells))} |"
 
 
+def lines_on_summaries(mistakes: list[Mistake], seed: int, limits: Limits) -> Iterator[str]:
+    """Yield each mistake whose summary lacks something, and then the totals."""
+    summaries = guilty = with_method = 0
+    for mistake in mistakes:
+        if found := in_a_child(partial(explain_mistake, mistake, seed, limits)):
+            summaries += 1
+            guilty += found.has_guilty_step
+            with_method += found.has_method
+            if not all(found):
+                yield f"- {mistake}: no {'guilty step' if found.has_method else 'step runs its method'}"
+    yield f"Of {summaries} summaries, {guilty} have a guilty step, and {with_method} run the method."
+
+
 def make_parser() -> argparse.ArgumentParser:
     parser = parser_of(__doc__)
     add = parser.add_argument
@@ -89,6 +103,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--shrink-seconds", type=positive, default=SHRINK_S, help="of CPU time, to shrink it")
     add("--list", choices=("not-found", "all"), help="print a line for each such mistake")
     add("--write", type=Path, metavar="FOLDER", help="only save the protocols with the mistakes")
+    add("--explained", action="store_true", help="judge the summaries, and not the search")
     return parser
 
 
@@ -125,6 +140,10 @@ def main(arguments: list[str] | None = None) -> int:
     limits = Limits(asked.seconds, asked.shrink_seconds)
     show(f"Seed {asked.seed}; up to {limits.search_s} s to search, {limits.shrink_s} s to shrink.")
     show(f"Python {platform.python_version()}, {platform.system()}, {platform.machine()}.\n")
+    if asked.explained:
+        for line in lines_on_summaries(mistakes, asked.seed, limits):
+            show(line)
+        return 0
     results: Results = {}
     for mistake in mistakes:
         # In a process of its own, no search gains from what an earlier one has prepared.

@@ -65,7 +65,7 @@ def try_mistake(mistake: Mistake, seed: int, limits: Limits) -> Result:
         result = _run_without_faults(protocol, seed, limits.search_s)
         if result is not None:
             return result
-        result, failure = _search(protocol, seed, limits)
+        result, failure = search(protocol, seed, limits)
         return result if failure is None else _shrink(result, failure, limits.shrink_s)
 
 
@@ -83,7 +83,7 @@ def _run_without_faults(protocol: str, seed: int, limit_s: float) -> Result | No
     return Result(Outcome.WITHOUT_FAULTS)
 
 
-def _search(protocol: str, seed: int, limits: Limits) -> tuple[Result, Failure | None]:
+def search(protocol: str, seed: int, limits: Limits) -> tuple[Result, Failure | None]:
     """Search up to the first violation or the limit. As for a user, a stuck run ends no search."""
     first_seed, limit_s = seed * SEEDS_APART, limits.search_s
     began_s = time.process_time()

@@ -41,6 +41,7 @@ _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params",
 _MANGLED = re.compile(r"^_[A-Z]\w*?(?=__)")
 _OF_HANDLES = ("asyncio", "io", "logging", "selectors", "socket")
 """Modules whose objects have a long `repr` that changes often, and hold no state of a protocol."""
+_OF_SIMULATOR = ("paxos_des.hosting", "paxos_des.sim", "paxos_des.cluster")
 _AWAITS = (Receive.__await__.__code__, Sleep.__await__.__code__)
 
 ValuePath = tuple[Any, ...]
@@ -216,7 +217,7 @@ class Copier:
 
     def key(self, key: Any) -> Any:
         """Return a key that can be compared after the run, when a library no longer works."""
-        if type(key) in SCALARS or IS_CONSTANT[type(key)](key):
+        if type(key) in SCALARS or _is_constant(key):
             return key
         copy = self._copy(key, None, ())
         if isinstance(copy, ObjectCopy):
@@ -228,7 +229,7 @@ class Copier:
         if kind in SCALARS or value is earlier or issubclass(kind, Enum):
             return value
         if len(self._outer) >= DEPTH_MAX or id(value) in self._outer:
-            return "…"
+            return value if _is_constant(value) else "…"
         self._outer.append(id(value))
         copy = self._copy_parts(value, earlier, path)
         self._outer.pop()
@@ -239,7 +240,7 @@ class Copier:
     def _copy_parts(self, value: Any, earlier: Any, path: ValuePath) -> Any:
         kind: Any = type(value)
         names, is_frozen = fields_of(kind)
-        if names is not None:
+        if names is not None and (is_frozen or not kind.__module__.startswith(_OF_SIMULATOR)):
             fields = {name: getattr(value, name) for name in names}
             copy = self._copy_fields(kind.__name__, fields, earlier, path)
             is_constant = is_frozen and all(map(is_, fields.values(), copy.fields.values()))
@@ -315,7 +316,8 @@ class Copier:
         is_of_python = package in sys.stdlib_module_names
         if issubclass(kind, type) or (is_of_python and callable(value)):
             return f"<{getattr(value, '__name__', name)}>"
-        if package not in (self._package, "paxos_des") and _has_repr_of_library(kind):
+        is_library = package not in (self._package, "paxos_des") and _has_repr_of_library(kind)
+        if is_library or kind.__module__.startswith(_OF_SIMULATOR):
             text = repr(value)
             return f"<{name}>" if " at 0x" in text else text  # an address differs in each process
         has_private = self._has_private and not is_of_python
@@ -324,6 +326,13 @@ class Copier:
             if has_private or not field.startswith("_"):
                 fields[unmangled(field)] = one
         return self._copy_fields(name, fields, earlier, path)
+
+
+def _is_constant(value: Any) -> bool:
+    try:
+        return bool(IS_CONSTANT[type(value)](value))
+    except RecursionError:  # it could not be compared either
+        return False
 
 
 def _are_identical(items: Any, others: Any) -> bool:

@@ -42,8 +42,8 @@ def _assert_fixed(failure: Failure, name: str | None) -> None:
         message = f"{replayed.reason}\n\n{stuck.run().explain()}{command}"
         raise AssertionError(message)
     commands = "\n".join(replay_rows(failure, name) if name else ())
-    shown = replayed.similar or replayed.other or failure
-    text = summary_of_file(failure, name) if name and shown is failure else shown.explain()
+    told = replayed.similar or replayed.other or failure
+    text = summary_of_file(failure, name) if name and told is failure else told.explain()
     more = f"\n\n{text}\n{commands}"
     if is_obsolete(replayed):
         more = f"; {OBSOLETE}"

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from experiments.planted import built_in, run
+from experiments.planted.explained import explain_mistake
 from experiments.planted.mistakes import PROTOCOLS, edits_of, mistakes_of, replaced, sample_of
 from experiments.planted.trial import Limits, Outcome, Result, try_mistake
 from paxos_des.search import fuzz
@@ -129,3 +130,10 @@ def test_built_in_bugs_are_counted_as_found_or_not(capsys):
     printed = capsys.readouterr().out
     assert "- refuses-higher-accept: not found" in printed
     assert "Found 1 of 2" in printed
+
+
+@pytest.mark.lengthy
+def test_the_summary_of_a_planted_mistake_runs_its_method():
+    mistake = left_out("raft", "self.current_term, self.voted_for = (term, candidate)")
+
+    assert explain_mistake(mistake, 1, Limits(600, shrink_s=2, seeds=30)).has_method

@@ -10,7 +10,7 @@ from paxos_des.report.explanation.lost_values import Loss, lossy_restarts, lost_
 from paxos_des.report.explanation.ranking import ranked_calls
 from paxos_des.report.explanation.repeated_requests import learned_again, repeated_request
 from paxos_des.report.explanation.subject import Subject
-from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.steps.waits import ProcessWait, waits_at
 from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
@@ -26,7 +26,7 @@ class Findings:
 
     def __init__(self, story: Story) -> None:
         violation = story.run.first_violation
-        self.story = story
+        self.story, self._roles = story, view_of(story.run.scenario).roles
         self.end_us = story.run.stats.simulated_us if violation is None else violation.time_us
         self.broken = [one for one in (story.first_broken, violation) if one is not None]
         self.evidence = {index for one in self.broken for index in one.evidence}
@@ -50,14 +50,34 @@ class Findings:
         proving += repeating[:1] if self.twice else ()
         self.proof = list(dict.fromkeys(call for call in proving if call.is_watched))
         self.losses: dict[HandlerCall, Loss] = {}
-        for loss in lost_values(watched, self.subject):
+        for loss in lost_values(
+            [it for it in watched if not self.is_bookkeeping(it)], self.subject
+        ):
             self.losses.setdefault(loss.call, loss)
         variants = self._of_variant(watched)
         suspects = [*self.losses, *lossy_restarts(watched), *variants, *self._of_rules()]
         self.calls = list(islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX))
-        hints = [*repeating[:1], self.twice.second] if self.twice else []
-        hints += [*variants, *self.losses, *self.calls]
+        hints = self._hints(repeating, variants)
         self.most_telling = next((call for call in hints if call in self.calls), None)
+
+    def _hints(
+        self, repeating: Sequence[HandlerCall], variants: Sequence[HandlerCall]
+    ) -> Iterator[HandlerCall]:
+        """Yield the steps that a reader should open first, the most promising first."""
+        if self.twice:
+            yield from (*repeating[:1], self.twice.second)
+        first = self.story.first_broken
+        breaking = first and self.story.recorder.owner(max(first.evidence, default=-1))
+        yield from (call for call in variants if call is breaking)
+        yield from (*variants, *self.losses, *self.calls)
+
+    def is_bookkeeping(self, call: HandlerCall) -> bool:
+        """Return whether a step of a leader runs only the correct code of Paxos, and acts. What it
+        sends and learns then says more than its many changes.
+        """
+        is_leader = bool(self._roles) and call.node not in self.story.reader.voters
+        is_correct = all(statement.file in self._roles for statement in call.statements)
+        return is_leader and is_correct and bool(call.outputs) and call.kind != RESTART
 
     def _calls_up_to(self, violation: Violation | None) -> Sequence[HandlerCall]:
         if violation is None:
@@ -101,11 +121,10 @@ class Findings:
 
     def _of_variant(self, calls: Sequence[HandlerCall]) -> list[HandlerCall]:
         """Return the steps in which a variant of a correct protocol runs its own rarest line."""
-        roles = view_of(self.story.run.scenario).roles
         by_line: dict[tuple[str, int], list[HandlerCall]] = {}
-        for call in calls if roles else ():
+        for call in calls if self._roles else ():
             for statement in call.statements if call.previous else ():
-                if statement.file not in roles:
+                if statement.file not in self._roles:
                     by_line.setdefault((statement.file, statement.first), []).append(call)
         steps_of_lines = [by_line[line] for line in sorted(by_line)]
         return list(dict.fromkeys(reversed(min(steps_of_lines, key=len, default=[]))))

@@ -16,11 +16,16 @@ from paxos_des.report.differences import (
     describe_path,
     describe_update,
     overlap,
-    value_at,
 )
 from paxos_des.report.explanation.step_words import StepWords, error_words, name_for, timer_words
 from paxos_des.report.snapshots import ABSENT, FieldName, ObjectCopy, ValuePath
-from paxos_des.report.steps.handler_calls import RESTART, HandlerCall, HeldOutput, TimerSetting
+from paxos_des.report.steps.handler_calls import (
+    RESTART,
+    START,
+    HandlerCall,
+    HeldOutput,
+    TimerSetting,
+)
 from paxos_des.report.steps.lookups import Place
 from paxos_des.report.steps.statements import Function
 from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
@@ -148,7 +153,7 @@ class Listing:
         call = self._call
         for update in call.updates if call.kind == RESTART else call.lasting_updates:
             note: Note = (self._update(update),)
-            if update.old is not ABSENT:
+            if update.old is not ABSENT and not update.is_growth:
                 origin = self._origin(Place(call.node, update.path), call.number)
                 note += (" (the old value was ", *origin, ")") if origin else ()
             yield note
@@ -160,16 +165,19 @@ class Listing:
             if any(overlap(path, update.path) for update in call.updates):
                 continue
             place = Place(call.node, path)
-            if self._detail.is_whole or self._is_varying(place):
+            if self._detail.is_whole or not self._is_setting(place, value):
                 origin = self._origin(place, call.number)
                 text = f"{describe_path(path)} = {self._value(value)}"
                 yield (text, " (", *origin, ")") if origin else (text,)
 
-    def _is_varying(self, place: Place) -> bool:
-        """Return False for settings: values that the node has before its first step, and keeps."""
-        return self._origins.setter(place, self._call.number) is not None or (
-            isinstance(value_at(self._call.after, place.path), list | dict | frozenset)
-        )
+    def _is_setting(self, place: Place, value: Any) -> bool:
+        """Return whether a value is as the constructor of a role of Paxos has made it, and is no
+        collection. A library has hundreds, so there, all counts that no step has changed since.
+        """
+        origin = self._origins.setter(place, self._call.number)
+        if self._words.has_programs:
+            return origin is None or origin.call.kind in (START, RESTART)
+        return origin is None and not isinstance(value, list | dict | frozenset)
 
     def _neighbours(self) -> Note:
         call = self._call

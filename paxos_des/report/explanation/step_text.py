@@ -26,7 +26,7 @@ from paxos_des.report.explanation.subject import RequestId, Subject, Tokens
 from paxos_des.report.snapshots import is_same, is_variable, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.story import Story
-from paxos_des.report.value_text import message_type
+from paxos_des.report.value_text import message_type, truncate
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent, LearnEvent, RecoveredEvent, RecoveringEvent, SendEvent
@@ -209,7 +209,7 @@ class StepWriter:
             crash = format_duration(call.lost_output_us)
             yield f"Some output waits for the disk, and is lost in the crash at {crash}."
         for text in self.words.remarks(call)[:1]:
-            yield f"Also: {text}."
+            yield f"Also: {truncate(text)}."
 
     def _most_telling(self, events: Sequence[Any], evidence: Collection[int]) -> Any:
         def rank(event: Any) -> tuple[bool, bool, bool]:
@@ -241,6 +241,8 @@ class StepWriter:
         the summary read. Copies of its message and of its attributes are left out.
         """
         found, read = self._found, []
+        if found and found.is_bookkeeping(call):
+            return []
         for later in found.calls if found else ():
             places = later.code.places(of_checks=True) if later.number >= call.number else []
             places += later.code.places() if later.number > call.number else []

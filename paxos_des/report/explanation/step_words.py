@@ -45,10 +45,10 @@ class StepWords:
         return describe_data(self._commands.get((client, number), (client, number)))
 
     def message(self, envelope: SendEvent, size: int) -> str:
-        if self.has_programs:  # the story has decoded its bytes
-            return whole_message(self.story.entries[envelope.index]["message"], self.story.rows[0])
         if type(envelope.message) is messages.Request:
             return self.value(envelope.message.command, size)
+        if self.has_programs:  # the story has decoded its bytes
+            return whole_message(self.story.entries[envelope.index]["message"], self.story.rows[0])
         return self.value(envelope.message, size)
 
     def cause(self, call: HandlerCall, size: int) -> str:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from paxos_des.names import NodeId
 from paxos_des.node.runtime import messages
 from paxos_des.report.differences import value_at
-from paxos_des.report.snapshots import TOO_LARGE, is_same
+from paxos_des.report.snapshots import ABSENT, TOO_LARGE, is_same
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.steps.lookups import Place
 
@@ -57,9 +57,8 @@ class Origins:
             if old is TOO_LARGE or not call.is_watched:
                 yield Origin(self.calls[min(call.number, number - 1)], is_exact=False)
                 return
-            is_new = name in call.ended or (
-                call.kind == RESTART and not name.startswith("storage[")
-            )
+            is_restored = call.kind == RESTART and not name.startswith("storage[")
+            is_new = new is not ABSENT and (is_restored or name in call.ended)
             if is_new or not is_same(old, new):
                 yield Origin(call)
             earlier = call.previous if call.kind != RESTART else None
