@@ -89,8 +89,9 @@ def lines_on_summaries(mistakes: list[Mistake], seed: int, limits: Limits) -> It
             guilty += found.has_guilty_step
             with_method += found.has_method
             if not all(found):
-                yield f"- {mistake}: no {'guilty step' if found.has_method else 'step runs its method'}"
-    yield f"Of {summaries} summaries, {guilty} have a guilty step, and {with_method} run the method."
+                lack = "no guilty step" if found.has_method else "no step runs its method"
+                yield f"- {mistake}: {lack}"
+    yield f"{summaries} summaries: {guilty} have a guilty step, and {with_method} run the method."
 
 
 def make_parser() -> argparse.ArgumentParser:

@@ -73,7 +73,7 @@ def last_progress(calls: Sequence[HandlerCall], names: set[str]) -> HandlerCall 
     for call in calls:
         done: set[object] = {(call.node, one.slot) for one in call.learned}
         done.update((one.to, one.message.sequence) for one in call.replies)
-        for update in call.updates:
+        for update in call.updates if names else ():
             if update.path[0] in names:
                 done.add((call.node, update.path, repr(update.new)))
         if call.previous is not None and not done <= seen:
