@@ -169,7 +169,7 @@ def test_a_saved_trace_has_a_new_version_only_with_logs(tmp_path):
         assert said[0] == code, said
 
     assert "slot 3 of log ('y', 1)" in said[1]
-    assert "in slot 3 of log 'x'" in in_process("show", str(path))[1]
+    assert "in slot 3 of log 'x'" in in_process("show", str(path), "--step=1")[1]
     text = path.read_text()
     for old, new in (('"version":4', '"version":3'), ('["x",3]', '["x",{}]')):
         path.write_text(text.replace(old, new))

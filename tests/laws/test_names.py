@@ -68,7 +68,13 @@ def results(use, ways):
     if callable(use):
         return [use(way) for way in ways]
     command, *options, key = use.split()
-    return [document(command, way, *options)[key] for way in ways if isinstance(way, str)]
+    found = [document(command, way, *options)[key] for way in ways if isinstance(way, str)]
+    return list(map(without_command, found)) if key == "text" else found
+
+
+def without_command(summary):
+    """The last line says how to open a step, by the name that was used."""
+    return summary.splitlines()[:-1]
 
 
 @pytest.mark.parametrize(
@@ -138,7 +144,7 @@ def test_a_seed_names_the_same_run_everywhere(seed):
     run = simulate(MUTANTS[BUG].scenario.replace(drop=0.2), seed=seed)
 
     assert document("replay", *words)["digest"] == run.digest
-    assert document("show", *words)["text"] == run.explain()
+    assert without_command(document("show", *words)["text"]) == without_command(run.explain())
     assert not run.violations or replay_failure(run).failure.message == run.first_violation.message
 
 

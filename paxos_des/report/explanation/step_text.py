@@ -162,7 +162,7 @@ class StepWriter:
         for event in call.outputs:
             if type(event) is ErrorEvent and (found is None or event.index in found.evidence):
                 line = self.line(call) if event.check == "no-exceptions" else None
-                yield _with_line(error_words(event), line)
+                yield _with_line(error_words(event) + _raising_code(call) * bool(line), line)
             elif type(event) in _RECOVERY:
                 yield _RECOVERY[type(event)]
         if found and (loss := found.losses.get(call)):
@@ -319,6 +319,17 @@ class StepWriter:
         end_us = self._found.end_us if self._found else self._story.run.stats.simulated_us
         is_missing = not receivers or receivers[0].at_us > end_us
         return "delayed" if is_missing and end_us - sent.time_us > _SLOW * self._usual_us else ""
+
+
+def _raising_code(call: HandlerCall) -> str:
+    """Return the words for the innermost statement from which an exception has ended a step."""
+    code, calls = "", [one for one in call.code.calls if not one.is_check]
+    while raising := next((one for one in reversed(calls) if one.ends == "raises"), None):
+        line = next((one for one in reversed(raising.lines) if one.error), None)
+        if line is None:
+            break
+        code, calls = raising.function.source[line.statement.first - 1].strip(), line.calls
+    return code and f" in `{truncate(code)}`"
 
 
 def _with_line(text: str, line: str | None) -> str:
