@@ -53,7 +53,8 @@ class Findings:
         for loss in lost_values(
             [it for it in watched if not self.is_bookkeeping(it)], self.subject
         ):
-            self.losses.setdefault(loss.call, loss)
+            if not story.origins.is_scratch(loss.update):
+                self.losses.setdefault(loss.call, loss)
         variants = self._of_variant(watched)
         suspects = [*self.losses, *lossy_restarts(watched), *variants, *self._of_rules()]
         self.calls = list(islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX))

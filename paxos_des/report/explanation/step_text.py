@@ -253,12 +253,13 @@ class StepWriter:
         updates = []
         for update in all_updates:
             is_told = update.path[0] in stored or (loss is not None and update == loss.update)
-            if not (is_told or _is_copy(call, update)):
+            if not (is_told or _is_copy(call, update) or self._story.origins.is_scratch(update)):
                 updates.append(update)
 
-        def rank(update: Update) -> tuple[bool, bool, bool]:
+        def rank(update: Update) -> tuple[bool, ...]:
+            is_lowered = call.kind == RESTART and update.direction < 0
             is_read = any(overlap(update.path, path) for path in read)
-            return update.is_stored, not self._subject.is_about(update), not is_read
+            return update.is_stored, not self._subject.is_about(update), not is_lowered, not is_read
 
         return sorted(updates, key=rank)
 

@@ -66,6 +66,9 @@ class Lookup:
         place_of_variable: Callable[[FrameType, str], Place | None],
     ) -> None:
         self._frame, self._place_of, self._place_of_variable = frame, place_of, place_of_variable
+        self.replaced: set[str] = (
+            set()
+        )  # variables that no longer have the value of an earlier step
 
     def find(self, node: ast.expr) -> Found:
         """Return the value of an expression, or raise an `UnknownValueError`."""
@@ -130,7 +133,8 @@ class Lookup:
             scopes = (frame.f_locals,)
         for scope in scopes:
             if name in scope:
-                return Found(scope[name], self._place_of_variable(frame, name))
+                place = None if name in self.replaced else self._place_of_variable(frame, name)
+                return Found(scope[name], place)
         raise UnknownValueError
 
     def _get(self, owner: Found, method: str, key: ast.expr, defaults: list[ast.expr]) -> Found:

@@ -30,14 +30,21 @@ class NodeState(NamedTuple):
     values: Attributes
     places: Places
     frames: dict[FrameType, str]  # see `process_frames`
+    objects: dict[str, object]  # those that can change, of its variables
     items_max: float
     items: int  # in all its collections and objects
 
     def ended_in(self, later: "NodeState") -> frozenset[str]:
-        """Return the variables whose function has returned since. They are no lost state."""
+        """Return the variables whose function has returned since, or that now name another object.
+        They are no lost state.
+        """
         owners = [owner for frame, owner in self.frames.items() if frame not in later.frames]
         prefixes = tuple(variable_name(owner, "") for owner in owners)
-        return frozenset(name for name in self.values if name.startswith(prefixes))
+        ended = {name for name in self.values if name.startswith(prefixes)}
+        ended.update(
+            name for name, one in self.objects.items() if later.objects.get(name, one) is not one
+        )
+        return frozenset(ended)
 
 
 def copier_for(node: Node, items_max: float = inf) -> Copier:
@@ -62,11 +69,15 @@ class NodeStates:
         ):
             return last
         frames, copier = process_frames(node), copier_for(node, items_max)
-        values = node_attributes(node) | process_variables(node, frames)
-        copies = copier.copy_attributes(values, last.values if last else {})
-        state = self._last[node.name] = NodeState(
-            node, copies, copier.places, frames, items_max, copier.items
-        )
+        earlier = last.values if last else {}
+        copies = copier.copy_attributes(node_attributes(node), earlier)
+        # A variable for a part of an attribute adds nothing.
+        variables = process_variables(node, frames)
+        variables = {name: one for name, one in variables.items() if id(one) not in copier.places}
+        copies |= copier.copy_attributes(variables, earlier)
+        objects = {name: one for name, one in variables.items() if id(one) in copier.places}
+        state = NodeState(node, copies, copier.places, frames, objects, items_max, copier.items)
+        self._last[node.name] = state
         self._current.add(node.name)
         return state
 

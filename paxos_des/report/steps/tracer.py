@@ -225,6 +225,8 @@ class CodeTracer:
                 self._read(running, expression)
             for name in instruction.assigns:
                 running.assigned[name] = None
+                if not isinstance(statement.node, ast.AugAssign):
+                    running.lookup.replaced.add(name)
 
     def _read(self, running: _Running, expression: Expression) -> None:
         try:
