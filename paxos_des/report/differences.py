@@ -12,7 +12,7 @@ from paxos_des.node import Request
 from paxos_des.node.runtime.commands import Command
 from paxos_des.node.values import fields_of
 from paxos_des.report.snapshots import ABSENT as ABSENT  # noqa: PLC0414 - it was released here
-from paxos_des.report.snapshots import TOO_LARGE, FieldName, ObjectCopy, is_same, opened
+from paxos_des.report.snapshots import ELSEWHERE, TOO_LARGE, FieldName, ObjectCopy, is_same, opened
 from paxos_des.report.value_text import describe_data
 
 _LISTED, _TEXT_SHOWN = 3, 40
@@ -81,7 +81,7 @@ def _of_items(
 ) -> Iterator[Update]:
     for key in old | new:
         before, after = old.get(key, ABSENT), new.get(key, ABSENT)
-        if not is_same(before, after):
+        if before is not ELSEWHERE and after is not ELSEWHERE and not is_same(before, after):
             yield from _updates((*path, part(key)), before, after)
 
 

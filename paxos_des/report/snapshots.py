@@ -35,6 +35,7 @@ from paxos_des.node.values.classes import SCALARS
 from paxos_des.node.values.copies import IS_CONSTANT
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.user_code import is_installed
+from paxos_des.sim.machine import Machine
 
 DEPTH_MAX = 8
 _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params", "random"))
@@ -56,14 +57,21 @@ class FieldName(str):
     __slots__ = ()
 
 
+class Description(str):
+    """A sentence, or words that stand for a value. Unlike a protocol's text, it gets no quotes."""
+
+    __slots__ = ()
+
+
 class Missing(Enum):
     """Why a snapshot has no value in some place."""
 
     ABSENT = "absent"
     TOO_LARGE = "too large"
+    ELSEWHERE = "elsewhere"  # an item of the storage that is also an attribute
 
 
-ABSENT, TOO_LARGE = Missing.ABSENT, Missing.TOO_LARGE
+ABSENT, TOO_LARGE, ELSEWHERE = Missing.ABSENT, Missing.TOO_LARGE, Missing.ELSEWHERE
 
 
 @dataclass(slots=True)
@@ -83,11 +91,11 @@ def node_attributes(node: Node) -> dict[str, Any]:
         if name not in _OF_ANY_NODE:
             known[unmangled(name)] = value
     if shown := program_hooks().files_and_threads(node):
-        return {name: one for name, one in known.items() if not name.startswith("_")} | shown[0]
+        public = {name: one for name, one in known.items() if not name.startswith("_")}
+        return public | {name: Description(text) for name, text in shown[0].items()}
     containers = {id(one) for one in known.values() if issubclass(type(one), list | dict)}
     for key, value in node.storage.items():
-        if id(value) not in containers:
-            known[stored_name(key)] = value
+        known[stored_name(key)] = ELSEWHERE if id(value) in containers else value
     return known
 
 
@@ -111,9 +119,11 @@ def frames_of(steps: Any) -> Iterator[FrameType]:
 
 def process_frames(node: Node) -> dict[FrameType, str]:
     """Return the frames of a node's waiting processes, each with a name that no other one has."""
-    inbox = node.host.inbox if isinstance(node.host, Runtime) else None
     names: dict[FrameType, str] = {}
-    for process, steps in (("run", inbox.run), *inbox.started.items()) if inbox else ():
+    if not (isinstance(node.host, Runtime) and isinstance(node.host.platform, Machine)):
+        return names
+    inbox, started = node.host.inbox, node.host.platform.processes.steps
+    for process, steps in (("run", inbox and inbox.run), *started.items()):
         name = ""
         for frame in frames_of(steps):
             name = names[frame] = f"{name}.{frame.f_code.co_name}" if name else process
@@ -203,7 +213,7 @@ class Copier:
         except Exception as error:  # noqa: BLE001 - of the user's class
             raise_if_from_outside(error)
             self._outer.clear()
-            return f"<{type(value).__name__}: {type(error).__name__}>"
+            return Description(f"<{type(value).__name__}: {type(error).__name__}>")
 
     def copy_attributes(
         self, attributes: dict[str, Any], earlier: Mapping[str, Any]
@@ -221,19 +231,19 @@ class Copier:
             return key
         copy = self._copy(key, None, ())
         if isinstance(copy, ObjectCopy):
-            return f"{copy.name}({', '.join(map(str, copy.fields.values()))})"
-        return copy if copy is key else str(copy)
+            return Description(f"{copy.name}({', '.join(map(str, copy.fields.values()))})")
+        return Description(copy) if isinstance(copy, list | dict) else copy
 
     def _copy(self, value: Any, earlier: Any, path: ValuePath) -> Any:
         kind = type(value)
-        if kind in SCALARS or value is earlier or issubclass(kind, Enum):
+        if kind in SCALARS or kind is Description or value is earlier or issubclass(kind, Enum):
             return value
         if len(self._outer) >= DEPTH_MAX or id(value) in self._outer:
             return value if _is_constant(value) else "…"
         self._outer.append(id(value))
         copy = self._copy_parts(value, earlier, path)
         self._outer.pop()
-        if path and copy is not value and type(copy) is not str:
+        if path and copy is not value and not isinstance(copy, str):
             self.places.setdefault(id(value), (path, value))
         return copy
 
@@ -319,7 +329,9 @@ class Copier:
         is_library = package not in (self._package, "paxos_des") and _has_repr_of_library(kind)
         if is_library or kind.__module__.startswith(_OF_SIMULATOR):
             text = repr(value)
-            return f"<{name}>" if " at 0x" in text else text  # an address differs in each process
+            return (
+                f"<{name}>" if " at 0x" in text else Description(text)
+            )  # an address differs in each process
         has_private = self._has_private and not is_of_python
         fields = {}
         for field, one in attributes_of(value).items():

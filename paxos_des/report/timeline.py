@@ -19,6 +19,7 @@ from paxos_des.report.value_text import (
     describe_data,
     format_value,
     message_type,
+    shortened,
     truncate,
 )
 from paxos_des.report.wording import Entry, Wording
@@ -287,7 +288,7 @@ def _new_event(entry: Entry, wording: Wording, *, has_primary: bool = False) -> 
             event.mark = ":"
             event.details = [(f"considers {truncate(entry['primary'] or 'nobody')} the primary",)]
         case "error":
-            event.mark, event.details = "E", [(describe_data(entry["error"]),)]
+            event.mark, event.details = "E", [(shortened(entry["error"]),)]
         case _:
             _add_effect(event, entry)
     return event
@@ -335,7 +336,7 @@ def _describe_nemesis(entry: Entry, *, has_primary: bool) -> str:
     elif detail is not None:
         fault = f"{fault} {short_repr(detail)}"
     who = "" if entry["node"] == "nemesis" else "nemesis: "
-    return describe_data(f"{who}{fault}" + (f", to {peer}" if peer else ""))
+    return shortened(f"{who}{fault}" + (f", to {peer}" if peer else ""))
 
 
 def _add_effect(event: TimelineEvent, entry: Entry) -> None:

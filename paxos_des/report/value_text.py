@@ -15,14 +15,15 @@ from paxos_des.errors import printable
 from paxos_des.names import NODE_NAME, is_of_package
 from paxos_des.node.runtime.commands import NOOP
 from paxos_des.node.values.requests import command_of, describe_request, request_in_data
-from paxos_des.report.snapshots import DEPTH_MAX, ObjectCopy, opened, snapshot_of
+from paxos_des.report.snapshots import DEPTH_MAX, Description, ObjectCopy, opened, snapshot_of
 
 DATA_MAX, _TEXT_MAX = 240, 60
 """Characters of a field or an attribute, and of a name."""
 _ITEMS_SHOWN = (16, 6, 3, 2, 1)
 _ITEM_SIZE = 10
 """Characters that an item is taken to have, where there is room for more than these."""
-_LIKE_NO_TEXT = re.compile(r"|None|True|False|-?[\d.]+")
+_LIKE_NO_TEXT = re.compile(r"|None|True|False|-?[\d.]+|.*[\s,].*", re.DOTALL)
+"""A text that gets quotes, because it would read like another value, or like several."""
 _RECORD_MAX = 4
 """Items of a sequence that has a number and is shown whole: it may be a ballot or an operation."""
 _VECTOR_MAX = 7
@@ -96,6 +97,11 @@ def describe_data(
     return text if len(text) <= size else f"{text[: size // 2]}…{text[1 - size // 2 :]}"
 
 
+def shortened(sentence: object) -> str:
+    """Return a sentence in at most as many characters as a value."""
+    return describe_data(Description(sentence))
+
+
 class _Style(NamedTuple):
     items: int
     matters: Callable[[Any], bool] | None
@@ -119,7 +125,7 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
     if isinstance(value, Enum):
         return str(value.name)
     if value is None or isinstance(value, str | int | float):
-        is_unclear = isinstance(value, str) and _LIKE_NO_TEXT.fullmatch(value)
+        is_unclear = type(value) is str and _LIKE_NO_TEXT.fullmatch(value)
         return repr(value) if is_unclear else str(value)
     if not depth:
         return "…"

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar, NamedTuple
 
 from paxos_des.node.values.requests import command_of
-from paxos_des.report.value_text import Text, describe_data, format_value, truncate
+from paxos_des.report.value_text import Text, describe_data, format_value, shortened, truncate
 from paxos_des.sim.describe import stored_item
 
 Entry = Mapping[str, Any]
@@ -57,7 +57,7 @@ class Wording:
     def effect(self, entry: Entry) -> tuple[str, Text]:
         """Return the letter for what a node did, which may be empty, and the words."""
         if "says" in entry:  # see `Readable`
-            return "", (describe_data(entry["says"]),)
+            return "", (shortened(entry["says"]),)
         item = truncate(stored_item({key: entry[key] for key in ("item", "key") if key in entry}))
         if entry.get("deleted"):
             return "", (f"deletes {item}",)

@@ -51,6 +51,7 @@ class Processes:
         self.others: dict[str, NodeProcess] = {}  # by their names within the node
         self._loops: dict[Timer, str] = {}  # by the timers that they wait for
         self._sleeping: dict[Timer, NodeProcess] = {}  # likewise, of `start`
+        self.steps: dict[str, object] = {}  # the generators and coroutines of `start`, by name
         self._started = 0
         self.main = NodeProcess(machine.env, self._serve(), machine.name)
         if not machine.runtime.has_made_node and machine.node.timer_loops:  # `__init__` has run
@@ -177,7 +178,7 @@ class Processes:
     def _run(self, node: Node, steps: Any, name: str) -> Steps:  # noqa: ANN401 - a generator or a coroutine
         yield Event(self._machine.env)  # so that the first step has an active process, too
         timer = Timer(f"{name} (process)")
-        self._sleeping[timer] = self.others[name]
+        self._sleeping[timer], self.steps[name] = self.others[name], steps
         runtime, step = self._machine.runtime, partial(self._step, node, steps, name, timer)
         try:
             is_alive, result = step()
@@ -199,9 +200,7 @@ class Processes:
                         runtime.after_event()
             return result
         finally:
-            del self._sleeping[timer], self.others[name]
-            if runtime.inbox is not None:
-                runtime.inbox.started.pop(name, None)
+            del self._sleeping[timer], self.others[name], self.steps[name]
 
     def _step(
         self,
@@ -220,7 +219,6 @@ class Processes:
                         _start_sleep(node, timer, found)
                         break
                     inbox = self._machine.runtime.open_inbox()
-                    inbox.started[name] = steps
                     if (cause := inbox.get(found, timer, self.others[name].resume)) is None:
                         break
                 except (TypeError, ValueError) as error:

@@ -87,7 +87,7 @@ def test_a_message_that_changes_nothing_is_folded_after_its_first_time():
 
 
 def test_the_type_and_the_fields_of_a_message_are_whole(diagram):
-    assert "StillAliveHere: words very" in diagram
+    assert "StillAliveHere: words 'very" in diagram
     assert "much after 1 ms" in diagram
 
 
@@ -130,7 +130,7 @@ def test_no_lost_message_of_a_long_schedule_is_left_out():
     assert re.findall(r"(\d+)  lose the", page) == lost
     assert "more, none of them a fault" in page
     for run in (failure.replay(), simulate(scenario, seed=1)):
-        assert diagram_of_run(run, lines_max=0).count("much lost") == len(lost)
+        assert diagram_of_run(run, lines_max=0).count("much' lost") == len(lost)
 
 
 def test_the_first_broken_rule_is_in_the_shortest_diagram():

@@ -33,7 +33,6 @@ class Inbox:
     def __init__(self, node: Node) -> None:
         self._node = node
         self.run: Any = None  # the generator or coroutine, if the node has `run`
-        self.started: dict[str, Any] = {}  # those of its other processes that have used `receive`
         self.waiting: dict[Timer, tuple[Receive, Callable[[Received], None]]] = {}  # longest first
         self._kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
         self._count = 0

@@ -18,7 +18,7 @@ from paxos_des.report.differences import (
     overlap,
 )
 from paxos_des.report.explanation.step_words import StepWords, error_words, name_for, timer_words
-from paxos_des.report.snapshots import ABSENT, FieldName, ObjectCopy, ValuePath
+from paxos_des.report.snapshots import ABSENT, ELSEWHERE, FieldName, ObjectCopy, ValuePath
 from paxos_des.report.steps.handler_calls import (
     RESTART,
     START,
@@ -44,7 +44,7 @@ _REPEATED_SIZE = 30
 """A longer message is spelled only in the first line of its step."""
 _ROUNDS_AT_ENDS, _ROUNDS_MAX = 2, 6
 """Of a loop with more rounds, the first and last ones are shown, and each that goes a new way."""
-_ITEMS_MAX = 30
+_ITEMS_MAX, _LONG_NOTE = 30, 100
 _NOTES_COLUMN, _COLUMNS = 64, 120
 
 
@@ -73,6 +73,7 @@ class Listing:
         self._call, self._words, self._detail = call, words, detail
         self._story, self._origins = words.story, words.story.origins
         self._size = WHOLE if detail.is_whole else _VALUE_SIZE
+        self._last_texts: dict[str, str] = {}  # of each expression
         self._told: set[int] = set()  # the indexes of the outputs that a line has
 
     def rows(self) -> Iterator[Row]:
@@ -88,7 +89,7 @@ class Listing:
         for function in call.code.calls:
             if function.is_check:
                 yield from self._function(function, 0)
-        yield from self._section(f"{call.node} leaves these values as they are:", self._others())
+        yield from self._section(f"After the step, {call.node} also has:", self._others())
         yield Row("heading", self._neighbours())
 
     # The text around the code.
@@ -153,20 +154,21 @@ class Listing:
         call = self._call
         for update in call.updates if call.kind == RESTART else call.lasting_updates:
             note: Note = (self._update(update),)
-            if update.old is not ABSENT and not update.is_growth:
+            if update.old is not ABSENT and not (update.is_growth and type(update.new) is list):
                 origin = self._origin(Place(call.node, update.path), call.number)
                 note += (" (the old value was ", *origin, ")") if origin else ()
             yield note
 
     def _others(self) -> Iterator[Note]:
-        """Yield the unchanged values, because a bug may be that a step does not look at one."""
+        """Yield the values that a step does not replace. A bug may be that it ignores one."""
         call = self._call
+        replaced = [update.path for update in call.updates if not update.is_growth]
         for path, value in _flattened((), call.after):
-            if any(overlap(path, update.path) for update in call.updates):
+            if value is ELSEWHERE or any(path[: len(other)] == other for other in replaced):
                 continue
             place = Place(call.node, path)
             if self._detail.is_whole or not self._is_setting(place, value):
-                origin = self._origin(place, call.number)
+                origin = self._origin(place, call.number + 1)
                 text = f"{describe_path(path)} = {self._value(value)}"
                 yield (text, " (", *origin, ")") if origin else (text,)
 
@@ -174,7 +176,7 @@ class Listing:
         """Return whether a value is as the constructor of a role of Paxos has made it, and is no
         collection. A library has hundreds, so there, all counts that no step has changed since.
         """
-        origin = self._origins.setter(place, self._call.number)
+        origin = self._origins.setter(place, self._call.number + 1)
         if self._words.has_programs:
             return origin is None or origin.call.kind in (START, RESTART)
         return origin is None and not isinstance(value, list | dict | frozenset)
@@ -194,7 +196,7 @@ class Listing:
         function = call.function
         title = f"{function.file_name}, {function.name}{self._ending(call)}"
         if call.is_check and not depth:
-            title = f"After this step, a check fails: {function.file_name}, {function.name}"
+            title = f"After this step, a check does not hold: {function.file_name}, {function.name}"
         yield Row("heading", (title,), depth=depth)
         source = _Source(function, call.lines, depth, has_unused=self._detail.has_unused)
         for line in self._folded(call.lines):
@@ -253,10 +255,12 @@ class Listing:
         if line.outcome is not None:
             is_case = isinstance(line.statement.node, ast.match_case)
             yield (("no match", "matches")[line.outcome] if is_case else str(line.outcome).lower(),)
-        reads = (
-            self._read(one, is_check=is_check) for one in line.reads if one.expression.is_shown
-        )
-        yield from dict.fromkeys(reads)
+        reads: dict[str, Read] = {}
+        for read in line.reads:
+            if read.expression.is_shown:
+                reads.setdefault(self._text_of(read), read)
+        for text, read in reads.items():
+            yield self._read(read, text, is_check=is_check)
         for update in (*line.variables, *line.updates):
             yield (self._update(update),)
         for output in line.outputs:
@@ -265,11 +269,17 @@ class Listing:
             name, arguments = line.error
             yield (f"raises {name}({', '.join(map(self._value, arguments or ()))})",)
 
-    def _read(self, read: Read, *, is_check: bool) -> Note:
-        call, name = self._call, read.expression.text
-        text = (
+    def _text_of(self, read: Read) -> str:
+        name = read.expression.text
+        return (
             f"{name} is missing" if read.value is ABSENT else f"{name} = {self._value(read.value)}"
         )
+
+    def _read(self, read: Read, text: str, *, is_check: bool) -> Note:
+        call, name = self._call, read.expression.text
+        is_repeated, self._last_texts[name] = self._last_texts.get(name) == text, text
+        if is_repeated and len(text) > _LONG_NOTE and not self._detail.is_whole:
+            text = f"{name} = as above"
         if read.place is None or not read.place.path:
             return (text,)
         if is_check:
@@ -286,6 +296,8 @@ class Listing:
         origin = self._origins.setter(place, number)
         if origin is None:
             return ()
+        if origin.is_exact and origin.call is self._call:
+            return ("set in this step",)
         return "set in " if origin.is_exact else "set before ", origin.call.number
 
     def _update(self, update: Update) -> str:

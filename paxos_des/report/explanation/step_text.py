@@ -74,7 +74,7 @@ class StepWriter:
 
         def text() -> str:
             clauses = [*results, *map(self._change, spelled), *sending]
-            named = _names_of([update for update in updates if update not in spelled])
+            named = _names_of([update for update in updates if update not in spelled], spelled)
             sentences = [f"{subject} {_joined(clauses)}."] if clauses else []
             if named:
                 sentences.append(f"{'It also' if clauses else subject} changes {named}.")
@@ -271,7 +271,9 @@ class StepWriter:
             return f"deletes {name}"
         if update.is_growth:
             added = new if type(new) is list else new - old
-            return f"adds {self._value(next(iter(added)) if len(added) == 1 else added)} to {name}"
+            if len(added) > 1:
+                return f"extends {name} by {self._value(added)}"
+            return f"adds {self._value(next(iter(added)))} to {name}"
         if type(new) is list and type(old) is list and len(old) < len(update.old):
             name = f"{name}[{len(update.old) - len(old)}:]"
         if self._value(old) == self._value(new):  # they differ in a part that is left out
@@ -369,9 +371,11 @@ def _old_question(call: HandlerCall) -> str:
     return ""
 
 
-def _names_of(updates: Sequence[Update]) -> str:
-    """Return the names of the attributes of some changes."""
-    names = list(dict.fromkeys(update.attribute for update in updates))
+def _names_of(updates: Sequence[Update], spelled: Sequence[Update]) -> str:
+    """Return the names of the attributes of some changes; of the part, if another is `spelled`."""
+    told = {update.attribute for update in spelled}
+    paths = (describe_path(it.path) if it.attribute in told else it.attribute for it in updates)
+    names = list(dict.fromkeys(paths))
     if len(names) > _NAMED_MAX:
         names[_NAMED_MAX - 1 :] = [f"{len(names) - _NAMED_MAX + 1:,} more values"]
     return f"{', '.join(names[:-1])} and {names[-1]}" if names[1:] else "".join(names)

@@ -9,14 +9,13 @@ from typing import Any
 from paxos_des.names import NodeId
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import describe_slot
-from paxos_des.report.steps.handler_calls import OTHER, RESTART, START, HandlerCall
+from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
 from paxos_des.report.story.changes import whole_message
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import describe_data
 from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
 
 _CAUSES = {START: "starts", RESTART: "restarts", OTHER: "goes on"}
-_PROCESS = " (process)"
 
 
 class StepWords:
@@ -86,8 +85,8 @@ def name_for(call: HandlerCall, node: NodeId) -> str:
 
 def timer_words(name: str) -> str:
     """Return what happens when a timer is due. That of a process ends a `sleep` or a `receive`."""
-    if name.endswith(_PROCESS):
-        return f"process {name.removesuffix(_PROCESS)} wakes up"
+    if name.endswith(OF_PROCESS):
+        return f"process {name.removesuffix(OF_PROCESS)} wakes up"
     return f"timer {name} fires"
 
 

@@ -16,7 +16,7 @@ from paxos_des.report.view import view_of
 
 WATCHED_BEFORE, WATCHED_AFTER = 1_500, 500
 """Entries of the trace around each piece of evidence in which steps are watched."""
-WATCHED_STEPS = 2_000
+WATCHED_STEPS = 500
 """Steps before an opened one that get whole snapshots. Earlier ones get outlines."""
 
 

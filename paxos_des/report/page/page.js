@@ -183,12 +183,13 @@ function showSteps() {
   listed = [start ? steps[0][0] : -1, start + STEPS_SHOWN < all.length ? steps.at(-1)[0] : Infinity];
   byId("step-by-step").textContent = "Step by step" +
     (steps.length < all.length ? `: ${start + 1} to ${start + steps.length} of ${all.length}` : "");
-  byId("steps").replaceChildren(...steps.map(([row, kind, text, , alternative], place) => {
+  byId("steps").replaceChildren(...steps.map(([row, kind, text, , alternative]) => {
     const [first = [], ...more] = linesOf(text);
     const button = element("button", "step", element("span", "when", `at ${duration(run.time[row] || 0)}`), " ",
       element("span", "words", ...first.map(shown)), ...more.map((line) => element("span", "detail", ...line.map(shown))));
     button.onclick = () => openRow(row);
-    const item = element("li", kind, element("span", "number", String(start + place + 1)), button);
+    const number = run === page.runs[0] && !["fault", "override"].includes(kind) && page.steps.ofRow[row];
+    const item = element("li", kind, element("span", "number", number ? `#${number}` : ""), button);
     if (alternative !== null) {
       const other = element("button", "link", "what if not?");
       other.id = `without-${alternative}`;

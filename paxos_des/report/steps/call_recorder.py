@@ -14,8 +14,9 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.inbox import TIMEOUT
 from paxos_des.node.runtime.timers import Timer
-from paxos_des.report.snapshots import is_same, snapshot_of
+from paxos_des.report.snapshots import Description, is_same, snapshot_of
 from paxos_des.report.steps.handler_calls import (
+    OF_PROCESS,
     OTHER,
     RESTART,
     START,
@@ -161,6 +162,7 @@ class CallRecorder:
             yield
         finally:
             sys.settrace(outer)
+            observer.note_effects(None)
             _add_code(call.code, tracer)
 
     def _observer(self, listed: "_Listed") -> LineObserver:
@@ -253,8 +255,8 @@ class CallRecorder:
 
 def timer_name(machine: Machine, timer: Timer) -> str:
     if timer == TIMEOUT and machine.runtime.inbox and machine.runtime.inbox.run:
-        return "run (process)"
-    return describe_data(machine.runtime.timer_names.get(timer, timer.name))
+        return f"run{OF_PROCESS}"
+    return describe_data(machine.runtime.timer_names.get(timer, Description(timer.name)))
 
 
 def _add_code(code: StepCode, tracer: CodeTracer) -> None:
@@ -272,7 +274,6 @@ class _Listed:
     def __init__(self, recorder: CallRecorder, machine: Machine, call: HandlerCall) -> None:
         self.call, self.machine, self._recorder = call, machine, recorder
         self.outputs: list[Any] = []  # since the last line
-        self.line: RanLine | None = None  # the last one
         self._holds = machine.outbox.holds if machine.outbox else 0
         self._timer_order = inf
         if call.is_watched or recorder._timers[machine.name]:  # it may set a known timer again
@@ -284,24 +285,28 @@ class _Listed:
     def __exit__(self, *_: object) -> None:
         recorder, call, inbox = self._recorder, self.call, self.machine.runtime.inbox
         del recorder._running[call.node]
-        self.end_line(None)
+        self.end_line(None, None)
         recorder.states.note_step(call.node)
         if inbox and call.crash_us == inf:
             if (
                 call.node not in recorder._inboxes
                 or recorder._inboxes[call.node].inbox is not inbox
             ):
-                recorder._inboxes[call.node] = InboxWatcher(inbox)
+                recorder._inboxes[call.node] = InboxWatcher(inbox, self.machine.processes.steps)
             recorder._inboxes[call.node].note(call)
 
-    def end_line(self, line: RanLine | None) -> None:
-        """Give a line the new outputs. The timer of a `sleep` is set when its line has ended."""
+    def end_line(self, line: RanLine | None, waiting: RanLine | None) -> None:
+        """Give a line the new outputs. The timer of a process is set after the line in which it is
+        `waiting` has ended.
+        """
         outputs, self.outputs = self.outputs, []
         self._add_holds(outputs)
         timers = self._new_timers() if self._timer_order < inf else []
-        self.line = line or self.line
-        if self.line is not None:
-            self.line.outputs += outputs + timers if line else timers
+        if line is not None:
+            line.outputs += outputs
+        for timer in timers:
+            if owner := waiting if timer.name.endswith(OF_PROCESS) else line:
+                owner.outputs.append(timer)
 
     def _add_holds(self, outputs: list[Any]) -> None:
         outbox = self.machine.outbox

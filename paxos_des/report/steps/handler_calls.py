@@ -18,6 +18,8 @@ from paxos_des.sim import events
 from paxos_des.sim.events import SendEvent
 
 START, RESTART, OTHER = "start", "restart", ""
+OF_PROCESS = " (process)"
+"""The end of the name of a timer for which a process waits."""
 _SENT_MAX = 500  # a storm has many more
 
 

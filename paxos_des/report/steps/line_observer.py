@@ -29,13 +29,14 @@ class LineObserver:
         call: HandlerCall,
         node: Node,
         states: NodeStates,
-        end_line: Callable[[RanLine | None], None] | None,
+        end_line: Callable[[RanLine | None, RanLine | None], None] | None,
     ) -> None:
         self.call, self.is_detailed = call, end_line is not None
         self._states, self._node, self._end_line = states, node, end_line
         self._copier: Copier | None = None
         self._attributes: Attributes = {}
         self._items = 0
+        self.waiting: RanLine | None = None
         if self.is_detailed:
             self._attributes = self._copy_attributes()
         variables = {} if self.call.kind == RESTART else self.call.before
@@ -47,12 +48,16 @@ class LineObserver:
     def place_of_variable(self, frame: FrameType, name: str) -> Place | None:
         return self._states.place_of_variable(frame, name)
 
-    def has_changed(self, place: Place) -> bool:
+    def has_changed(self, place: Place, *, may_be_new: bool) -> bool:
         if not self.is_detailed or place.node != self.call.node or not place.path:
             return False
         present = self._attributes
         if place.path[0] not in present:
             present = {place.path[0]: self.snapshot(self._states.variable_at(place))}
+        elif may_be_new:
+            copier = copier_for(self._node)
+            present = copier.copy_attributes(node_attributes(self._node), present)
+            self._items += copier.items
         return not is_same(value_at(self._at_start, place.path), value_at(present, place.path))
 
     def is_attribute(self, value: object) -> bool:
@@ -64,7 +69,7 @@ class LineObserver:
     def note_effects(self, line: RanLine | None) -> bool:
         if self._end_line is None:
             return True
-        self._end_line(line)
+        self._end_line(line, self.waiting)
         if line is not None:
             before, self._attributes = self._attributes, self._copy_attributes()
             line.updates += updates_between(before, self._attributes)

@@ -69,7 +69,9 @@ class Origins:
         for call in map(candidates.__getitem__, reversed(range(end))):
             old, new = value_at(call.before, path), value_at(call.after, path)
             if old is TOO_LARGE or not call.is_watched:
-                yield Origin(self.calls[min(call.number, number - 1)], is_exact=False)
+                yield Origin(
+                    self.calls[min(call.number, number - 1, len(self.calls) - 1)], is_exact=False
+                )
                 return
             is_restored = call.kind == RESTART and not name.startswith("storage[")
             is_new = new is not ABSENT and (is_restored or name in call.ended)

@@ -33,6 +33,7 @@ class Expression(NamedTuple):
     text: str
     is_shown: bool
     """False for the `votes` of `votes[k] = v`, and for what varies within a comprehension."""
+    is_varying: bool = False
 
 
 @dataclass(eq=False)
@@ -295,7 +296,7 @@ def _statement_of(node: Any, file: str, lines: list[str]) -> Statement:  # noqa:
         if not isinstance(part, ast.stmt | ast.match_case | ast.ExceptHandler):
             _add_parts(statement, part, frozenset())
     if isinstance(node, ast.AugAssign):  # `count += 1` reads its target, too
-        _add_expression(statement, node.target, is_shown=False)
+        _add_expression(statement, Expression(node.target, "", is_shown=False))
     return statement
 
 
@@ -324,20 +325,24 @@ def _add_parts(
     elif isinstance(node, ast.expr) and not isinstance(context, ast.Store):
         is_varying = not inner.isdisjoint(_names_in(node))
         is_shown = not (is_target or is_varying or isinstance(context, ast.Del))
-        _add_expression(statement, node, is_shown=is_shown)
+        _add_expression(statement, Expression(node, "", is_shown, is_varying))
     is_changed = is_target or isinstance(context, ast.Store | ast.Del)
     for part in ast.iter_child_nodes(node):
         is_container = is_changed and part is getattr(node, "value", None)
         _add_parts(statement, part, inner, is_target=is_container)
 
 
-def _add_expression(statement: Statement, node: ast.expr, *, is_shown: bool) -> None:
+def _add_expression(statement: Statement, expression: Expression) -> None:
+    node = expression.node
     if isinstance(node, ast.Name):
-        if is_shown or node.id not in statement.names:
-            statement.names[node.id] = Expression(node, node.id, is_shown)
+        known = statement.names.get(node.id)
+        # An instruction does not say whether a name is that of a comprehension or the outer one.
+        if known is None or (
+            not known.is_varying and (expression.is_shown or expression.is_varying)
+        ):
+            statement.names[node.id] = expression._replace(text=node.id)
     elif isinstance(node, ast.Attribute | ast.Subscript | ast.Call):
-        expression = Expression(node, ast.unparse(node), is_shown)
-        statement.expressions[type(node), _end(node)] = expression
+        statement.expressions[type(node), _end(node)] = expression._replace(text=ast.unparse(node))
 
 
 def _names_in(node: ast.AST) -> set[str]:

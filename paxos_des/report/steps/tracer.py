@@ -18,8 +18,9 @@ from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.runtime import Runtime
 from paxos_des.node.storage import Storage
 from paxos_des.node.values import fields_of
+from paxos_des.node.values.classes import SCALARS
 from paxos_des.report.differences import Update, updates_between
-from paxos_des.report.snapshots import built_in_base
+from paxos_des.report.snapshots import ValuePath, built_in_base
 from paxos_des.report.steps.lookups import METHOD, Found, Lookup, Place, UnknownValueError
 from paxos_des.report.steps.protocol_code import ProtocolCode
 from paxos_des.report.steps.statements import Expression, Function, Instruction, Statement
@@ -82,9 +83,14 @@ class FunctionCall:
 class Observer(Protocol):
     """What a tracer needs to know about the nodes."""
 
+    waiting: RanLine | None
+    """The last line in which a process has begun to wait. The tracer sets it."""
+
     def place_of(self, value: object) -> Place | None: ...
     def place_of_variable(self, frame: FrameType, name: str) -> Place | None: ...
-    def has_changed(self, place: Place) -> bool: ...
+    def has_changed(self, place: Place, *, may_be_new: bool) -> bool:
+        """Return whether the step has changed a value. It `may_be_new` since the line has begun."""
+
     def is_attribute(self, value: object) -> bool:
         """Return whether an object is a part of a node, so that `note_effects` has its changes."""
 
@@ -105,6 +111,7 @@ class _Running:
     is_resumed: bool
     instruction: Instruction | None = None
     ends: str = "raises"  # if it ends after its last instruction
+    passed: set[ValuePath] = field(default_factory=set)  # attributes that its line may have changed
     assigned: dict[str, None] = field(default_factory=dict)  # by the present line
     mutable: dict[str, Any] = field(default_factory=dict)  # snapshots of the variables it has read
 
@@ -223,6 +230,10 @@ class CodeTracer:
                 self._lines += 1
             for expression in instruction.reads:
                 self._read(running, expression)
+                if isinstance(expression.node, ast.Call):  # it may change all that was read for it
+                    running.passed.update(
+                        one.place.path[:1] for one in lines[-1].reads if one.place
+                    )
             for name in instruction.assigns:
                 running.assigned[name] = None
                 if not isinstance(statement.node, ast.AugAssign):
@@ -235,7 +246,8 @@ class CodeTracer:
             return
         name, value = expression.text, found.value
         is_variable = isinstance(expression.node, ast.Name) and name not in running.mutable
-        if is_variable and _is_data(value) and not self._observer.is_attribute(value):
+        is_object = not expression.is_varying and type(value) not in SCALARS and _is_data(value)
+        if is_variable and is_object and not self._observer.is_attribute(value):
             running.mutable[name] = self._observer.snapshot(value)
         self._add_read(running, expression, found)
 
@@ -251,7 +263,9 @@ class CodeTracer:
                 del reads[index]
         if _is_data(found.value) and expression.text != "self":
             value = self._observer.snapshot(found.value) if expression.is_shown else None
-            is_changed = found.place is not None and self._observer.has_changed(found.place)
+            is_changed = found.place is not None and self._observer.has_changed(
+                found.place, may_be_new=found.place.path[:1] in running.passed
+            )
             reads.append(Read(expression, value, found.place, is_changed))
 
     def _end_line(self, running: _Running, following: Statement | None) -> None:
@@ -272,6 +286,7 @@ class CodeTracer:
         before = {name: before[name] for name in after if name not in running.assigned}
         line.variables += updates_between(before, after)
         running.assigned.clear()
+        running.passed.clear()
         running.mutable.clear()
         self._note_effects(line)
 
@@ -298,6 +313,10 @@ class CodeTracer:
             return  # a comprehension
         self._end_line(running, None)
         call.ends = running.ends
+        if call.ends == "yields" and call.lines:
+            inner = call.lines[-1].calls[-1:]
+            if not (inner and inner[0].ends == "yields"):
+                self._observer.waiting = call.lines[-1]
         call.result = (
             result if type(result) in (Receive, Sleep) else self._observer.snapshot(result)
         )

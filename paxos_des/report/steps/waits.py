@@ -1,7 +1,7 @@
 """What the processes of a node wait for in `receive`, and which messages wait in its inbox."""
 
 from collections import defaultdict, deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -26,8 +26,8 @@ class ProcessWait(NamedTuple):
 class InboxWatcher:
     """Follows the inbox of one life of a node."""
 
-    def __init__(self, inbox: Inbox) -> None:
-        self.inbox = inbox
+    def __init__(self, inbox: Inbox, processes: Mapping[str, object]) -> None:
+        self.inbox, self._processes = inbox, processes
         self._count = 0
         self._kept = defaultdict[type, deque["HandlerCall"]](deque)
         self._first: dict[str, str] = {}
@@ -48,7 +48,7 @@ class InboxWatcher:
         for timer, entry in self.inbox.waiting.items():
             name = "run" if timer == TIMEOUT else str(timer.name).removesuffix(" (process)")
             if name not in self._waits or self._waits[name][0] is not entry:
-                *_, frame = frames_of(self.inbox.started.get(name, self.inbox.run))
+                *_, frame = frames_of(self._processes.get(name, self.inbox.run))
                 line = f"{Path(frame.f_code.co_filename).name}:{frame.f_lineno}"
                 kinds = " or ".join(getattr(one, "__name__", str(one)) for one in entry[0].types)
                 text = f"{name} waits for {kinds or 'any message'} at {line}"

@@ -10,7 +10,14 @@ from paxos_des.node import Node
 from paxos_des.node.runtime.commands import Slot
 from paxos_des.program_hooks import ThreadState, program_hooks
 from paxos_des.report.differences import updates_between
-from paxos_des.report.snapshots import Copier, ObjectCopy, is_same, node_attributes, stored_name
+from paxos_des.report.snapshots import (
+    ELSEWHERE,
+    Copier,
+    ObjectCopy,
+    is_same,
+    node_attributes,
+    stored_name,
+)
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.steps.node_states import Attributes, NodeState
 from paxos_des.report.story.recorder import AttributeChange, Line, Recorder
@@ -24,7 +31,7 @@ class _Attribute(NamedTuple):
 
 
 class AttributeRecorder(Recorder):
-    """Records the public attributes of each node, and what it stores under other names."""
+    """Records the attributes of each node, and what it stores under other names."""
 
     differences: list[AttributeChange]
 
@@ -46,7 +53,7 @@ class AttributeRecorder(Recorder):
         _, threads = program_hooks().files_and_threads(node) or ({}, [])
         life, old = self._last.get(node.name, (None, {}))
         new = {}
-        for name, value in self._public_values(node, old if life is node else {}).items():
+        for name, value in self._values_of(node, old if life is node else {}).items():
             new[name] = _read(value, old.get(name, _Attribute()))
         self._last[node.name] = node, new
         file_changes = self._file_changes.pop(node.name, [])
@@ -65,10 +72,12 @@ class AttributeRecorder(Recorder):
                 )
         # Collections come last: they would push terms and roles out of view.
         names = sorted(new, key=lambda name: isinstance(new[name].value, list | dict | ObjectCopy))
-        lines = [f"{name} = {new[name].text}" for name in names if new[name].text]
+        lines = [
+            f"{name} = {new[name].text}" for name in names if new[name].text and name[0] != "_"
+        ]
         return tuple((line, None) for line in (*lines, *map(str, threads)))
 
-    def _public_values(self, node: Node, old: dict[str, _Attribute]) -> Attributes:
+    def _values_of(self, node: Node, old: dict[str, _Attribute]) -> Attributes:
         """Return a snapshot of a node, and remove from the `old` values the variables of functions
         that have returned. That of a `Program` has nothing that is private to its library.
         """
@@ -83,7 +92,7 @@ class AttributeRecorder(Recorder):
         return {
             name: value
             for name, value in state.values.items()
-            if not name.startswith("_") and name not in copies
+            if value is not ELSEWHERE and name not in copies
         }
 
     def _note_threads(self, node: NodeId, threads: list[ThreadState]) -> list[str]:

@@ -7,7 +7,7 @@ from paxos_des.names import group_of
 from paxos_des.report.story.reader import Step
 from paxos_des.report.story.recorder import AttributeChange
 from paxos_des.report.timeline import TimelineEvent
-from paxos_des.report.value_text import describe_data, message_type
+from paxos_des.report.value_text import describe_data, message_type, shortened
 from paxos_des.report.wording import Entry
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.link_words import join_names
@@ -85,7 +85,7 @@ def whole_message(message: object, row: TimelineEvent) -> str:
 
 def _output(entry: Entry, row: TimelineEvent) -> str:
     if entry["event"] == "error":
-        return "; ".join((describe_data(entry["error"]), *entry.get("traceback", ())[-3:]))
+        return "; ".join((shortened(entry["error"]), *entry.get("traceback", ())[-3:]))
     return f"sends {whole_message(entry['message'], row)} to {join_names(entry['to'])}"
 
 

@@ -198,8 +198,8 @@ class MustConverge(SendsTwice):
 def test_a_check_that_fails_has_its_code_and_the_steps_of_its_values(kind, value, step):
     text = run_of(kind, liveness_deadline="100ms").explain(step)
 
-    assert "After this step, a check fails: test_opening.py, all_are_equal" in text
-    assert f"node.newest = {value} (set in #{step}); nodes[0].newest = 0 (set in #1)" in text
+    assert "After this step, a check does not hold: test_opening.py, all_are_equal" in text
+    assert f"node.newest = {value} (set in this step); nodes[0].newest = 0 (set in #1)" in text
 
 
 def test_the_roles_of_paxos_show_their_code_in_a_run_that_passes():
@@ -209,6 +209,48 @@ def test_the_roles_of_paxos_show_their_code_in_a_run_that_passes():
     assert "acceptor.py, Acceptor._on_prepare" in text
     assert "false" in notes_of(text, "if ballot < promised")
     assert "checks" not in text
+
+
+class KeepsLog(Forgets):
+    def on_start(self):
+        self.log = self.storage.log("log")
+        self.log.append(1)
+
+
+def test_a_stored_log_that_becomes_an_attribute_is_not_deleted():
+    faults = [{"at": "50ms", "crash": "node-0", "duration": "1ms"}]
+    text = run_of(KeepsLog, 1, disks="on", faults=faults).explain(2)
+
+    assert "log[1] becomes 1" in text
+    assert "deleted" not in text
+
+
+class Scratch(Node):
+    def on_start(self):
+        self.items = [1, 2]
+        self.start_process(self.count())
+
+    def count(self):
+        ticks = 0
+        while True:
+            yield from self.nap()
+            ticks, word = ticks + 1, "a, b"
+            odd = [word for word in self.items if word % 2]
+            assert len(self.items) + self.items.pop() > len(self.items) + 5 * ticks - 5, (odd, word)
+
+    def nap(self):
+        yield self.sleep(0.01)
+
+
+def test_a_line_tells_its_own_changes_from_earlier_ones():
+    run = run_of(Scratch, 1)
+    text = run.explain(2)
+
+    assert "changes count's ticks from 0 to 1" in run.explain()
+    assert "word" not in notes_of(text, "if word % 2]")
+    assert "word becomes 'a, b'" in text
+    assert "self.items = [1, 2] (set in #1); self.items = [1] (set in this step)" in text
+    assert "process count wakes up in #3" in text.rpartition("yield self.sleep(0.01)")[2]
 
 
 CALLS = Counter()
