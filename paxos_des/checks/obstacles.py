@@ -66,6 +66,7 @@ class Obstacles:
         self._by_index: dict[int, _Attempt] = {}
         self._dropped = -1  # a loss is reported before its message
         self._waits: deque[tuple[tuple[NodeId, int], int, int]] = deque(maxlen=WAITS_KEPT)
+        self._answer_lost_us: dict[NodeId, int] = {}  # when each client's last one was
         self._ignored_us = -1  # when a client last gave up a request that was not lost
 
     def observers(self) -> dict[type, Callable[[Any], None]]:
@@ -110,7 +111,10 @@ class Obstacles:
             key_us = "request_timeout_max_us" if has_max else "request_timeout_us"
             if has_max and 2 * it["request_timeout_us"] >= self._deadline_us:
                 key_us = "request_timeout_us"
-            yield self._too_long(key_us, f"{client} did not ask a working node again in time")
+            effect = f"{client} did not ask a working node again in time"
+            if self._answer_lost_us.get(client, -1) >= start_us:
+                effect = f"{client} did not ask often enough to make up for lost answers"
+            yield self._too_long(key_us, effect)
         elif it["client_retries"] == "off" and last is None and self._ignored_us < start_us:
             yield (
                 'With client_retries = "off", clients gave up requests that were all lost: '
@@ -158,6 +162,8 @@ class Obstacles:
                 self._by_index[entry.index], attempt.index = attempt, entry.index
                 attempt.is_lost = entry.index == self._dropped
                 attempt.is_redirected = isinstance(entry.message, Redirect)
+                if attempt.is_lost:
+                    self._answer_lost_us[client] = entry.time_us
 
     def _on_drop(self, entry: DropEvent) -> None:
         self._dropped = entry.message_id

@@ -100,7 +100,7 @@ def _updates(path: tuple[Any, ...], old: Any, new: Any) -> Iterator[Update]:
 def _keeps_order(old: dict[Any, Any], new: dict[Any, Any]) -> bool:
     """Return whether a dict has the keys that it keeps in their order, and before all new ones."""
     kept = [key for key in old if key in new]
-    return kept == list(new)[: len(kept)]
+    return is_same(kept, list(new)[: len(kept)])
 
 
 def overlap(path: tuple[Any, ...], other: tuple[Any, ...]) -> bool:
@@ -141,7 +141,7 @@ def describe_update(
         changed = updates_between(opened(old).fields, opened(new).fields)
         parts = (describe_update(one, describe).replace(": ", " ", 1) for one in changed)
         return f"{name}: {', '.join(parts)}"
-    if type(old) is type(new) is frozenset and len(old | new) > _LISTED:
+    if type(old) is type(new) is frozenset and len(old | new) > _LISTED and old != new:
         sides = (("loses", old - new), ("gains", new - old))
         return f"{name} {' and '.join(f'{verb} {describe(one)}' for verb, one in sides if one)}"
     if type(old) is type(new) is str and (start := _common_length(old, new)) > _TEXT_SHOWN:

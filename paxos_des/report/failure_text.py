@@ -106,7 +106,8 @@ def summary_of_file(failure: Failure, file: str | Path, run: Run | None = None) 
     """Return the summary of a saved failure's replay, with the command that opens a step."""
     with quiet_nodes():
         told = explanation_of(run or failure.replay("trace"))
-    return told.with_next_step(opener(failure, file))
+    is_local = "<locals>" in failure.scenario.protocol  # no command can import such a class
+    return told.with_next_step(None if is_local else opener(failure, file))
 
 
 def replay_rows(failure: Failure, file: str) -> Iterator[str]:

@@ -168,7 +168,7 @@ def parts_of(value: Any) -> Iterable[Any]:
     return value if isinstance(value, list | tuple | set | frozenset) else ()
 
 
-def is_same(one: Any, other: Any) -> bool:
+def is_same(one: Any, other: Any) -> bool:  # noqa: PLR0911 - one for each kind
     """Return whether two snapshots read the same. Unlike `==`, this tells 1 from True, takes NaN
     for NaN, minds the order of a dict, and ignores a class's own `__eq__`.
     """
@@ -181,7 +181,10 @@ def is_same(one: Any, other: Any) -> bool:
     if kind is ObjectCopy:
         return one.name == other.name and is_same(one.fields, other.fields)
     if kind is dict:
-        return list(one) == list(other) and all(map(is_same, one.values(), other.values()))
+        return is_same([*one, *one.values()], [*other, *other.values()])
+    if kind is frozenset and one == other:
+        twins = {member: member for member in other}
+        return all(is_same(member, twins[member]) for member in one)
     if kind is list or kind is tuple:
         return len(one) == len(other) and all(map(is_same, one, other))
     return repr(one) == repr(other) if kind in (float, Decimal) else bool(one == other)
@@ -272,7 +275,7 @@ class Copier:
             return self._copy_items(items, earlier, path)
         if base in (set, frozenset):
             members = frozenset(map(self.key, base.__iter__(value)))
-            return earlier if type(earlier) is frozenset and members == earlier else members
+            return earlier if type(earlier) is frozenset and _is_kept(members, earlier) else members
         return self._copy_sequence(value, base, earlier, path)
 
     def _copy_sequence(self, value: Any, base: Any, earlier: Any, path: ValuePath) -> Any:
@@ -300,9 +303,8 @@ class Copier:
             else:
                 part = FieldName(key) if are_fields else key
                 copies[key] = self._copy(one, old, path and (*path, part))
-        is_unchanged = list(copies) == list(before) and all(
-            map(is_, copies.values(), before.values())
-        )
+        has_keys = _are_identical(copies, before) or is_same(list(copies), list(before))
+        is_unchanged = has_keys and _are_identical(copies.values(), before.values())
         return before if is_unchanged else copies
 
     def _copy_fields(
@@ -345,6 +347,10 @@ def _is_constant(value: Any) -> bool:
         return bool(IS_CONSTANT[type(value)](value))
     except RecursionError:  # it could not be compared either
         return False
+
+
+def _is_kept(members: frozenset[Any], earlier: frozenset[Any]) -> bool:
+    return set(map(id, members)) == set(map(id, earlier)) or is_same(members, earlier)
 
 
 def _are_identical(items: Any, others: Any) -> bool:

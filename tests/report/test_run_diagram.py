@@ -88,7 +88,7 @@ def test_a_message_that_changes_nothing_is_folded_after_its_first_time():
 
 def test_the_type_and_the_fields_of_a_message_are_whole(diagram):
     assert "StillAliveHere: words 'very" in diagram
-    assert "much after 1 ms" in diagram
+    assert "much' after 1 ms" in diagram
 
 
 def test_the_diagram_has_the_change_that_breaks_a_rule_and_does_not_repeat_the_violation(diagram):

@@ -36,37 +36,43 @@ class Findings:
         self.waits: list[ProcessWait] = []  # at the deadline
         self.obstacles: list[str] = []  # sentences of a protocol whose rules are known
         self.sentences: dict[HandlerCall, list[str]] = {}  # likewise, about single steps
-        self.twice = violation and repeated_request(story, violation)
+        self.twice = repeated_request(story, violation) if violation else None
+        self.learned_again = learned_again(story.recorder.calls, self.subject)
 
-        watched = [one for one in self._calls_up_to(violation) if one.is_watched]
+        watched = [call for call in self._calls_up_to(violation) if call.is_watched]
+        repeating = self._of_repetition(watched)
         proving = [call for one in self.broken for call in self._proof_of(one)]
         if violation is None:
             proving += self._of_stall(story.recorder.calls)
-        proving += self.twice[:2] if self.twice else ()
-        self.learned_again = learned_again(story.recorder.calls, self.subject)
-        repeating = [
-            call for call in watched if any(it.index in self.learned_again for it in call.learned)
-        ]
-        proving += repeating[:1] if self.twice else ()
-        self.proof = list(dict.fromkeys(call for call in proving if call.is_watched))
-        self.losses: dict[HandlerCall, Loss] = {}
-        for loss in lost_values(
-            [it for it in watched if not self.is_bookkeeping(it)], self.subject
-        ):
-            if not story.origins.is_scratch(loss.update):
-                self.losses.setdefault(loss.call, loss)
+        self.proof = list(dict.fromkeys(call for call in proving + repeating if call.is_watched))
+        self.losses = self._losses(watched)  # the proof has completed the subject
         variants = self._of_variant(watched)
         suspects = [*self.losses, *lossy_restarts(watched), *variants, *self._of_rules()]
         self.calls = list(islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX))
         hints = self._hints(repeating, variants)
         self.most_telling = next((call for call in hints if call in self.calls), None)
 
+    def _losses(self, calls: Sequence[HandlerCall]) -> dict[HandlerCall, Loss]:
+        losses: dict[HandlerCall, Loss] = {}
+        for loss in lost_values(calls, self.subject):
+            if not (self.is_bookkeeping(loss.call) or self.story.origins.is_scratch(loss.update)):
+                losses.setdefault(loss.call, loss)
+        return losses
+
+    def _of_repetition(self, calls: Sequence[HandlerCall]) -> list[HandlerCall]:
+        """If a request is executed twice, return where one is first learned for the second time,
+        and where it arrives, the later first.
+        """
+        if self.twice is None:
+            return []
+        again = (call for call in calls for one in call.learned if one.index in self.learned_again)
+        return [*islice(again, 1), self.twice.second, self.twice.first]
+
     def _hints(
         self, repeating: Sequence[HandlerCall], variants: Sequence[HandlerCall]
     ) -> Iterator[HandlerCall]:
         """Yield the steps that a reader should open first, the most promising first."""
-        if self.twice:
-            yield from (*repeating[:1], self.twice.second)
+        yield from repeating
         first = self.story.first_broken
         breaking = first and self.story.recorder.owner(max(first.evidence, default=-1))
         yield from (call for call in variants if call is breaking)

@@ -17,7 +17,7 @@ from paxos_des.report.differences import (
     describe_update,
     overlap,
 )
-from paxos_des.report.explanation.step_words import StepWords, error_words, name_for, timer_words
+from paxos_des.report.explanation.step_words import StepWords, name_for, timer_words
 from paxos_des.report.snapshots import ABSENT, ELSEWHERE, FieldName, ObjectCopy, ValuePath
 from paxos_des.report.steps.handler_calls import (
     RESTART,
@@ -32,7 +32,7 @@ from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
 from paxos_des.report.timeline import describe_entry
 from paxos_des.report.view import view_of
 from paxos_des.sim.describe import format_duration
-from paxos_des.sim.events import DuplicateEvent, ErrorEvent, LearnEvent, SendEvent
+from paxos_des.sim.events import ErrorEvent, LearnEvent, SendEvent
 
 Note = tuple[str | int, ...]
 """A text in parts. An integer is the number of a step."""
@@ -101,8 +101,9 @@ class Listing:
         if call.source is not None and call.message_id is not None:
             sent_us = self._story.entries[call.message_id]["time_us"]
             note += (", sent in ", call.source.number, f" at {format_duration(sent_us)}")
-        if type(call.envelope) is DuplicateEvent:
-            note += (", and duplicated by the network",)
+        for other in self._origins.receivers(call.message_id, call.node):
+            if other is not call:
+                note += (". A duplicate is handled in ", other.number)
         if call.timer is not None:
             note += (", as set in ", call.timer.set_in)
         if type(call.message) is messages.Request:
@@ -347,7 +348,7 @@ class Listing:
         if type(event) is ErrorEvent:
             detail = "" if event.check == "no-exceptions" else f": {event.error}"
             where = () if self._call.code.calls else event.traceback
-            return ("; ".join((error_words(event) + detail, *where)),)
+            return ("; ".join((words.error(event) + detail, *where)),)
         wording = view_of(self._story.run.scenario).wording
         return (describe_entry(self._story.entries[event.index], wording),)
 
@@ -436,7 +437,7 @@ def _has_return(call: FunctionCall) -> bool:
 
 def _timer_note(timer: TimerSetting) -> Note:
     if timer.fires_in is None:
-        return (f"sets timer {timer.name}, which does not fire in this run",)
+        return (f"sets timer {timer.name}; this setting never fires",)
     return f"{timer_words(timer.name)} in ", timer.fires_in
 
 

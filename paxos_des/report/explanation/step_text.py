@@ -21,7 +21,7 @@ from paxos_des.report.differences import (
     updates_between,
 )
 from paxos_des.report.explanation.findings import Findings
-from paxos_des.report.explanation.step_words import StepWords, error_words, name_for
+from paxos_des.report.explanation.step_words import StepWords, name_for
 from paxos_des.report.explanation.subject import RequestId, Subject, Tokens
 from paxos_des.report.snapshots import is_same, is_variable, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
@@ -162,7 +162,7 @@ class StepWriter:
         for event in call.outputs:
             if type(event) is ErrorEvent and (found is None or event.index in found.evidence):
                 line = self.line(call) if event.check == "no-exceptions" else None
-                yield _with_line(error_words(event) + _raising_code(call) * bool(line), line)
+                yield _with_line(self.words.error(event) + _raising_code(call) * bool(line), line)
             elif type(event) in _RECOVERY:
                 yield _RECOVERY[type(event)]
         if found and (loss := found.losses.get(call)):
@@ -186,7 +186,9 @@ class StepWriter:
             event = self._most_telling(call.learned, evidence)
             yield words.learning(event, _VALUE_SIZE) + self._remark_on_learning(event)
         if call.replies:
-            yield words.answer(self._most_telling(call.replies, evidence), _VALUE_SIZE)
+            reply = self._most_telling(call.replies, evidence)
+            fate = self._fate(reply, reply.to[0])
+            yield words.answer(reply, _VALUE_SIZE) + (fate and f" ({fate})")
 
     def _token(self, tokens: Tokens) -> str:
         """Return one of some values; a request, if there is one."""
@@ -208,8 +210,9 @@ class StepWriter:
         if call.lost_output_us is not None and not self.words.has_programs:
             crash = format_duration(call.lost_output_us)
             yield f"Some output waits for the disk, and is lost in the crash at {crash}."
-        for text in self.words.remarks(call)[:1]:
-            yield f"Also: {truncate(text)}."
+        if remarks := self.words.remarks(call):
+            more = f", and {len(remarks) - 1:,} more" if remarks[1:] else ""
+            yield f"Also: {truncate(remarks[0])}{more}."
 
     def _most_telling(self, events: Sequence[Any], evidence: Collection[int]) -> Any:
         def rank(event: Any) -> tuple[bool, bool, bool]:

@@ -73,6 +73,13 @@ class StepWords:
         request = self.request(reply.to[0], reply.message.sequence)
         return f"answers {request} with {self.value(reply.message.result, size)}"
 
+    def error(self, event: ErrorEvent) -> str:
+        if event.check in self.story.run.scenario.definition.declared.eventually_names:
+            return f"is the last step before the deadline of {event.check}"
+        if event.check == "no-exceptions":
+            return f'raises "{event.error}"'
+        return f"violates {event.check}"
+
     def remarks(self, call: HandlerCall) -> list[str]:
         """Return what a step does to the files and threads of a `Program`."""
         change = (self.story.differences or {}).get(self.story.row_of(call.event))
@@ -88,9 +95,3 @@ def timer_words(name: str) -> str:
     if name.endswith(OF_PROCESS):
         return f"process {name.removesuffix(OF_PROCESS)} wakes up"
     return f"timer {name} fires"
-
-
-def error_words(event: ErrorEvent) -> str:
-    return (
-        f'raises "{event.error}"' if event.check == "no-exceptions" else f"violates {event.check}"
-    )

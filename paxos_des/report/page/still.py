@@ -22,7 +22,9 @@ def step_buttons(told: Explanation | None) -> str:
     items = (
         f'<li><button data-row="{one.row}" '
         + (f'data-step="{one.call.number}" class="call">' if one.call else 'class="fault">')
-        + escape("\n".join(one.lines()))
+        + "<span>"
+        + "\n</span><span>".join(map(escape, one.lines()))
+        + "</span>"
         + "</button></li>"
         for one in told.moments
     )

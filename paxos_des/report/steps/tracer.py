@@ -3,6 +3,7 @@
 # ruff: noqa: ANN401 - data of any protocol
 
 import ast
+import gc
 import sys
 from collections.abc import Container, Iterator
 from contextlib import suppress
@@ -142,9 +143,12 @@ class CodeTracer:
         if code is INVARIANTS or code is EVENTUALLY:  # `in` would compare all their instructions
             self._is_checking = True
             return None if code in self._checks else self._hide(frame)
-        if not (self._stack and frame.f_back is self._stack[-1].frame):
+        if (
+            not (self._stack and frame.f_back is self._stack[-1].frame)
+            or code in _RUN_PROTOCOL_CODE
+        ):
             return None
-        if code.co_filename.startswith(_PACKAGE) and code not in _RUN_PROTOCOL_CODE:
+        if code.co_filename.startswith(_PACKAGE):
             return self._hide(frame)  # `send` calls checks, and constructors to copy a message
         frame.f_trace_lines = False
         return self._in_library
@@ -313,6 +317,8 @@ class CodeTracer:
             return  # a comprehension
         self._end_line(running, None)
         call.ends = running.ends
+        if type(result).__name__ == "async_generator_wrapped_value":
+            (result,) = gc.get_referents(result)  # Python offers no other way to this value
         if call.ends == "yields" and call.lines:
             inner = call.lines[-1].calls[-1:]
             if not (inner and inner[0].ends == "yields"):

@@ -12,7 +12,9 @@ from hypothesis import strategies as st
 from paxos_des import Choice, Node, Scenario, simulate
 from paxos_des.report.differences import ABSENT, updates_between, value_at
 from paxos_des.report.explanation import watching
+from paxos_des.report.snapshots import snapshot_of
 from paxos_des.report.steps import node_states
+from paxos_des.report.value_text import describe_data
 
 DIARY = {}
 
@@ -95,6 +97,22 @@ def test_updates_turn_the_old_snapshot_into_the_new_one(old, new):
         else:
             value_at(state, path[:-1])[path[-1]] = after
     assert state == {"it": new}
+
+
+EQUALS = st.sampled_from([0, False, 0.0, 1, True, (1,), (True,)])
+CONTAINERS = st.lists(EQUALS, max_size=2).flatmap(
+    lambda items: st.sampled_from([items, set(items), dict.fromkeys(items), [set(items)]])
+)
+
+
+@given(CONTAINERS, CONTAINERS)
+def test_a_snapshot_tells_equal_values_apart_that_read_differently(old, new):
+    before = snapshot_of(old)
+    after = snapshot_of(new, before)
+
+    assert describe_data(after) == describe_data(new)
+    is_changed = describe_data(old) != describe_data(new)
+    assert bool(updates_between({"it": before}, {"it": after})) == is_changed
 
 
 def test_a_longer_run_needs_no_more_snapshots(monkeypatch):

@@ -118,6 +118,22 @@ def test_a_process_goes_on_where_it_has_waited():
     assert "ballot" not in run.explain()
 
 
+class Iterates(Node):
+    def on_start(self):
+        self.start_process(self.serve())
+
+    async def serve(self):
+        async for number in self.numbers():
+            self.last = number
+
+    async def numbers(self):
+        yield 7
+
+
+def test_an_asynchronous_generator_has_the_value_that_it_yields():
+    assert "Iterates.numbers, yields 7" in run_of(Iterates).explain(1)
+
+
 class Picks(Node):
     def run(self):
         self.send(self.peers, Put(self.nodes.index(self.name)))
