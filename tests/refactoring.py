@@ -21,6 +21,11 @@ import enum, types, {other}
 Word = enum.Enum("Word", {words})
 FIELDS = types.SimpleNamespace(**dict.fromkeys({words}))
 """
+_UNRELATED = (
+    "class Plain:" + "".join(f"\n def {word}(self): pass" for word in WORDS),
+    "class Lazy:" + "".join(f"\n def {word}(self): yield" for word in WORDS),
+)
+_USES = ("Word.{}", "FIELDS.{}", "[Plain()][0].{}()", "list([Lazy()][0].{}())")
 _NUMBERS = count()
 
 
@@ -45,7 +50,7 @@ class _Refactoring:
 
     def __init__(self, tree, other, other_name, random):
         self.tree, self.other, self.other_name, self.random = tree, other, other_name, random
-        self.globals = {"Word", "FIELDS"}
+        self.globals = {"Word", "FIELDS", "Plain", "Lazy"}
         for statement in tree.body:
             is_definition = isinstance(statement, ast.FunctionDef | ast.ClassDef)
             self.globals |= {statement.name} if is_definition else _bound_in(statement)
@@ -59,11 +64,11 @@ class _Refactoring:
         for function in functions:
             if self.random.random() < share:
                 words = self.random.sample(WORDS, self.random.choice((1, len(WORDS))))
-                owner = self.random.choice(("Word", "FIELDS"))
-                function.body.insert(0, _parsed(", ".join(f"{owner}.{word}" for word in words)))
+                use = self.random.choice(_USES)
+                function.body[:0] = [_parsed(use.format(word)) for word in words]
             if self.random.random() < share:
                 self.random.choice((self._to_function, self._to_object, self._to_module))(function)
-        head = _HEAD.format(other=self.other_name, words=WORDS)
+        head = _HEAD.format(other=self.other_name, words=WORDS) + "\n".join((*_UNRELATED, ""))
         head += "\n".join(self.random.sample(IMPORTS, self.random.randint(0, len(IMPORTS))))
         self.tree.body[:0] = ast.parse(head).body
 

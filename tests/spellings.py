@@ -89,6 +89,22 @@ class TakesNoRequests(Greets):
             self.learned(0, len(message))
 
 
+class ForgetsToWait(Greets):
+    def greet(self):
+        self.sleep(1)
+        self.pause()
+        self.check()
+        {"check": self.check}["check"]()
+        yield self.pause()
+        self.receive(Hello)
+
+    def pause(self):
+        return self.sleep(0.1)
+
+    def check(self):
+        yield self.pause()
+
+
 class Wakes(Node):
     def on_start(self):
         self.timer_loops = (TimerLoop("ticker", ticks),)

@@ -60,9 +60,14 @@ class Violation(msgspec.Struct, frozen=True):
     """The limit that has ended the run: "handler_cpu_limit" or "event_limit"."""
     is_at_end: bool = False
     """Whether an invariant held after the last event, but not when the run ended."""
+    dropped_calls: tuple[str, ...] = ()
+    """With an exception: a sentence for each call of the run that lacks a `yield` or `await`."""
 
     def __str__(self) -> str:
-        return f"{self.check} is violated at {format_duration(self.time_us)}: {self.message}"
+        text = f"{self.check} is violated at {format_duration(self.time_us)}: {self.message}"
+        if self.dropped_calls:
+            text += f". Fix this first: {'; '.join(self.dropped_calls)}"
+        return text
 
     @property
     def cause(self) -> tuple[str, ...]:

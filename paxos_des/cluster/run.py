@@ -15,6 +15,7 @@ from paxos_des.checks.suite import CHECKS, Suite, worst
 from paxos_des.cluster.check_selection import current_checks, names_of_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.corrected_rules import RunInput, older_rules, rules_to_save, unsound_rules
+from paxos_des.cluster.guard.dropped_calls import may_drop_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import WATCH, IdleSettings, SettingsWatch
 from paxos_des.cluster.narrator import Words, narrate
@@ -127,7 +128,7 @@ def simulate(
     if schedule is not None or WATCH.get() is not None:  # a repetition, or one of many runs
         return run()
     watch = SettingsWatch(scenario)
-    if not watch.open:
+    if not (watch.open or may_drop_calls(scenario.definition.classes)):
         return run()
     with watch.watching():
         done = run()

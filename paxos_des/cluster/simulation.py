@@ -7,6 +7,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+import msgspec
+
 from paxos_des.checks.agreement import SomethingChosen
 from paxos_des.checks.check import NoErrors
 from paxos_des.checks.eventually import Eventually
@@ -166,8 +168,20 @@ class Simulation:
                 check.activity = describe_activity(self.cluster)
         if (watch := WATCH.get()) is not None and watch.open:
             watch.look(self.cluster, is_whole=self._is_whole)
+        if self._guard is not None and self._guard.calls.found:
+            self._report_dropped_calls(tuple(map(str, sorted(self._guard.calls.found))))
         if (why := why_no_contact(self.cluster)) and (self._is_whole or self._is_stalled):
             self.no_contact = why
+
+    def _report_dropped_calls(self, sentences: tuple[str, ...]) -> None:
+        """Pass them to the warnings, and to an exception that they may have caused. They are not in
+        the trace, so they change no digest.
+        """
+        if (watch := WATCH.get()) is not None:
+            watch.add_dropped_calls(sentences)
+        for check in self.suite.checks:
+            if check.name == NoErrors.name and check.violation is not None:
+                check.violation = msgspec.structs.replace(check.violation, dropped_calls=sentences)
 
     def _judge_undecided(self) -> None:
         undecided = self.cluster.roster.undecided

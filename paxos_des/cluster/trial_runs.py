@@ -19,6 +19,7 @@ from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import InputError
 from paxos_des.names import client_name, group_of, is_of_package
 from paxos_des.node import Node, Request
+from paxos_des.node.newer_members import place_in
 from paxos_des.node.runtime.own_methods import IS_TRIAL, Groups
 from paxos_des.scenario.own_protocol import ONLY_GROUP
 from paxos_des.scenario.protocols import definition_of_classes, standing_in
@@ -81,14 +82,16 @@ def _try(groups: Groups, after_step: Callable[[Simulation], bool]) -> _Outcome:
 
 
 class _WatchedMember:
-    """Stands for a member of a class, and notes whether the user's code reads it."""
+    """Stands for a member of a class, and notes where the user's code first reads it."""
 
     def __init__(self, member: Any) -> None:  # noqa: ANN401 - any attribute
         self._member = member
-        self.is_read = False
+        self.place: str | None = None
 
     def __get__(self, node: object, kind: type) -> object:
-        self.is_read |= not is_of_package(sys._getframe(1).f_globals.get("__name__"))
+        reader = sys._getframe(1)
+        if self.place is None and not is_of_package(reader.f_globals.get("__name__")):
+            self.place = place_in(reader.f_code, reader.f_lineno)
         is_descriptor = hasattr(type(self._member), "__get__")
         return self._member.__get__(node, kind) if is_descriptor else self._member
 
@@ -107,13 +110,13 @@ def _watching(kind: type, name: str) -> Iterator[_WatchedMember]:
             setattr(kind, name, member)
 
 
-def is_member_used(kind: type[Node], name: str, groups: Groups) -> bool:
-    """Return whether the user's code reads a member of a class. Without `groups`, the nodes of
-    this class run alone.
+def first_read_of_member(kind: type[Node], name: str, groups: Groups) -> str | None:
+    """Return where the user's code reads a member of a class. Without `groups`, the nodes of this
+    class run alone.
     """
     with _ONE_AT_A_TIME, _watching(kind, name) as member:
-        _try(groups or ((ONLY_GROUP, kind),), lambda _: member.is_read)
-    return member.is_read
+        _try(groups or ((ONLY_GROUP, kind),), lambda _: member.place is not None)
+    return member.place
 
 
 # Requests.

@@ -7,14 +7,10 @@ from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.cluster import once_per_scenario, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError, raise_if_from_outside
-from paxos_des.names import did_you_mean
+from paxos_des.names import did_you_mean, invariant_name
+from paxos_des.node.runtime.own_methods import listed_in_eventually, place_of_use
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.text import InputWarning
-
-UNCLEAR_EVENTUALLY = (
-    "the nodes read `eventually` themselves, so it may hold callbacks (give them a list of another "
-    "name to read)"
-)
 
 
 class UntestedWarning(InputWarning):
@@ -53,12 +49,25 @@ def mark_hint(name: str, scenario: Scenario, reached: Iterable[str]) -> str:
     return did_you_mean(name, sorted(set(reached) - set(scenario.definition.declared.must_reach)))
 
 
+def why_unclear(scenario: Scenario, check: str | None = None) -> str:
+    """Return why a function in `eventually` is not checked; by default, why none of them is."""
+    places = []
+    for kind in scenario.definition.classes:
+        names = [invariant_name(one) for one in listed_in_eventually(kind)]
+        if names and check in (None, *names) and (place := place_of_use(kind, "eventually")):
+            places.append(place)
+    return (
+        f"the code at {' and at '.join(dict.fromkeys(places))} uses `eventually`, so it may hold "
+        "callbacks (let your code use a list of another name)"
+    )
+
+
 def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str:
     """Return why a check that was selected has the verdict "not checked". Without `is_timed`, a
     scheduler may have picked the order of events.
     """
     if check in scenario.definition.declared.unclear_names:
-        return UNCLEAR_EVENTUALLY
+        return why_unclear(scenario, check)
     if check in deadline_checks(scenario):
         if scenario.liveness_deadline_us is None:
             return "liveness_deadline is not set"

@@ -4,6 +4,7 @@ import dis
 from functools import lru_cache
 from inspect import unwrap
 from itertools import pairwise
+from pathlib import Path
 from types import CodeType
 from typing import Any, TypeVar, cast
 
@@ -59,8 +60,12 @@ def _assigns(code: CodeType, name: str) -> bool:
     return "STORE_ATTR" in _accesses(code, code.co_varnames[:1], name)
 
 
-def accesses_on_self(kind: type, name: str) -> bool:
-    """Return whether a method of another name has `self.NAME`. Base classes do not count."""
+def place_in(code: CodeType, line: int | None) -> str:
+    return f"{Path(code.co_filename).name}, line {line}"
+
+
+def access_on_self(kind: type, name: str) -> str | None:
+    """Return where a method of another name has `self.NAME`. Base classes do not count."""
     for method, member in vars(kind).items():
         function = member.fget if isinstance(member, property) else member
         code = getattr(unwrap(function), "__code__", None) if callable(function) else None
@@ -68,19 +73,20 @@ def accesses_on_self(kind: type, name: str) -> bool:
             continue
         owner = code.co_varnames[0]
         parts = (one for one in nested_code(code) if one is code or owner in one.co_freevars)
-        if any(_accesses(part, (owner,), name) for part in parts):
-            return True
-    return False
+        for part in parts:
+            if lines := _accesses(part, (owner,), name):
+                return place_in(part, next(iter(lines.values())))
+    return None
 
 
-def _accesses(code: CodeType, owner: tuple[str, ...], name: str) -> set[str]:
-    """Return the instructions that use an attribute of the variable in `owner`."""
-    found = set()
+def _accesses(code: CodeType, owner: tuple[str, ...], name: str) -> dict[str, int | None]:
+    """Return the instructions that use an attribute of the variable in `owner`, and their lines."""
+    found: dict[str, int | None] = {}
     for load, access in pairwise(dis.get_instructions(code) if name in code.co_names else ()):
         loaded = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)
         if access.opname.endswith(("_ATTR", "_METHOD")) and (access.argval, loaded) == (
             name,
             owner,
         ):
-            found.add(access.opname)
+            found.setdefault(access.opname, access.positions.lineno if access.positions else None)
     return found

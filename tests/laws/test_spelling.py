@@ -2,6 +2,7 @@
 
 import json
 import re
+import sys
 import warnings
 from random import Random
 
@@ -33,7 +34,7 @@ OF_EXAMPLES = [
 ]
 OF_SPELLINGS = (
     "Diverges", "CallsBack", "ReceivesLate", "OnlySleeps", "ServesWhenGreeted", "ServesAnything",
-    "TakesNoRequests", "Wakes", "RefusesRequests", "HasHelpers",
+    "TakesNoRequests", "Wakes", "RefusesRequests", "HasHelpers", "ForgetsToWait",
 )  # fmt: skip
 
 
@@ -61,6 +62,7 @@ def results_of(module, classes, seed):
     has_line = first and re.search(r"\.py, line \d", first.message)
     trace = (first.time_us, run.stats) if has_line else run.digest
     declared = scenario.definition.declared.must_reach, declares_recovery(scenario)
+    said = sorted(re.sub(r"\w+\.py, line \d+", "a line", one) for one in said)
     return run.verdicts, trace, said, scenario.names_asked, declared
 
 
@@ -125,9 +127,44 @@ def test_a_list_that_the_nodes_use_is_said_to_be_not_checked():
     assert (run.verdict, run.verdicts["converged"]) == ("ok", "not checked")
     assert any(one.startswith("CallsBack.must_reach has no effect") for one in said)
     for command in (("run",), ("fuzz", "--seeds", "1", "--jobs", "1")):
-        assert re.search(
-            r"converged.*: the nodes read `eventually`", in_process(*command, *arguments)[1]
-        )
+        reason = r"converged.*: the code at spellings.py, line \d+ uses `eventually`"
+        assert re.search(reason, in_process(*command, *arguments)[1])
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "def describe(self):\n        return len(self.eventually)",
+        "def on_start(self):\n        (lambda node: node.eventually)(self)",
+    ],
+)
+def test_the_line_is_named_that_keeps_eventually_from_being_checked(code, tmp_path):
+    head = "import paxos_des, spellings\nclass Uses(spellings.Diverges):\n    "
+    (path := tmp_path / "uses.py").write_text(head + code)
+
+    _, said = run_and_warnings(Scenario(protocol=f"{path}:Uses", liveness_deadline="2s"))
+
+    assert said[0].startswith("eventually has no effect on checks: the code at uses.py, line 4 ")
+
+
+class HasModel(Node):
+    operations = (("read",),)
+
+    def model(state, _):  # noqa: N805 - a model has no node
+        return state, None
+
+
+class HasModelAndClients(HasModel):
+    def on_request(self, request):
+        self.reply(request)
+
+
+def test_a_model_without_operations_to_judge_is_named_and_keeps_the_verdict():
+    run, (sentence,) = run_and_warnings(Scenario(protocol=HasModel))
+
+    assert "linearizability has nothing to judge" in sentence
+    assert run.verdicts["linearizability"] == "ok"
+    assert run_and_warnings(Scenario(protocol=HasModelAndClients, requests=1))[1] == []
 
 
 @pytest.mark.parametrize(
@@ -223,6 +260,13 @@ class Helper:
     def work(self):
         yield self.node.sleep(0.1)
 
+class Counter:
+    def sleep(self):
+        pass
+
+    def check(self):
+        pass
+
 class Forgets(Node):
     def on_start(self):
         self.helper, self.items = Helper(self), []
@@ -238,6 +282,7 @@ class Forgets(Node):
         await self.sleep(0.1)
 
     def main(self):
+        node, counter, table = self, Counter(), dict(key=self.check)
         {}
         yield self.sleep(0.1)
 """
@@ -249,13 +294,19 @@ DROPPED = (
     "unused = self.sleep(1)",
     "pause(self)",
     "self.helper.node.sleep(1)",
+    "counter.sleep(); node.sleep(1)",
+    "(lambda: self.sleep(1))()",
+    "getattr(self, 'sleep')(1)",
     "self.check()",
-    "assert self.check()",
+    "counter.check(); node.check()",
+    "table['key']()",
+    "getattr(self, 'check')()",
+    "append = self.check; append()",
     "steps_of(self)",
     "self.helper.work()",
-    "[self.append(peer) for peer in self.peers]",
-    "self.later()",
 )
+if sys.version_info >= (3, 12):
+    DROPPED += ("assert self.check()", "[self.append(one) for one in self.nodes]", "self.later()")
 USED = (
     "yield pause(self)",
     "wait = self.sleep(1); yield wait",
@@ -265,10 +316,17 @@ USED = (
     "(first,) = self.check()",
     "self.start_process(self.later())",
     "self.items.append(1)",
+    "counter.sleep(); counter.check()",
+    "wait = self.sleep(1); yield wait; yield wait",
+    "wait = self.sleep(1); self.items and (yield wait)",
+    "assert None not in self.check()",
+    "self.items.extend(map(pause, [self])); yield self.items[0]",
+    "any(one for one in self.nodes)",
     "self.items and time.sleep(1)",
 )
 
 
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 @pytest.mark.parametrize("statement", [*DROPPED, *USED])
 def test_a_dropped_call_is_named_with_its_line_and_keeps_the_verdict(statement, tmp_path):
     (path := tmp_path / "forgets.py").write_text(FORGETS.format(statement))
@@ -282,6 +340,7 @@ def test_a_dropped_call_is_named_with_its_line_and_keeps_the_verdict(statement, 
 
 
 @pytest.mark.lengthy
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 @pytest.mark.parametrize("seed", range(6))
 def test_a_dropped_call_is_named_wherever_it_has_moved(seed, tmp_path):
     random = Random(seed)  # noqa: S311
@@ -290,3 +349,37 @@ def test_a_dropped_call_is_named_wherever_it_has_moved(seed, tmp_path):
     _, said = run_and_warnings(Scenario(protocol=refactored(path, random, tmp_path).Forgets))
 
     assert [one.partition(" at ")[0] for one in said] == ["the call"]
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "_, message = self.receive(); message.value",
+        "while True: self.sleep(1); self.set_timer('again', 1)",
+    ],
+)
+def test_a_dropped_wait_is_printed_with_the_exception_that_follows(statement, tmp_path):
+    (path := tmp_path / "forgets.py").write_text(FORGETS.format(statement))
+    line = FORGETS.splitlines().index("        {}") + 1
+
+    printed = in_process("run", "--protocol", f"{path}:Forgets", "--set", "event_limit=1000")[1]
+
+    finding = f"no-exceptions is violated .*the call at forgets.py, line {line} has no effect"
+    assert re.search(finding, printed)
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(
+    "command",
+    [
+        ("fuzz", "--seeds", "0:12", "--jobs", "2"),
+        ("sweep", "--vary", "drop=0,0.1", "--jobs", "1"),
+    ],
+)
+def test_a_call_that_only_some_runs_drop_is_named_once(command, tmp_path):
+    statement = "self.random.random() < 0.2 and table['key']()"
+    (path := tmp_path / "forgets.py").write_text(FORGETS.format(statement))
+
+    _, output, errors = in_process(*command, "--protocol", f"{path}:Forgets")
+
+    assert (output + errors).count("`table['key']()` makes a generator that never runs") == 1

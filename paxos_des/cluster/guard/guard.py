@@ -12,6 +12,7 @@ from threading import get_ident
 
 from paxos_des.cluster.cluster import Cluster, prepare
 from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.cluster.guard.dropped_calls import CallWatch
 from paxos_des.cluster.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
 from paxos_des.cluster.guard.frames import (
     active_node,
@@ -54,6 +55,7 @@ class Guard:
         program_hooks().refuse_inner_run()
         self._cluster, self._is_quiet = cluster, is_quiet or _IS_QUIET.get()
         self.signals = Signals(cluster.env.stop)
+        self.calls = CallWatch(cluster.protocol.classes)
         self._storms = StormDetector(cluster)
         self._timer: HandlerTimer | None = None
         self._recognition = present_recognition()
@@ -72,6 +74,7 @@ class Guard:
         _active[self._thread] = self
         self._cluster.roster.on_action = self._count
         _OUTPUT.open()
+        self.calls.open()
         WATCHDOG.watch(self._look)
         if self.signals.error is not None:
             self.__exit__(None, None, None)  # it raises the error
@@ -84,6 +87,7 @@ class Guard:
 
     def _leave(self, error: BaseException | None) -> bool:
         WATCHDOG.watch(None if self._outer is None else self._outer._look)
+        self.calls.close()
         if self._unwinding is not None:
             self._unwinding.close()
         _OUTPUT.close()

@@ -7,14 +7,18 @@ from itertools import permutations
 from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster, declares_recovery
-from paxos_des.cluster.idle_settings.dropped_calls import dropped_calls
-from paxos_des.cluster.untested import UNCLEAR_EVENTUALLY
+from paxos_des.cluster.untested import why_unclear
 from paxos_des.names import NodeId, client_name, is_of_package
 from paxos_des.node import Node, Request
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.inbox import is_written
-from paxos_des.node.runtime.own_methods import eventually_of, is_list_of_names, must_reach_of
+from paxos_des.node.runtime.own_methods import (
+    eventually_of,
+    is_list_of_names,
+    must_reach_of,
+    place_of_use,
+)
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.costs import patterns_of
 from paxos_des.scenario.faults import NEEDS_DISK
@@ -94,6 +98,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _doubts_about_stalls(it, asked)
     yield from program_hooks().doubts_about_classes(it)
     yield from _doubts_about_declarations(it)
+    yield from _doubts_about_models(it)
     yield from _doubts_about_calls(it)
     yield from _doubts_about_eventually(it) if it.definition.declared.eventually else ()
     if not it.definition.kinds and it.has_user_code:
@@ -155,10 +160,20 @@ def _doubts_about_declarations(it: Scenario) -> Iterator[Doubt]:
         if isinstance(marks, str) and not code_of(kind).may_use("must_reach"):
             yield Doubt(subject, "it needs a list of names, not a text")
         elif is_list_of_names(marks) and marks and not must_reach_of(kind):
-            why = "the nodes read it themselves, and are not seen to call reached"
+            place = place_of_use(kind, "must_reach")
+            why = f"the code at {place} uses it, and the nodes are not seen to call reached"
             yield Doubt(subject, why, rest=" on searches")
     if it.definition.declared.unclear_names:
-        yield Doubt("eventually", UNCLEAR_EVENTUALLY, rest=" on checks")
+        yield Doubt("eventually", why_unclear(it), rest=" on checks")
+
+
+def _doubts_about_models(it: Scenario) -> Iterator[Doubt]:
+    """Yield a doubt if no client may ask: an empty history passes as linearizable."""
+    if any(callable(kind.model) for kind in it.definition.classes):
+        why = "no client sends a request, so linearizability has nothing to judge"
+        if not it.names_asked:
+            why += " (no node has on_request or run, and no process was seen to wait for a Request)"
+        yield Doubt("model", why, bool(it.total_requests) or _has_asked)
 
 
 def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
@@ -166,8 +181,6 @@ def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
     for kind in it.definition.classes:
         if is_of_package(kind) or program_hooks().is_program(kind):
             continue
-        for file, line, why in dropped_calls(kind):  # type: ignore[arg-type] # a class is hashable
-            yield Doubt(f"the call at {file}, line {line}", why)
         if not is_written(kind.on_message) and code_of(kind).may_use("start_process"):
             why = "it has no on_message, and none of its processes has called receive"
             yield Doubt(f"a message to {kind.__name__}", why, partial(_reads_its_inbox, kind))

@@ -8,6 +8,7 @@ from contextvars import ContextVar
 from functools import partial
 
 from paxos_des.cluster.cluster import Cluster, once_per_scenario
+from paxos_des.cluster.guard.dropped_calls import CALL_AT
 from paxos_des.cluster.idle_settings.idle_faults import doubts_about_faults
 from paxos_des.cluster.idle_settings.idle_keys import Asked, Doubt, doubts_about_keys
 from paxos_des.cluster.untested import UntestedWarning
@@ -85,6 +86,14 @@ class SettingsWatch:
             for one in self.open
             if one.is_wrong is False or (one.subject if one.why_of else str(one)) in kept
         ]
+        self.add_dropped_calls(one for one in sentences if one.startswith(CALL_AT))
+
+    def add_dropped_calls(self, sentences: Iterable[str]) -> None:
+        """Add the calls without an effect that a run has made. No other run refutes them."""
+        for sentence in sentences:
+            subject, _, why = sentence.partition(" has no effect: ")
+            if (doubt := Doubt(subject, why)) not in self.open:
+                self.open.append(doubt)
 
     def look(self, cluster: Cluster, *, is_whole: bool = True) -> None:
         """Drop the doubts that a run refutes. One that was cut short might have refuted any."""
@@ -136,7 +145,7 @@ class IdleSettings:
             true = (one for one in counts if one.rest or subject not in partly)
             one = max(true, key=counts.__getitem__)  # the reason that most scenarios have
             is_idle = idle[subject] == asked[subject] >= share * len(self.watches)
-            if is_idle and subject not in self._told:
+            if (is_idle or subject.startswith(CALL_AT)) and subject not in self._told:
                 self._told.add(subject)
                 alike.setdefault(Doubt("", one.why, rest=one.rest), []).append(subject)
         return [_sentence_about(subjects, doubt) for doubt, subjects in alike.items()]

@@ -14,7 +14,7 @@ from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request, wake_loop
-from paxos_des.node.newer_members import accesses_on_self
+from paxos_des.node.newer_members import access_on_self
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.reachable_code import code_of
 
@@ -63,16 +63,22 @@ def uses_member(kind: type, name: str, groups: Groups = ()) -> bool:
     A method that says `self.NAME` proves that they do, even on a rare path. If the name is anywhere
     else in their code, only a trial run can tell what it means.
     """
-    return IS_TRIAL.get() or _uses_member(kind, name, groups)  # type: ignore[arg-type] # a class is hashable
+    return IS_TRIAL.get() or place_of_use(kind, name, groups) is not None
+
+
+def place_of_use(kind: type, name: str, groups: Groups = ()) -> str | None:
+    """Return the file and the line by which `uses_member` is true."""
+    return _place_of_use(kind, name, groups)  # type: ignore[arg-type] # a class is hashable
 
 
 @lru_cache(maxsize=1024)
-def _uses_member(kind: type, name: str, groups: Groups) -> bool:
-    if any(accesses_on_self(one, name) for one in kind.__mro__ if not is_of_package(one)):
-        return True
+def _place_of_use(kind: type, name: str, groups: Groups) -> str | None:
+    for one in kind.__mro__:
+        if not is_of_package(one) and (place := access_on_self(one, name)):
+            return place
     if not code_of(kind).may_use(name):
-        return False
-    return bool(resolve_name(f"{_TRIALS}:is_member_used")(kind, name, groups))
+        return None
+    return cast("str | None", resolve_name(f"{_TRIALS}:first_read_of_member")(kind, name, groups))
 
 
 def calls(kind: type, name: str, groups: Groups = ()) -> bool:

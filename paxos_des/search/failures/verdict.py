@@ -385,7 +385,7 @@ def _has_passed(run: Run, check: str) -> bool:
 
 
 def _what(violation: Violation) -> str:
-    return f"violated at {format_duration(violation.time_us)}: {violation.message}"
+    return str(violation).removeprefix(f"{violation.check} is ")
 
 
 def _unused(failure: Failure, run: Run) -> str:

@@ -1,0 +1,210 @@
+"""Finds the calls of a run that have no effect, because their result is dropped: a `sleep` or
+`receive` that nobody waits for, and a generator or coroutine that never runs.
+
+The source tells where a result is dropped. Only the run tells what is called there.
+"""
+
+import builtins
+import linecache
+import sys
+from collections import deque
+from contextvars import ContextVar
+from dis import opmap
+from functools import lru_cache, partial
+from inspect import CO_COROUTINE, CO_GENERATOR
+from os.path import basename
+from types import CodeType, FrameType, FunctionType, MethodType
+from typing import Any, NamedTuple
+
+from paxos_des.names import is_of_package
+from paxos_des.node import Node
+from paxos_des.program_hooks import program_hooks
+from paxos_des.support.call_sites import CallSite, SourceFile, Use, source_file
+from paxos_des.support.reachable_code import code_of, nested_code
+
+CALL_AT = "the call at "
+"""The first words of each finding."""
+_WAIT = "nobody waits for `{}` (a process has to yield or await it)"
+_GENERATOR = "`{}` makes a generator that never runs (it needs yield from or start_process)"
+_COROUTINE = "`{}` makes a coroutine that never runs (it needs await or start_process)"
+_SLEEP, _RECEIVE = Node.sleep.__code__, Node.receive.__code__
+_RESUMABLE = CO_GENERATOR | CO_COROUTINE
+_BUILT_IN = {*dir(builtins), *dir(deque), *dir(dict), *dir(set)}
+"""These may call a function and keep its results, as in `items.extend(map(function, keys))`."""
+_INSTRUCTION_BYTES = 2
+_MONITORING: Any = getattr(sys, "monitoring", None)  # from Python 3.12 on
+_SPARE_TOOLS = (3, 4)
+"""The numbers that Python does not reserve for debuggers, coverage, profilers and optimizers."""
+
+
+class DroppedCall(NamedTuple):
+    """Where a call is, and why it has no effect."""
+
+    file: str
+    line: int
+    why: str
+
+    def __str__(self) -> str:
+        return f"{CALL_AT}{self.file}, line {self.line} has no effect: {self.why}"
+
+
+_FOUND: ContextVar[set[DroppedCall] | None] = ContextVar("dropped_calls", default=None)
+_sites: dict[int, dict[int, CallSite]] = {}
+"""The calls that are watched, by the `id` of their code and the offset of the instruction."""
+_watched: list[CodeType] = []  # so that no other code gets the same `id`
+
+
+class CallWatch:
+    """Notes the dropped calls of one run, between each `open` and `close`."""
+
+    def __init__(self, classes: tuple[type[Node], ...]) -> None:
+        self.found: set[DroppedCall] = set()
+        self._is_needed = may_drop_calls(classes)
+
+    def open(self) -> None:
+        if self._is_needed:
+            self._token = _FOUND.set(self.found)
+            if _MONITORING is None and sys.getprofile() is None:
+                sys.setprofile(_on_profile_event)
+
+    def close(self) -> None:
+        if self._is_needed:
+            if sys.getprofile() is _on_profile_event:
+                sys.setprofile(None)
+            _FOUND.reset(self._token)
+
+
+def may_drop_calls(classes: tuple[type[Node], ...]) -> bool:
+    """Return whether the runs of these classes have to be watched. If so, prepare their code."""
+    suspects = [kind for kind in classes if _prepare(kind)]  # type: ignore[arg-type] # a class is hashable
+    return bool(suspects)
+
+
+@lru_cache(maxsize=256)
+def _prepare(kind: type) -> bool:
+    if is_of_package(kind) or program_hooks().is_program(kind):
+        return False
+    reachable = code_of(kind)
+    codes = {
+        id(code): (code, function)
+        for function in reachable.functions
+        for code in nested_code(function.__code__)
+    }
+    may_wait = reachable.may_use("sleep") or reachable.may_use("receive")
+    if not (may_wait or any(_is_resumable(code) for code, _ in codes.values())):
+        return False
+    files: dict[str, SourceFile] = {}
+    sites = []
+    for code, function in codes.values():
+        if code.co_filename not in files:
+            lines = linecache.getlines(code.co_filename, function.__globals__)
+            files[code.co_filename] = source_file("".join(lines))
+        sites.append((code, _sites_in(code, files[code.co_filename])))
+    variables = set[str]().union(*(file.variable_names() for file in files.values()))
+    if not _has_suspect(sites, variables):
+        return False
+    for code, by_offset in sites:
+        _watch(code, by_offset)
+    return True
+
+
+def _is_resumable(code: CodeType) -> bool:
+    return bool(code.co_flags & _RESUMABLE) and code.co_name != "<genexpr>"
+
+
+def _sites_in(code: CodeType, file: SourceFile) -> dict[int, CallSite]:
+    sites = {}
+    for number, (_, line, _, column) in enumerate(code.co_positions()):
+        if (line, column) in file.sites:
+            sites[number * _INSTRUCTION_BYTES] = file.sites[line, column]
+    return sites
+
+
+def _has_suspect(sites: list[tuple[CodeType, dict[int, CallSite]]], variables: set[str]) -> bool:
+    """Return False if each dropped result is that of a plain function, which saves the time for
+    watching. A name that has several meanings only makes this True.
+    """
+    suspects = {None, "sleep", "receive", *variables}
+    suspects.update(code.co_name for code, _ in sites if _is_resumable(code))
+    returned, dropped = set(), set()
+    for code, by_offset in sites:
+        for site in by_offset.values():
+            if Use.RETURNED in (site.use, site.use_after_waiting):
+                returned.add((code.co_name, site.name))
+            if site.use < Use.RETURNED:
+                dropped.add(site.name)
+            if site.use is Use.RETURNED and _is_resumable(code):
+                dropped.add(site.name)  # `await` takes it as the result, and does not wait for it
+    while callers := {caller for caller, callee in returned if callee in suspects} - suspects:
+        suspects |= callers
+    return not suspects.isdisjoint(dropped)
+
+
+def _watch(code: CodeType, sites: dict[int, CallSite]) -> None:
+    if sites and id(code) not in _sites:
+        _sites[id(code)] = sites
+        _watched.append(code)
+        if (tool := _monitoring_tool()) is not None:
+            _MONITORING.set_local_events(tool, code, _MONITORING.events.CALL)
+
+
+@lru_cache(maxsize=1)
+def _monitoring_tool() -> int | None:
+    for tool in _SPARE_TOOLS if _MONITORING else ():
+        if _MONITORING.get_tool(tool) is None:
+            _MONITORING.use_tool_id(tool, "paxos_des")
+            _MONITORING.register_callback(tool, _MONITORING.events.CALL, _on_call)
+            return tool
+    return None
+
+
+def _on_call(code: CodeType, offset: int, callee: object, _: object) -> object:
+    """Look at a call in watched code. Python reports no more calls at a place after `DISABLE`."""
+    site = _sites[id(code)].get(offset)
+    if site is None or site.use is Use.PASSED_ON:
+        return _MONITORING.DISABLE
+    while type(callee) in (MethodType, partial):
+        callee = callee.__func__ if type(callee) is MethodType else callee.func  # type: ignore[attr-defined] # of a `partial`
+    if type(callee) is FunctionType:
+        called = callee.__code__
+        if called is _SLEEP or called is _RECEIVE:
+            _note(sys._getframe(1), _WAIT)
+        elif called.co_flags & _RESUMABLE and _is_resumable(called):
+            _note(sys._getframe(1), _COROUTINE if called.co_flags & CO_COROUTINE else _GENERATOR)
+    return None
+
+
+def _on_profile_event(frame: FrameType, event: str, _: object) -> None:
+    """Do the same on Python 3.11. It reports no call of a generator, but it enters one that has not
+    started when that is freed. Of a coroutine, it warns itself.
+    """
+    if event != "call":
+        return
+    code = frame.f_code
+    if code is _SLEEP or code is _RECEIVE:
+        _note(frame.f_back, _WAIT)
+    elif _is_resumable(code) and code.co_code[frame.f_lasti] == opmap["RETURN_GENERATOR"]:
+        _note(frame.f_back, _GENERATOR)
+
+
+def _note(frame: FrameType | None, why: str) -> None:
+    """Note the call that a frame is making, if the frame drops its result. If the frame returns the
+    result, its caller decides.
+    """
+    found, returning = _FOUND.get(), None
+    while found is not None and frame is not None:
+        site = _sites.get(id(frame.f_code), {}).get(frame.f_lasti)
+        if site is None:
+            return
+        use = site.use
+        if returning is not None and returning.co_flags & _RESUMABLE:
+            use = site.use_after_waiting
+        if returning is not None and site.name in _BUILT_IN and site.name != returning.co_name:
+            return
+        if use is Use.DROPPED or (use is Use.TAKEN_APART and why == _WAIT):
+            file = basename(frame.f_code.co_filename)  # noqa: PTH119 - a loop may get here often
+            found.add(DroppedCall(file, site.line, why.format(site.text)))
+        if use is not Use.RETURNED:
+            return
+        returning = frame.f_code
+        frame = frame.f_back

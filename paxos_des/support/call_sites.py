@@ -1,0 +1,114 @@
+"""What the source of a file does with the result of each call. It does not tell what is called."""
+
+import ast
+from enum import IntEnum
+from functools import lru_cache
+from typing import NamedTuple
+
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+class Use(IntEnum):
+    """What happens to a value. Of several uses of a variable, the highest counts."""
+
+    DROPPED = 0
+    TAKEN_APART = 1  # as in `sender, message = value`: that runs a generator, but it is no wait
+    RETURNED = 2
+    PASSED_ON = 3
+
+
+class CallSite(NamedTuple):
+    """A call in the source. `name` is the last name of the callee; None in `table[key]()`."""
+
+    line: int
+    text: str
+    name: str | None
+    use: Use
+    use_after_waiting: Use  # of the value of `await call()` or `yield from call()`
+
+
+class SourceFile:
+    """The calls of a file.
+
+    Attributes
+    ----------
+    sites
+        The calls whose value may get lost, by the line and column at which they end.
+    """
+
+    def __init__(self, source: str) -> None:
+        try:
+            self._nodes = list(ast.walk(ast.parse(source)))
+        except (SyntaxError, ValueError):  # the file has changed since it was imported
+            self._nodes = []
+        self._parents: dict[ast.AST, ast.AST] = {}
+        for parent in self._nodes:
+            self._parents |= dict.fromkeys(ast.iter_child_nodes(parent), parent)
+        self.sites: dict[tuple[int | None, int | None], CallSite] = {}
+        for call in self._nodes:
+            if isinstance(call, ast.Call):
+                self._add(call)
+
+    def _add(self, call: ast.Call) -> None:
+        parent = self._parents[call]
+        is_awaited = isinstance(parent, ast.Await | ast.YieldFrom)
+        uses = self._use_of(call), self._use_of(parent) if is_awaited else Use.PASSED_ON
+        if min(uses) < Use.PASSED_ON:
+            name = getattr(call.func, "attr", None) or getattr(call.func, "id", None)
+            site = CallSite(call.lineno, ast.unparse(call), name, *uses)
+            self.sites[call.end_lineno, call.end_col_offset] = site
+
+    def _use_of(self, value: ast.AST) -> Use:
+        use = Use.PASSED_ON
+        match parent := self._parents[value]:
+            case ast.Expr() | ast.If() | ast.While() | ast.Assert() | ast.UnaryOp():
+                use = Use.DROPPED
+            case ast.Compare(ops=operators):
+                is_search = any(isinstance(one, ast.In | ast.NotIn) for one in operators)
+                use = Use.TAKEN_APART if is_search else Use.DROPPED
+            case ast.Subscript() | ast.Match() | ast.Assign([ast.Tuple() | ast.List()]):
+                use = Use.TAKEN_APART
+            case ast.Attribute(attr=name) if not name.startswith("_"):  # `_replace` makes a wait
+                use = Use.TAKEN_APART
+            case ast.Return() | ast.Lambda():
+                use = Use.RETURNED
+            case ast.IfExp() | ast.BoolOp():
+                use = self._use_of(parent)
+            case ast.ListComp() if self._use_of(parent) is Use.DROPPED:
+                use = Use.DROPPED
+            case ast.Assign([ast.Name(name)]) | ast.AnnAssign(ast.Name(name)):
+                if isinstance(value, ast.Call | ast.Await | ast.YieldFrom):
+                    use = self._use_of_variable(name, parent)
+        return use
+
+    def _use_of_variable(self, name: str, assignment: ast.AST) -> Use:
+        scope = assignment
+        while not isinstance(scope, _Function | ast.ClassDef | ast.Module):
+            scope = self._parents[scope]
+        if not isinstance(scope, _Function):
+            return Use.PASSED_ON
+        use = Use.DROPPED
+        for node in ast.walk(scope):
+            if isinstance(node, ast.Global | ast.Nonlocal) and name in node.names:
+                return Use.PASSED_ON
+            if isinstance(node, ast.Name) and node.id == name and isinstance(node.ctx, ast.Load):
+                use = max(use, self._use_of(node))
+        return use
+
+    def variable_names(self) -> set[str]:
+        """Return the names that may stand for any function, unlike that of a plain `def`."""
+        names: set[str | None] = set()
+        for node in self._nodes:
+            match node:
+                case ast.Name(name, ast.Store()) | ast.Attribute(_, name, ast.Store()):
+                    names.add(name)
+                case ast.arg(other) | ast.keyword(other) | ast.alias(_, other):
+                    names.add(other)
+                case ast.MatchAs(_, other):
+                    names.add(other)
+                case ast.FunctionDef(name) if node.decorator_list:
+                    names.add(name)
+        return {name for name in names if name is not None}
+
+
+source_file = lru_cache(maxsize=32)(SourceFile)
