@@ -372,9 +372,9 @@ class Run:
         violation. With the number of a `step`, return its code with its values. With the name of a
         `node`, return all its steps.
         """
-        from paxos_des.report.explanation.explain import explain  # noqa: PLC0415 - few runs need it
+        from paxos_des.report.explanation.explain import text_for_run  # noqa: PLC0415 - few runs need it
 
-        return _Lines(explain(self, step, node))
+        return _Lines(text_for_run(self, step, node))
 
     @cached_property
     def words(self) -> Words:

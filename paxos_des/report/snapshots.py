@@ -42,7 +42,6 @@ _OF_ANY_NODE = frozenset(("name", "nodes", "peers", "host", "storage", "params",
 _MANGLED = re.compile(r"^_[A-Z]\w*?(?=__)")
 _OF_HANDLES = ("asyncio", "io", "logging", "selectors", "socket")
 """Modules whose objects have a long `repr` that changes often, and hold no state of a protocol."""
-_OF_SIMULATOR = ("paxos_des.hosting", "paxos_des.sim", "paxos_des.cluster")
 _AWAITS = (Receive.__await__.__code__, Sleep.__await__.__code__)
 
 ValuePath = tuple[Any, ...]
@@ -253,7 +252,7 @@ class Copier:
     def _copy_parts(self, value: Any, earlier: Any, path: ValuePath) -> Any:
         kind: Any = type(value)
         names, is_frozen = fields_of(kind)
-        if names is not None and (is_frozen or not kind.__module__.startswith(_OF_SIMULATOR)):
+        if names is not None and (is_frozen or not _is_of_simulator(kind)):
             fields = {name: getattr(value, name) for name in names}
             copy = self._copy_fields(kind.__name__, fields, earlier, path)
             is_constant = is_frozen and all(map(is_, fields.values(), copy.fields.values()))
@@ -329,17 +328,24 @@ class Copier:
         if issubclass(kind, type) or (is_of_python and callable(value)):
             return f"<{getattr(value, '__name__', name)}>"
         is_library = package not in (self._package, "paxos_des") and _has_repr_of_library(kind)
-        if is_library or kind.__module__.startswith(_OF_SIMULATOR):
+        if is_library or _is_of_simulator(kind):
             text = repr(value)
             return (
                 f"<{name}>" if " at 0x" in text else Description(text)
             )  # an address differs in each process
         has_private = self._has_private and not is_of_python
         fields = {}
-        for field, one in attributes_of(value).items():
+        for field, one in plain_attributes(value).items():
             if has_private or not field.startswith("_"):
                 fields[unmangled(field)] = one
         return self._copy_fields(name, fields, earlier, path)
+
+
+def _is_of_simulator(kind: type) -> bool:
+    """Return whether an object is no state of a protocol, such as a simulated file."""
+    package, _, rest = kind.__module__.partition(".")
+    folders = ("sim", "cluster", *program_hooks().folders)
+    return package == "paxos_des" and rest.partition(".")[0] in folders
 
 
 def _is_constant(value: Any) -> bool:
@@ -377,7 +383,7 @@ def _has_repr_of_library(kind: Any) -> bool:
     return is_installed(method.__code__.co_filename) and method.__module__ != "collections"
 
 
-def attributes_of(value: object) -> dict[str, Any]:
+def plain_attributes(value: object) -> dict[str, Any]:
     """Return what an object has in its `__dict__` and in its slots."""
     found = {}
     with suppress(AttributeError):

@@ -75,7 +75,7 @@ class Explanation:
         return {"why": steps, "faults": faults}
 
 
-def explain(run: Run, step: object = None, node: object = None) -> str:
+def text_for_run(run: Run, step: object = None, node: object = None) -> str:
     """Carry out `Run.explain`."""
     if step is not None and node is not None:
         raise InputError(mismatch("explain", "a step or a node", "both"))

@@ -26,7 +26,7 @@ from paxos_des.report.steps.handler_calls import (
     HeldOutput,
     TimerSetting,
 )
-from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.statements import Function
 from paxos_des.report.steps.tracer import FunctionCall, RanLine, Read
 from paxos_des.report.timeline import describe_entry
@@ -156,7 +156,7 @@ class Listing:
         for update in call.updates if call.kind == RESTART else call.lasting_updates:
             note: Note = (self._update(update),)
             if update.old is not ABSENT and not (update.is_growth and type(update.new) is list):
-                origin = self._origin(Place(call.node, update.path), call.number)
+                origin = self._origin(StatePlace(call.node, update.path), call.number)
                 note += (" (the old value was ", *origin, ")") if origin else ()
             yield note
 
@@ -167,13 +167,13 @@ class Listing:
         for path, value in _flattened((), call.after):
             if value is ELSEWHERE or any(path[: len(other)] == other for other in replaced):
                 continue
-            place = Place(call.node, path)
+            place = StatePlace(call.node, path)
             if self._detail.is_whole or not self._is_setting(place, value):
                 origin = self._origin(place, call.number + 1)
                 text = f"{describe_path(path)} = {self._value(value)}"
                 yield (text, " (", *origin, ")") if origin else (text,)
 
-    def _is_setting(self, place: Place, value: Any) -> bool:
+    def _is_setting(self, place: StatePlace, value: Any) -> bool:
         """Return whether a value is as the constructor of a role of Paxos has made it, and is no
         collection. A library has hundreds, so there, all counts that no step has changed since.
         """
@@ -293,7 +293,7 @@ class Listing:
             origin = self._origin(read.place, call.number)
         return (text, " (", *origin, ")") if origin else (text,)
 
-    def _origin(self, place: Place, number: int) -> Note:
+    def _origin(self, place: StatePlace, number: int) -> Note:
         origin = self._origins.setter(place, number)
         if origin is None:
             return ()

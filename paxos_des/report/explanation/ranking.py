@@ -21,7 +21,7 @@ from math import inf
 
 from paxos_des.report.differences import value_at
 from paxos_des.report.steps.handler_calls import RESTART, START, HandlerCall
-from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.origins import Origins
 from paxos_des.report.steps.statements import Statement
 
@@ -68,28 +68,28 @@ def _scores_of_causes(starts: Sequence[HandlerCall], origins: Origins) -> dict[H
         if not waiting:
             break
         call = waiting.popleft()
-        for cause in causes_of(call, origins):
+        for cause in causing_calls(call, origins):
             if cause not in scores and cause.is_watched and cause.kind != START:
                 scores[cause] = scores[call] * PER_CAUSE
                 waiting.append(cause)
     return scores
 
 
-def causes_of(call: HandlerCall, origins: Origins) -> Iterator[HandlerCall]:
+def causing_calls(call: HandlerCall, origins: Origins) -> Iterator[HandlerCall]:
     """Yield the steps that have sent a step's messages, and set the values that it reads."""
     for receiver in (call, *call.taken):
         if receiver.source is not None:
             yield receiver.source
     places = call.code.places()
     if not call.code.calls or call.kind == RESTART:  # it depends on what it replaces, at least
-        places += [Place(call.node, update.path) for update in call.updates]
+        places += [StatePlace(call.node, update.path) for update in call.updates]
     if not call.code.calls:
         yield from islice((one for one in call.earlier() if one.sender), 2)
     for place in places:
         yield from setters_of(place, call.number, origins)
 
 
-def setters_of(place: Place, number: int, origins: Origins) -> Iterator[HandlerCall]:
+def setters_of(place: StatePlace, number: int, origins: Origins) -> Iterator[HandlerCall]:
     """Yield the step that has set a value, and for a collection a few that have added to it."""
     for origin in islice(origins.setters(place, number), _SETTERS_MAX):
         if origin.is_exact:

@@ -9,7 +9,7 @@ from paxos_des.cluster.run import Run
 from paxos_des.errors import printable
 from paxos_des.report.explanation.explain import Explanation
 from paxos_des.report.explanation.listing import Detail, Listing, Note, Row
-from paxos_des.report.explanation.ranking import causes_of
+from paxos_des.report.explanation.ranking import causing_calls
 from paxos_des.report.explanation.step_words import StepWords
 from paxos_des.report.explanation.watching import add_details, attention_for_summary
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
@@ -65,7 +65,7 @@ def _chosen(story: Story, told: Explanation | None) -> list[HandlerCall]:
         calls = [call for call in story.recorder.calls if call.at_us <= end_us][
             : -OPENED_MAX - 1 : -1
         ]
-    causes = [cause for call in summary for cause in causes_of(call, story.origins)]
+    causes = [cause for call in summary for cause in causing_calls(call, story.origins)]
     work_max = _for_length(story.run, _WORK_MAX)
     chosen, work = list(summary), 0
     for call in dict.fromkeys((*causes, *calls)):

@@ -9,7 +9,7 @@ from typing import Any
 from paxos_des.names import NodeId, group_of
 from paxos_des.node.runtime import messages
 from paxos_des.report.differences import Update, updates_between
-from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.node_states import Attributes
 from paxos_des.report.steps.statements import Statement
 from paxos_des.report.steps.tracer import FunctionCall, RanLine
@@ -54,9 +54,9 @@ class StepCode:
             if call.is_check == of_checks:
                 yield from call.all_lines()
 
-    def places(self, *, of_checks: bool = False) -> list[Place]:
+    def places(self, *, of_checks: bool = False) -> list[StatePlace]:
         """Return where the values are that the handlers, or else the checks, have read."""
-        found: dict[Place, None] = {}
+        found: dict[StatePlace, None] = {}
         for line in self.lines(of_checks=of_checks):
             for read in line.reads:
                 if read.place is not None and read.place.path:

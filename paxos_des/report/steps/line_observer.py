@@ -10,7 +10,7 @@ from paxos_des.node import Node
 from paxos_des.report.differences import updates_between, value_at
 from paxos_des.report.snapshots import Copier, is_same, node_attributes
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
-from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.node_states import Attributes, NodeStates, copier_for
 from paxos_des.report.steps.tracer import RanLine
 
@@ -42,13 +42,13 @@ class LineObserver:
         variables = {} if self.call.kind == RESTART else self.call.before
         self._at_start = variables | self._attributes if self.is_detailed else {}
 
-    def place_of(self, value: object) -> Place | None:
+    def place_of(self, value: object) -> StatePlace | None:
         return self._states.place_of(value)
 
-    def place_of_variable(self, frame: FrameType, name: str) -> Place | None:
+    def place_of_variable(self, frame: FrameType, name: str) -> StatePlace | None:
         return self._states.place_of_variable(frame, name)
 
-    def has_changed(self, place: Place, *, may_be_new: bool) -> bool:
+    def has_changed(self, place: StatePlace, *, may_be_new: bool) -> bool:
         if not self.is_detailed or place.node != self.call.node or not place.path:
             return False
         present = self._attributes

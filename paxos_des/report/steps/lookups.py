@@ -21,14 +21,14 @@ from paxos_des.report.snapshots import (
     ABSENT,
     FieldName,
     ValuePath,
-    attributes_of,
     built_in_base,
+    plain_attributes,
     stored_name,
     unmangled,
 )
 
 
-class Place(NamedTuple):
+class StatePlace(NamedTuple):
     """Where a value is in the state of a cluster."""
 
     node: NodeId
@@ -39,7 +39,7 @@ class Found(NamedTuple):
     """A value, and its place if a node holds it. The value of a missing key is `ABSENT`."""
 
     value: Any
-    place: Place | None = None
+    place: StatePlace | None = None
 
 
 class UnknownValueError(Exception):
@@ -48,7 +48,7 @@ class UnknownValueError(Exception):
 
 METHOD = object()
 """The value of an attribute that is a method."""
-_FIELD_GETTERS = (MemberDescriptorType, type(Place.node))  # of slots, and of named tuples
+_FIELD_GETTERS = (MemberDescriptorType, type(StatePlace.node))  # of slots, and of named tuples
 _MAPPINGS = (dict, OrderedDict, MappingProxyType)
 
 
@@ -62,8 +62,8 @@ class Lookup:
     def __init__(
         self,
         frame: FrameType,
-        place_of: Callable[[object], Place | None],
-        place_of_variable: Callable[[FrameType, str], Place | None],
+        place_of: Callable[[object], StatePlace | None],
+        place_of_variable: Callable[[FrameType, str], StatePlace | None],
     ) -> None:
         self._frame, self._place_of, self._place_of_variable = frame, place_of, place_of_variable
         self.replaced: set[str] = (
@@ -74,7 +74,7 @@ class Lookup:
         """Return the value of an expression, or raise an `UnknownValueError`."""
         value, place = self._find(node)
         if issubclass(type(value), Node) and "name" in vars(value):
-            return Found(value, Place(value.name, ()))
+            return Found(value, StatePlace(value.name, ()))
         return Found(value, self._place_of(value) or place)
 
     def missing_item(self, node: ast.Subscript, key: object) -> Found:
@@ -152,7 +152,7 @@ class Lookup:
 def _attribute(owner: Found, name: str) -> Found:
     value, kind = owner.value, type(owner.value)
     if name.startswith("__") and not name.endswith("__"):  # Python adds the name of a class
-        name = next((one for one in attributes_of(value) if unmangled(one) == name), name)
+        name = next((one for one in plain_attributes(value) if unmangled(one) == name), name)
     place = _below(owner.place, FieldName(unmangled(name)))
     if type(_of_class(kind, "__getattribute__")) is FunctionType:
         raise UnknownValueError
@@ -195,7 +195,7 @@ def _item(owner: Found, key: Any, method: str) -> Found:
             raise UnknownValueError
         place = _below(owner.place, key)
         if type(value) is Storage and owner.place is not None:
-            place = Place(owner.place.node, (FieldName(stored_name(key)),))
+            place = StatePlace(owner.place.node, (FieldName(stored_name(key)),))
         return Found(base.get(value, key, ABSENT), place)
     if type(key) is slice and base in (list, tuple):
         return Found(base.__getitem__(value, key), owner.place)
@@ -218,5 +218,5 @@ def _built_in(value: Any, method: str) -> Any:
     return base
 
 
-def _below(place: Place | None, part: Any) -> Place | None:
-    return None if place is None else Place(place.node, (*place.path, part))
+def _below(place: StatePlace | None, part: Any) -> StatePlace | None:
+    return None if place is None else StatePlace(place.node, (*place.path, part))

@@ -18,7 +18,7 @@ from paxos_des.report.snapshots import (
     process_variables,
     variable_name,
 )
-from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.lookups import StatePlace
 
 Attributes = dict[str, Any]
 
@@ -84,20 +84,20 @@ class NodeStates:
     def note_step(self, name: NodeId) -> None:
         self._current.discard(name)
 
-    def place_of(self, value: object) -> Place | None:
+    def place_of(self, value: object) -> StatePlace | None:
         """Return where a node had an object that can change, at its last snapshot."""
         for name in self._current:
             if known := self._last[name].places.get(id(value)):
-                return Place(name, known[0])
+                return StatePlace(name, known[0])
         return None
 
-    def place_of_variable(self, frame: FrameType, variable: str) -> Place | None:
+    def place_of_variable(self, frame: FrameType, variable: str) -> StatePlace | None:
         for name in self._current:
             if owner := self._last[name].frames.get(frame):
-                return Place(name, (FieldName(variable_name(owner, variable)),))
+                return StatePlace(name, (FieldName(variable_name(owner, variable)),))
         return None
 
-    def variable_at(self, place: Place) -> Any:
+    def variable_at(self, place: StatePlace) -> Any:
         """Return the present value of the variable of a process with which a place begins."""
         last = self._last.get(place.node)
         variables = process_variables(last.node, last.frames) if last else {}

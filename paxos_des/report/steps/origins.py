@@ -11,7 +11,7 @@ from paxos_des.node.runtime import messages
 from paxos_des.report.differences import Update, value_at
 from paxos_des.report.snapshots import ABSENT, TOO_LARGE, is_same, is_variable
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
-from paxos_des.report.steps.lookups import Place
+from paxos_des.report.steps.lookups import StatePlace
 
 
 class Origin(NamedTuple):
@@ -59,7 +59,7 @@ class Origins:
         """Return the steps in which any node gets a request."""
         return self._arrivals.get((client, number), [])
 
-    def setters(self, place: Place, number: int) -> Iterator[Origin]:
+    def setters(self, place: StatePlace, number: int) -> Iterator[Origin]:
         """Yield the steps before a number that have changed a value, the last first. A restart sets
         all values except those of the storage.
         """
@@ -82,7 +82,7 @@ class Origins:
                 yield Origin(call, is_exact=False)  # the earlier snapshots are only outlines
                 return
 
-    def setter(self, place: Place, number: int) -> Origin | None:
+    def setter(self, place: StatePlace, number: int) -> Origin | None:
         return next(self.setters(place, number), None)
 
     def _candidates_for(self, node: NodeId, name: str) -> list[HandlerCall]:

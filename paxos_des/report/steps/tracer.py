@@ -22,7 +22,7 @@ from paxos_des.node.values import fields_of
 from paxos_des.node.values.classes import SCALARS
 from paxos_des.report.differences import Update, updates_between
 from paxos_des.report.snapshots import ValuePath, built_in_base
-from paxos_des.report.steps.lookups import METHOD, Found, Lookup, Place, UnknownValueError
+from paxos_des.report.steps.lookups import METHOD, Found, Lookup, StatePlace, UnknownValueError
 from paxos_des.report.steps.protocol_code import ProtocolCode
 from paxos_des.report.steps.statements import Expression, Function, Instruction, Statement
 
@@ -45,7 +45,7 @@ class Read(NamedTuple):
 
     expression: Expression
     value: Any
-    place: Place | None
+    place: StatePlace | None
     is_changed: bool = False  # by an earlier line of the step
 
 
@@ -87,9 +87,9 @@ class Observer(Protocol):
     waiting: RanLine | None
     """The last line in which a process has begun to wait. The tracer sets it."""
 
-    def place_of(self, value: object) -> Place | None: ...
-    def place_of_variable(self, frame: FrameType, name: str) -> Place | None: ...
-    def has_changed(self, place: Place, *, may_be_new: bool) -> bool:
+    def place_of(self, value: object) -> StatePlace | None: ...
+    def place_of_variable(self, frame: FrameType, name: str) -> StatePlace | None: ...
+    def has_changed(self, place: StatePlace, *, may_be_new: bool) -> bool:
         """Return whether the step has changed a value. It `may_be_new` since the line has begun."""
 
     def is_attribute(self, value: object) -> bool:
