@@ -24,6 +24,7 @@ from paxos_des.cli.files import scenario_of
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import simulate
 from paxos_des.errors import FailureError, InputError, ScenarioError
+from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.parse import read_toml, reject
 from paxos_des.scenario.scenario import as_scenario, names_file, pluralize
 from paxos_des.search.failures import check_size
@@ -32,7 +33,7 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path, write_text
 from paxos_des.support.first_release import compat
 from paxos_des.support.text import csv_cell
-from paxos_des.sweep.advice import open_arrivals, percent, set_keys
+from paxos_des.sweep.advice import likewise, open_arrivals, percent, set_keys, where
 from paxos_des.sweep.cautions import START_UP_MAX, has_clients_share, primary_fault, spares_primary
 from paxos_des.sweep.intervals import (
     LEADER_CHANGES,
@@ -47,11 +48,13 @@ from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import (
     DEFAULT,
     SETTINGS,
+    Point,
     common_scenario,
     is_old_plan,
     is_plan,
     parse_vary,
     read_plan,
+    warn_of_replaced_keys,
 )
 from paxos_des.sweep.provenance import (
     fails_by_chance,
@@ -133,6 +136,10 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
 
         warnings.simplefilter("always")
         table = run_sweep(**wanted, out=out, jobs=jobs, executor=executor, on_progress=on_progress)
+        set_for_all = dict(map(parse_setting, settings)) | (
+            {"protocol": protocol} if protocol else {}
+        )
+        warn_of_replaced_keys(set_for_all, wanted["vary"])
     varied = list(wanted["vary"])
     counts = {str(name): int((table["verdict"] == name).sum()) for name in EXIT_CODES}
     failures = [out / FAILURES / name for name in table["failure"].dropna()] if out else []
@@ -270,11 +277,14 @@ def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
     scenarios = scenarios_of(provenance_of(table))
     places = (number * len(scenarios) // len(table) for number in late)
     closed = next((at for at in places if is_closed_loop(scenarios[at])), None)
-    if closed is None and not spares_primary(table):
+    is_unserved = table["measured_requests"].isna() & (table["verdict"] != "violated")
+    if closed is None and not spares_primary(table) and not is_unserved.any():
         return
     given = {key: value for key, value in wanted.items() if key in SETTINGS}
     with warnings.catch_warnings(action="ignore"):  # the sweep has given them
         points, _, settings = planned_points(wanted["vary"], wanted["scenario"], given)
+    unserved = sorted({number // settings.replications for number in table.index[is_unserved]})
+    yield from _why_unserved([points[at] for at in unserved])
     if closed is not None:
         point = points[closed]
         yield (
@@ -292,6 +302,25 @@ def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
             if any(one["faults"] for one in scenarios):
                 advice = f" To fail it, add this to faults: {fault}"
         yield f"The primary never failed.{advice}"
+
+
+def _why_unserved(points: Sequence[Point]) -> Iterator[str]:
+    """For each reason why points have no clients to measure, yield a sentence."""
+    by_reason: dict[str, list[Point]] = {}
+    for point in points:
+        definition = point.scenario.definition
+        if not definition.client_habits.gets_answers:
+            reason = "the clients of this protocol get no answers"
+        elif definition.groups_asked:
+            reason = "requests is 0"
+        else:
+            reason = "no client asks, as no node has on_request or was seen to receive a Request"
+        by_reason.setdefault(reason, []).append(point)
+    for reason, (first, *others) in by_reason.items():
+        yield (
+            f"There is no availability, throughput or latency {where(first).removesuffix(', ')}: "
+            f"{reason}{likewise(len(others))}."
+        )
 
 
 def _print_columns(columns: list[list[str]], keys: int) -> None:

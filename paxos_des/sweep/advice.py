@@ -1,7 +1,7 @@
 """The words that the warnings of a sweep have in common."""
 
 from paxos_des.scenario.parse import unparse_duration
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.sweep_hooks import Keys
@@ -12,9 +12,19 @@ def where(point: Point) -> str:
     return cells and f"with {cells}, "
 
 
+def likewise(others: int, *, is_all: bool = True) -> str:
+    """Return the end of a warning that holds for so many other points, or for at least so many."""
+    at_least = "" if is_all else "at least "
+    return f"; likewise in {at_least}{pluralize(others, 'other combination')}" if others else ""
+
+
+def key_words(keys: Keys) -> str:
+    return " and ".join(f"{key}={value}" for key, value in keys.items())
+
+
 def set_keys(keys: Keys, point: Point) -> str:
     """Return the advice to set some keys. A varied key keeps its values, whatever is set."""
-    words = " and ".join(f"{key}={value}" for key, value in keys.items())
+    words = key_words(keys)
     varied = " and ".join(key for key in keys if key in point.cells)
     return f"set {words}, and do not vary {varied}," if varied else f"set {words}"
 

@@ -2,17 +2,22 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from math import ceil, exp
-from operator import attrgetter
 from typing import Any
 
 import numpy as np
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.delays import quantile_function
-from paxos_des.sweep.advice import open_arrivals, rounded_time, set_keys, time_to_set, where
-from paxos_des.sweep.late_requests import LatePoint, blame_clients, blame_timer
+from paxos_des.sweep.advice import (
+    likewise,
+    open_arrivals,
+    rounded_time,
+    set_keys,
+    time_to_set,
+    where,
+)
+from paxos_des.sweep.late_requests import LatePoint, causes_of_late_requests
 from paxos_des.sweep.measured_time import window_of
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point, Settings
@@ -28,8 +33,6 @@ KEEPS_UP = 0.9
 """Above this availability, the median latency is that of an answer."""
 WARM_UP_MAX = 0.75
 """An advised warm-up that takes more than this share of the time needs a later horizon."""
-POINTS_TRIED = 2
-"""Advice is tried on so many of the worst points, because each trial takes some runs."""
 MEASURED_US = 1_000_000
 """An advised horizon leaves this time for requests that count, after a fault or a warm-up."""
 _COLUMNS = [
@@ -53,44 +56,31 @@ def cautions(
     if not is_measured(table, *(one for one in _COLUMNS if one != "throughput")):
         return
     measured = table if is_measured(table, "throughput") else table.assign(throughput=None)
-    numbers = measured[_COLUMNS].astype(float).assign(seed=table["seed"])
+    numbers = measured[_COLUMNS].astype(float).assign(seed=table["seed"], verdict=table["verdict"])
     numbers["latency_us"] = table["latency_us"].map(_median)
-    runs = numbers.groupby(np.arange(len(table)) // settings.replications)
-    means, counts = runs.mean(), runs.count()
+    places = np.arange(len(table)) // settings.replications
+    runs = numbers.groupby(places)
+    means, counts = runs.mean(numeric_only=True), runs.count()
     # By chance, the first random failure of some runs is late.
     is_always_late = counts["late_fault_us"] == counts["simulated_us"]
     means["late_fault_us"] = runs["late_fault_us"].max().where(is_always_late)
-    records = means.to_dict("records")
-    for column, find in (
-        ("late_fault_us", _late_fault),
-        ("simulated_us", _short_run),
-        ("latency_us", _start_up),
+    live = numbers.where(numbers["availability"] > 0, axis=0)  # dead runs have no start-up
+    for its_means, column, find in (
+        (means, "late_fault_us", _late_fault),
+        (means, "simulated_us", _short_run),
+        (live.groupby(places).mean(numeric_only=True), "latency_us", _start_up),
     ):
-        worst_first = means[column].sort_values(ascending=False, kind="stable").index
+        records = its_means.to_dict("records")
+        worst_first = its_means[column].sort_values(ascending=False, kind="stable").index
         if found := list(filter(None, (find(points[at], records[at]) for at in worst_first))):
-            yield found[0] + _likewise(len(found) - 1)
+            yield found[0] + likewise(len(found) - 1)
     late_points = []
     for at in means.index[means["availability"] < 1]:
         scenario = points[at].scenario
         rows = numbers.loc[runs.groups[at]].dropna(subset="availability").to_dict("records")
         trial = Trial(scenario, window_of(scenario, settings), extend)
         late_points.append(LatePoint(points[at], trial, rows))
-    yield from _causes_of_late_requests(late_points)
-
-
-def _causes_of_late_requests(points: Sequence[LatePoint]) -> Iterator[str]:
-    by_clients = [one for one in points if one.is_late_by_timeout or one.has_hidden_recovery]
-    by_clients.sort(key=attrgetter("is_late_by_timeout", "clients_share"), reverse=True)
-    if sentence := next(filter(None, map(blame_clients, by_clients[:POINTS_TRIED])), None):
-        yield sentence
-    by_cluster = [one for one in points if one.is_late_by_cluster]
-    by_cluster.sort(key=attrgetter("clusters_share"), reverse=True)
-    if sentence := next(filter(None, map(blame_timer, by_cluster[:POINTS_TRIED])), None):
-        yield sentence
-
-
-def _likewise(others: int) -> str:
-    return f"; likewise in {pluralize(others, 'other combination')}" if others else ""
+    yield from causes_of_late_requests(late_points)
 
 
 def has_clients_share(table: pd.DataFrame) -> bool:
@@ -117,7 +107,7 @@ def primary_fault(trial: Trial, row: dict[str, Any]) -> str | None:
         return None
     at = time_to_set((row["measured_from_us"] + row["measured_until_us"]) / 2, digits=2)
     faults = [*trial.scenario.to_dict()["faults"], {"at": at, "fail": "primary"}]
-    again = trial.repeat(row, {"faults": faults}, checks=())
+    again = trial.repeat(row, {"faults": faults}).row
     return f'{{at="{at}",fail="primary"}}' if again and again["primary_failed"] else None
 
 

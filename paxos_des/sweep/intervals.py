@@ -176,7 +176,10 @@ def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: st
         is_lower_bound = False
         longest = _without_limit(runs, values) if column == "latency_us" else []
         if column == NO_ANSWER:
-            pairs = zip(values, _is_cut_off(runs, column), strict=True)
+            is_cut_off = _is_cut_off(runs, column)
+            if statistic == "max":  # it is a lower bound if the wait that it shows is one
+                is_cut_off &= runs[column] == runs[column].max()
+            pairs = zip(values, is_cut_off, strict=True)
             longest = [one + (np.inf if is_open else 0) for one, is_open in pairs]
         if any(np.isinf(one).any() for one in longest):
             most = Estimate(np.inf, high=np.inf) if share is None else _quantile(longest, share)

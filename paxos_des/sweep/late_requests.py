@@ -2,22 +2,30 @@
 
 Each sentence reports a trial: some runs were repeated with the advice, under all checks. These runs
 are the first seeds of a point, late or not. If only the late ones were repeated, any key that
-shifts the random choices would seem to help.
+shifts the random choices would seem to help. No timer helps a dead run, so a statement may be about
+the other runs of a point.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from math import isnan
+from operator import attrgetter
 from statistics import fmean
 from typing import NamedTuple
 
 from paxos_des.node.params import default_params
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.definition import hooks_of
-from paxos_des.sweep.advice import percent, rounded_time, set_keys, where
+from paxos_des.scenario.scenario import pluralize
+from paxos_des.sweep.advice import key_words, likewise, percent, rounded_time, set_keys, where
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.sweep_hooks import Keys, Row, SweepHooks
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT, Trial
 
+POINTS_TRIED = 2
+"""Advice is tried on so many of the worst points, because each trial takes some runs."""
+OTHERS_TRIED = 3
+"""A timer that is at fault in one point is tried on so many others."""
 LATE_RUNS = 5
 """A trial takes the first seeds up to so many runs with late requests."""
 HIDDEN_MIN = 0.25
@@ -29,7 +37,7 @@ SHORTER = 10
 
 
 class LatePoint(NamedTuple):
-    """A point, and the rows of its runs that have an availability."""
+    """A point, and the rows of its runs that have an availability, or of some of them."""
 
     point: Point
     trial: Trial
@@ -64,46 +72,136 @@ class LatePoint(NamedTuple):
         is_much = worst[TIMEOUT_WAIT] >= HIDDEN_MIN * worst[NO_ANSWER]
         return bool(is_much and wait_us > self.trial.window.deadline_us)
 
+    @property
+    def parts(self) -> list["LatePoint"]:
+        """The sets of runs that a statement may be about: those that answer in time, if only with
+        a short timeout; those of them that always have a quorum; and all that a timer may help.
+        """
+        live, healthy, curable = [], [], []
+        for row in self.rows:
+            is_live = row["availability"] + row[LATE_BY_TIMEOUT] > 0
+            if is_live:
+                live.append(row)
+            if is_live and row["quorum_up"] == 1:
+                healthy.append(row)
+            if is_live or row["quorum_up"] > 0:
+                curable.append(row)
+        # Each set includes a smaller one, so that two sets of the same size are equal.
+        distinct = {len(rows): rows for rows in (live, healthy, curable) if rows}
+        return [self._replace(rows=rows) for rows in distinct.values()]
 
-def blame_clients(late: LatePoint) -> str | None:
-    """Return a sentence if a short timeout halves the late requests, or ends an outage sooner."""
-    keys, before = late.trial.short_timeout, _first_runs(late.rows)
-    if (after := _repeat_all(late.trial, before, keys)) is None:
-        return None
-    advice = set_keys(keys, late.point)
-    if late.is_late_by_timeout and 2 * _late_share(after) <= _late_share(before):
-        return (
-            f"{where(late.point)}{percent(late.clients_share)}% of the requests were late only "
-            f"because their client waited for its timeout ({advice} {_gain(before, after)})"
+
+Suspect = tuple[LatePoint, list[LatePoint]]
+"""A point, and those of its parts that are worth a trial."""
+
+
+def causes_of_late_requests(points: Sequence[LatePoint]) -> Iterator[str]:
+    """Yield at most one sentence each about second runs that failed, clients, and the cluster."""
+    failed = [one for one in points if isnan(one.clients_share)]
+    known = [one for one in points if not isnan(one.clients_share)]
+    known.sort(key=attrgetter("clients_share"), reverse=True)
+    by_clients = _blame_timeout(known) or _blame_hidden_recovery(known)
+    known.sort(key=attrgetter("clusters_share"), reverse=True)
+    yield from filter(None, (_why_not_known(failed), by_clients, _blame_timer(known)))
+
+
+def _why_not_known(points: Sequence[LatePoint]) -> str | None:
+    """Say why points have no `late_by_timeout`. A violation comes before other reasons."""
+    sentences = []
+    for late in points[:POINTS_TRIED]:
+        row = next(one for one in late.rows if isnan(one[LATE_BY_TIMEOUT]))
+        keys = late.trial.short_timeout
+        again = late.trial.repeat(row, keys)
+        sentence = (
+            f"{where(late.point)}late by timeout is not known: with {key_words(keys)}, seed "
+            f"{row['seed']} {again.problem or 'is not reproducible'}"
         )
-    old_us, new_us = (max(row[NO_ANSWER] for row in rows) for rows in (before, after))
-    if late.has_hidden_recovery and old_us - new_us >= HIDDEN_MIN * old_us:
-        return (
-            f"{where(late.point)}clients waited for their timeout, which hides when the cluster "
-            f"worked again ({advice} to shorten the longest time without an answer in "
-            f"{_seeds(before)} from {rounded_time(old_us)} to {rounded_time(new_us)})"
-        )
+        if len(points) > 1:
+            sentence += f"; nor is it known in {pluralize(len(points) - 1, 'other combination')}"
+        if again.verdict == "violated":
+            return sentence
+        sentences.append(sentence)
+    return next(iter(sentences), None)
+
+
+def _suspects(
+    points: Sequence[LatePoint], has_problem: Callable[[LatePoint], bool]
+) -> list[Suspect]:
+    """Return the points of which some part has a problem."""
+    found = [(late, list(filter(has_problem, late.parts))) for late in points]
+    return [(late, parts) for late, parts in found if parts]
+
+
+def _blame_timeout(points: Sequence[LatePoint]) -> str | None:
+    """Return a sentence if a short timeout halves the late requests."""
+    suspects = _suspects(points, lambda part: part.is_late_by_timeout)
+    for rank, (late, parts) in enumerate(suspects[:POINTS_TRIED]):
+        keys = late.trial.short_timeout
+        for part in parts:
+            before = _first_runs(part.rows)
+            after = _repeat_all(late.trial, before, keys)
+            if after and 2 * _late_share(after) <= _late_share(before):
+                return (
+                    f"{where(late.point)}{percent(late.clients_share)}% of the requests were late "
+                    f"only because their client waited for its timeout "
+                    f"({set_keys(keys, late.point)} {_gain(before, after)})"
+                    f"{likewise(len(suspects) - rank - 1)}"
+                )
     return None
 
 
-def blame_timer(late: LatePoint) -> str | None:
-    """Return a sentence about the first timer of the cluster that, if it is short, halves the late
-    requests that a short timeout of the clients leaves.
-    """
-    trial, before = late.trial, _first_runs(late.rows)
-    worst = max(before, key=_clusters_share)
-    for timer in _short_timers(trial):
-        # Clients that wait for their timeout would not notice that the cluster is back sooner.
-        keys = timer | trial.short_timeout
-        if _try_timer(trial, [worst], keys) is None:
+def _blame_hidden_recovery(points: Sequence[LatePoint]) -> str | None:
+    """Return a sentence if a short timeout ends an outage sooner."""
+    suspects = _suspects(points, lambda part: part.has_hidden_recovery)
+    for rank, (late, parts) in enumerate(suspects[:POINTS_TRIED]):
+        keys = late.trial.short_timeout
+        for part in parts:
+            before = _first_runs(part.rows)
+            if (after := _repeat_all(late.trial, before, keys)) is None:
+                continue
+            old_us, new_us = (max(row[NO_ANSWER] for row in rows) for rows in (before, after))
+            if old_us - new_us >= HIDDEN_MIN * old_us:
+                return (
+                    f"{where(late.point)}clients waited for their timeout, which hides when the "
+                    f"cluster worked again ({set_keys(keys, late.point)} to shorten the longest "
+                    f"time without an answer in {_seeds(before)} from {rounded_time(old_us)} to "
+                    f"{rounded_time(new_us)}{_lost_verdicts(before, after)})"
+                    f"{likewise(len(suspects) - rank - 1)}"
+                )
+    return None
+
+
+def _blame_timer(points: Sequence[LatePoint]) -> str | None:
+    """Return a sentence about a timer of the cluster. Other points count if it helps them, too."""
+    suspects = _suspects(points, lambda part: part.is_late_by_cluster)
+    for rank, (late, parts) in enumerate(suspects[:POINTS_TRIED]):
+        if (found := _find_timer(parts)) is None:
             continue
-        if keys != timer and _try_timer(trial, [worst], timer) is not None:
-            keys = timer
-        if (after := _try_timer(trial, before, keys)) is not None:
-            return (
-                f"{where(late.point)}late requests waited for {next(iter(timer))} "
-                f"({set_keys(keys, late.point)} {_gain(before, after)})"
-            )
+        name, advice = found
+        others = suspects[rank + 1 :]
+        alike = sum(_find_timer(its, name) is not None for _, its in others[:OTHERS_TRIED])
+        rest = likewise(alike, is_all=len(others) <= OTHERS_TRIED)
+        return f"{where(late.point)}late requests waited for {name} ({advice}){rest}"
+    return None
+
+
+def _find_timer(parts: Sequence[LatePoint], only: str | None = None) -> tuple[str, str] | None:
+    """Return the name of the first timer that, if it is short, halves the late requests that a
+    short timeout of the clients leaves; and the advice.
+    """
+    for point, trial, rows in parts:
+        before = _first_runs(rows)
+        worst = max(before, key=_clusters_share)
+        for timer in _short_timers(trial):
+            name = next(iter(timer))
+            # Clients that wait for their timeout would not notice that the cluster is back sooner.
+            keys = timer | trial.short_timeout
+            if only not in (None, name) or _try_timer(trial, [worst], keys) is None:
+                continue
+            if keys != timer and _try_timer(trial, [worst], timer) is not None:
+                keys = timer
+            if (after := _try_timer(trial, before, keys)) is not None:
+                return name, f"{set_keys(keys, point)} {_gain(before, after)}"
     return None
 
 
@@ -141,9 +239,10 @@ def _first_runs(rows: Sequence[Row]) -> Sequence[Row]:
 def _repeat_all(trial: Trial, rows: Sequence[Row], keys: Keys) -> list[Row] | None:
     found = []
     for row in rows:
-        if (again := trial.repeat(row, keys)) is None:
+        again = trial.repeat(row, keys)
+        if again.row is None:
             return None
-        found.append(again)
+        found.append(again.row | {"seed": row["seed"], "verdict": again.verdict})
     return found
 
 
@@ -160,9 +259,22 @@ def _clusters_share(row: Row) -> float:
 
 def _gain(before: Sequence[Row], after: Sequence[Row]) -> str:
     old, new = (percent(1 - _late_share(rows)) for rows in (before, after))
-    return f"to raise the availability of {_seeds(before)} from {old}% to {new}%"
+    gain = f"to raise the availability of {_seeds(before)} from {old}% to {new}%"
+    return gain + _lost_verdicts(before, after)
+
+
+def _lost_verdicts(before: Sequence[Row], after: Sequence[Row]) -> str:
+    """Return the end of an advice with which checks can no longer judge some runs."""
+    pairs = zip(before, after, strict=True)
+    lost = [new for old, new in pairs if new["verdict"] == "unknown" != old["verdict"]]
+    return f", but the verdict of {_seeds(lost)} is then unknown" if lost else ""
 
 
 def _seeds(rows: Sequence[Row]) -> str:
-    first, last = rows[0]["seed"], rows[-1]["seed"]
-    return f"seed {first}" if first == last else f"seeds {first} to {last}"
+    """Return words such as `seeds 0 to 2, 5, 7 to 8`."""
+    ranges: list[tuple[int, int]] = []
+    for seed in (row["seed"] for row in rows):
+        is_next = ranges and ranges[-1][1] == seed - 1
+        ranges.append((ranges.pop()[0] if is_next else seed, seed))
+    words = (str(first) if first == last else f"{first} to {last}" for first, last in ranges)
+    return f"{'seeds' if len(rows) > 1 else 'seed'} {', '.join(words)}"

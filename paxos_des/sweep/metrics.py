@@ -33,7 +33,7 @@ COLUMNS = {
     "first answers come after the warm-up",
     "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
     "an answer; time in which no client waits is left out",
-    "no_answer_is_open": "whether that is a lower bound, because the run ended during a long wait",
+    "no_answer_is_open": "whether that is a lower bound, because the run ended before an answer",
     "timeout_wait_us": "time by which that short timeout shortens `no_answer_us`; 0 if no request "
     "is late",
     "utilisation": "share of the time of `throughput` in which the busiest processor "

@@ -40,12 +40,10 @@ class OutageMeter:
         if is_answered:
             self._longest_us, self._length_us = max(self._longest_us, self._length_us), 0
 
-    def row(self, end_us: int, deadline_us: int) -> dict[str, Any]:
-        """Return the columns. Most runs end while some request is on its way. That leaves the
-        result open only if the wait is long: one deadline, or twice as long as any before.
-        """
+    def row(self, end_us: int) -> dict[str, Any]:
+        """Return the columns. The longest time is open if no answer has ended it."""
         self._look(end_us)
-        is_open = self._length_us >= deadline_us or self._length_us > 2 * self._longest_us
+        is_open = self._length_us > self._longest_us
         return {NO_ANSWER: max(self._longest_us, self._length_us), NO_ANSWER_IS_OPEN: is_open}
 
     def _look(self, now_us: int) -> None:

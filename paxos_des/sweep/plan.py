@@ -9,6 +9,7 @@ changes several keys, or needs a short name, it is a table of scenario keys:
 """
 
 import re
+import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping
 from itertools import islice, product
 from math import prod
@@ -18,6 +19,7 @@ from typing import Annotated, Any, NamedTuple
 import numpy as np
 from msgspec import Meta
 
+from paxos_des.cluster.untested import UntestedWarning
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario import parse
 from paxos_des.scenario.keys import parse_setting, resolve_paths
@@ -137,6 +139,22 @@ def points_of(
         message = f"no combination is possible: {reason}"
         raise ScenarioError(message)
     return points, left_out
+
+
+def warn_of_replaced_keys(keys: Iterable[str], vary: Vary) -> None:
+    """Warn of each key that a user sets for all points, although each point has its own value."""
+    for key in keys:
+        for column, values in vary.items():
+            levels = values.values() if isinstance(values, Mapping) else [[column]]
+            if all(_is_replaced(key, changed) for changed in levels):
+                text = f"setting {key} has no effect: the sweep varies {column}"
+                warnings.warn(text, UntestedWarning, stacklevel=3)
+
+
+def _is_replaced(key: str, changed: Iterable[str]) -> bool:
+    """Return whether a key is among the changed ones, or in a table that is."""
+    path = f"{key.removesuffix('_us')}."
+    return any(path.startswith(f"{other.removesuffix('_us')}.") for other in changed)
 
 
 def common_scenario(

@@ -31,7 +31,16 @@ from paxos_des.sweep.measured_time import planned_points, window_of
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.own_metrics import OwnMetrics, check_metrics, own_columns
-from paxos_des.sweep.plan import DEFAULT, SETTINGS, Cell, Point, Settings, Vary, common_scenario
+from paxos_des.sweep.plan import (
+    DEFAULT,
+    SETTINGS,
+    Cell,
+    Point,
+    Settings,
+    Vary,
+    common_scenario,
+    warn_of_replaced_keys,
+)
 from paxos_des.sweep.provenance import provenance_text
 from paxos_des.sweep.service import refuse_empty
 from paxos_des.sweep.store import ResultStore
@@ -137,6 +146,7 @@ def sweep(
     if jobs is not None and (type(jobs) is not int or jobs < 1):
         parse.reject("jobs", jobs, "an integer from 1")
     points, left_out, wanted = planned_points(vary, scenario, settings)
+    warn_of_replaced_keys(keys, vary)
     wanted_runs = len(points) * wanted.replications
     functions = UserFunctions({} if metrics is None else metrics, extend)
     check_metrics(functions.metrics, vary)

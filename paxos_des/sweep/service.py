@@ -111,7 +111,7 @@ class ServiceMeter:
             "latency_us": np.array([one.latency_us for one in requests], dtype=np.int64),
             "client_wait_us": np.array([one.client_wait_us for one in requests], dtype=np.int64),
             **self._throughput(end_us),
-            **self._outages.row(end_us, deadline_us),
+            **self._outages.row(end_us),
         }
         if requests:
             found["availability"] = float((found["latency_us"] < deadline_us).mean())
@@ -176,10 +176,12 @@ class ServiceMeter:
         arrivals_us = [one.arrived_us for one in self._answered + self._unanswered(end_us)]
         arrived = sum(at_us >= from_us for at_us in arrivals_us)
         first = sorted(self._answered, key=lambda one: one.arrived_us)[:FIRST_REQUESTS]
-        if not arrived or all(one.arrived_us + one.latency_us < from_us for one in first):
+        if not arrived:
             return 0.0
         until_us = max(arrivals_us) if self.is_all_answered else end_us
         difference = throughput * (until_us - from_us) / 1e6 / arrived - 1
+        if self._answered[0].arrived_us + self._answered[0].latency_us < from_us:
+            difference = min(difference, 0)  # a backlog that has grown since is not the start-up's
         wait_us = min(np.median([one.latency_us for one in its]) for its in (first, self._answered))
         return float(max(difference, min(from_us - wait_us, 0) / (end_us - from_us)))
 

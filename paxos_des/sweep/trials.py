@@ -5,7 +5,7 @@ short `request_timeout`. The availability that the run gains is its `late_by_tim
 without an answer that it saves is its `timeout_wait_us`.
 """
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from paxos_des.checks.suite import CHECKS
@@ -32,6 +32,14 @@ is given up once they have sent this many requests, and this many for each messa
 """
 
 
+class Repetition(NamedTuple):
+    """What the clients see in a repeated run. If it measures nothing, `problem` says why."""
+
+    row: Row | None = None
+    problem: str = ""
+    verdict: str | None = None
+
+
 class Trial(NamedTuple):
     """What the runs of one point have in common."""
 
@@ -55,12 +63,8 @@ class Trial(NamedTuple):
             keys["client_retries"] = "on"
         return keys
 
-    def repeat(
-        self, row: Mapping[str, Any], keys: Keys, checks: Collection[str] = CHECKS
-    ) -> Row | None:
-        """Return what the clients see in the run of a row with other keys. Return None if the keys
-        do not fit, or if that run violates a check, is given up, or has nothing to measure.
-        """
+    def repeat(self, row: Mapping[str, Any], keys: Keys) -> Repetition:
+        """Repeat the run of a row with other keys, and with the same checks."""
         sends_max = max(SENDS_MIN, SENDS_PER_MESSAGE * (row["messages"] + row["measured_requests"]))
         meters: list[_TrialMeter] = []
 
@@ -69,12 +73,12 @@ class Trial(NamedTuple):
 
         try:
             scenario = self.scenario.replace(**keys)
-            names = current_checks(scenario, checks)
+            names = current_checks(scenario, CHECKS)
             with quiet_nodes():
                 run = Run(scenario, int(row["seed"]), (), "nothing", names, self.extend, observe)
-            return meters[0].row(run)
-        except InputError:
-            return None
+            return meters[0].result(run)
+        except InputError as error:
+            return Repetition(problem=f"is refused ({error})")
 
 
 class _TrialMeter:
@@ -86,13 +90,18 @@ class _TrialMeter:
         self._service = ServiceMeter(cluster, window, self._nodes)
         cluster.trace.observe(Request, self._on_request)
 
-    def row(self, run: Run) -> Row | None:
-        if run.first_violation is not None or run.gap is not None or self._sends_left <= 0:
-            return None
+    def result(self, run: Run) -> Repetition:
+        if self._sends_left <= 0:  # checks at the end of a run would judge one that was cut short
+            return Repetition(problem="is given up, because its clients send too many requests")
+        if run.first_violation is not None:
+            return Repetition(None, f"violates {run.first_violation.check}", run.verdict)
+        if run.gap is not None:
+            return Repetition(problem=f"cannot be simulated ({run.gap})")
         found = self._service.row(run, self._service.requests(run))
         if "availability" not in found:
-            return None
-        return found | self._nodes.row(self._window.warm_up_us, run.stats.simulated_us)
+            return Repetition(problem="has no request that counts")
+        found |= self._nodes.row(self._window.warm_up_us, run.stats.simulated_us)
+        return Repetition(found, verdict=run.verdict)
 
     def _on_request(self, _: object) -> None:
         self._sends_left -= 1
@@ -103,9 +112,8 @@ class _TrialMeter:
 class TimeoutTrials:
     """Finds what some runs of one point gain from a short timeout.
 
-    It repeats only runs with late requests, and without checks, which would take half of the time.
-    If a run without a quorum answers nothing even with a short timeout, it stands for later ones in
-    which the same nodes are down.
+    It repeats only runs with late requests. If a run without a quorum answers nothing even with a
+    short timeout, it stands for later ones in which the same nodes are down.
     """
 
     def __init__(self, trial: Trial) -> None:
@@ -124,8 +132,8 @@ class TimeoutTrials:
             return no_gain
         if self._has_given_up:
             return {}
-        again = self._trial.repeat(row, keys, checks=())
-        if is_dead and (again is None or again["availability"] == 0):
+        again, _, verdict = self._trial.repeat(row, keys)
+        if is_dead and verdict != "violated" and (again is None or again["availability"] == 0):
             self._too_many_down.add(down)
             return no_gain
         if again is None:

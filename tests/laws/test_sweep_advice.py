@@ -13,7 +13,7 @@ import pandas as pd
 import pytest
 from shell import in_process
 
-from paxos_des import Node, Scenario
+from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.sweep import summarize, sweep
 from paxos_des.sweep.trials import Trial
@@ -59,6 +59,30 @@ class FailsOnRetries(Node):
         assert request.number not in self.seen
         self.seen.add(request.number)
         self.reply(request)
+
+
+def count(state, _):
+    return (state or 0) + 1, (state or 0) + 1
+
+
+class CountsRetries(Node):
+    """Is linearizable only while clients send no request twice."""
+
+    operations = (("add",),)
+    model = count
+    total = 0
+
+    def on_request(self, request):
+        self.total += 1
+        self.reply(request, self.total)
+
+
+class Silent(Node):
+    def on_start(self):
+        self.set_timer("tick", 1)
+
+    def on_timer(self, _):
+        self.on_start()
 
 
 def seeds(quick, lengthy):
@@ -125,12 +149,22 @@ def test_late_by_timeout_is_what_each_seed_gains_and_advice_keeps_its_promise(se
         assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
 
 
+def seeds_in(words):
+    found = []
+    for first, last in re.findall(r"(\d+)(?: to (\d+))?", words):
+        found += range(int(first), int(last or first) + 1)
+    return found
+
+
 def assert_promise_is_kept(sentence, before, after):
-    first, last, old, new = re.search(
-        r"seeds? (\d+)(?: to (\d+))? from (.+) to (.+)\)$", sentence
+    named, old, new, lost = re.search(
+        r"seeds? ([\d, to]+) from (.+?) to (.+?)(?:, but the verdict of (.*) is then unknown)?\)",
+        sentence,
     ).groups()
+    is_lost = (after["verdict"] == "unknown") & (before["verdict"] != "unknown")
+    assert set(after["seed"][is_lost]) & set(seeds_in(named)) == set(seeds_in(lost or ""))
     for table, promise in ((before, old), (after, new)):
-        runs = table[table["seed"].between(int(first), int(last or first))]
+        runs = table[table["seed"].isin(seeds_in(named))]
         assert "violated" not in set(runs["verdict"])
         if promise.endswith("%"):
             assert 100 * runs["availability"].mean() == pytest.approx(float(promise[:-1]), abs=0.1)
@@ -201,7 +235,78 @@ def test_a_point_has_no_mean_if_a_repetition_is_given_up(monkeypatch):
 
     assert table["late_by_timeout"].isna().any()
     assert table["late_by_timeout"].notna().any()
-    assert (summarize(table)["late_by_timeout"].isna().all(), said) == (True, [])
+    assert summarize(table)["late_by_timeout"].isna().all()
+    (sentence,) = said
+    assert re.fullmatch(r"late by timeout is not known: .* is given up, because .*", sentence)
+
+
+@seeds(0, 6)
+def test_a_second_run_that_violates_a_check_gives_no_gain_but_a_warning(seed):
+    protocol, check = [(CountsRetries, "linearizability"), (FailsOnRetries, "no-exceptions")][
+        seed % 2
+    ]
+    scenario = SPARSE.replace(
+        protocol=protocol, nodes=1, client_retries="off", drop=Random(seed).choice([0.1, 0.2])
+    )
+
+    table, (sentence,) = swept(scenario, seed=seed)
+
+    short, _ = swept(scenario.replace(**SHORT), seed=seed)
+    is_violated = short["verdict"] == "violated"
+    assert set(table["verdict"]) == {"ok"}
+    assert table["late_by_timeout"][is_violated].isna().all()
+    assert summarize(table)["late_by_timeout"].isna().all()
+    assert sentence.endswith(f"seed {short['seed'][is_violated].min()} violates {check}")
+
+
+@seeds(0, 6)
+def test_dead_runs_hide_no_warning_about_the_others(seed):
+    keys, cause = [
+        ({"links": OF_CLIENTS}, "its timeout"),
+        ({"links": OF_CLIENTS, "failed_at": "300ms"}, "its timeout"),
+        ({"protocol": Flushes, "nodes": 1}, "params.flush"),
+    ][seed % 3]
+    scenario = SPARSE.replace(**keys, failure_probability=0.55)
+    settings = {"seed": 10 * seed, "replications": 10, "warm_up": "0s"}
+
+    table, said = swept(scenario, **settings)
+
+    assert 0 < (table["quorum_up"] < 1).sum() < 10
+    (sentence,) = (one for one in said if f"waited for {cause}" in one)
+    better, _ = followed(sentence, scenario, settings)
+    assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
+
+
+@pytest.mark.parametrize(
+    ("keys", "vary", "end"),
+    [
+        ({"protocol": Echo}, {"drop": [0, 0.2, 0.21, 0.22]}, "in 2 other combinations"),
+        ({"faults": CRASH} | SHORT, {"drop": [0, 0.01]}, "in 1 other combination"),
+        ({"protocol": Flushes}, {"params.flush": [0.1, 1.7, 1.8]}, "in 1 other combination"),
+        ({"protocol": Flushes}, {"delay": ["1ms", "600ms"]}, None),  # no timer helps the second
+        ({"protocol": Flushes}, {"params.color": range(6)}, "in at least 3 other combinations"),
+    ],
+)
+@pytest.mark.lengthy
+def test_a_warning_counts_the_other_rows_that_its_advice_helps(keys, vary, end):
+    _, said = swept(SPARSE.replace(**keys), vary)
+
+    (sentence,) = (one for one in said if "waited for" in one)
+    assert sentence.partition("; likewise ")[2] == (end or "")
+
+
+@pytest.mark.lengthy
+def test_advice_says_which_verdicts_it_makes_unknown(monkeypatch):
+    repeat = Trial.repeat
+
+    def too_hard_to_judge(trial, row, keys):
+        again = repeat(trial, row, keys)
+        return again._replace(verdict="unknown") if row["seed"] in (0, 2) else again
+
+    monkeypatch.setattr(Trial, "repeat", too_hard_to_judge)
+    _, (sentence,) = swept(SPARSE.replace(protocol=Echo, drop=0.2), replications=3)
+
+    assert sentence.endswith("%, but the verdict of seeds 0, 2 is then unknown)")
 
 
 @seeds(2, 24)
@@ -257,6 +362,30 @@ def test_an_advised_warm_up_leaves_the_start_up_out(seed):
     assert (table["throughput"].mean(), said) == (pytest.approx(50, rel=0.08), [])
 
 
+@pytest.mark.lengthy
+def test_dead_runs_do_not_hide_the_advice_on_a_warm_up():
+    scenario = SPARSE.replace(protocol=Echo, nodes=1, delay="200ms", failure_probability=0.5)
+
+    table, (sentence,) = swept(scenario, replications=6)
+
+    assert set(table["availability"]) == {0, 1}
+    assert sentence.endswith("an answer takes 400 ms (set a warm-up of 600ms)")
+
+
+@seeds(1, 8)
+def test_a_backlog_is_not_called_start_up_after_the_first_answer(seed):
+    pick = Random(seed).choice
+    trouble = pick([{"links": TO_ACCEPTORS}, {"drop": 0.2}, {"faults": CRASH}])
+    scenario = SPARSE.replace(**trouble, horizon="4s", failed_acceptors=pick([1, 2]))
+    warm_up_us = pick([1_000_000, 1_500_000])
+
+    table, _ = swept(scenario, seed=seed, warm_up=f"{warm_up_us}us", replications=3)
+
+    for biased in table["seed"][table["start_up_bias"] > 0]:
+        trace = simulate(scenario, seed=biased).trace
+        assert next(one["time_us"] for one in trace if one["event"] == "complete") >= warm_up_us
+
+
 @seeds(0, 3)
 def test_a_stationary_start_has_the_share_of_time_down_of_a_long_run(seed):
     random = Random(seed)
@@ -281,6 +410,49 @@ def printed(options, out):
     assert code != 2, complaint
     document = json.loads(text)
     return pd.read_parquet(document["table"]), " ".join(document["warnings"])
+
+
+@pytest.mark.parametrize(
+    ("vary", "setting", "is_idle"),
+    [
+        ("acceptors=3", "acceptors=7", True),
+        ("drop=0,0.01", "drop=0", True),
+        ("faults=[[]]", "faults=[{at='1ms',fail='acceptor-0'}]", True),
+        ("faults.at=2ms", "faults=[{at='1ms',fail='acceptor-0'}]", False),
+        ("request_timeout=1s", "request_timeout_max=3s", False),
+    ],
+)
+def test_a_key_that_is_set_and_varied_gets_a_warning(vary, setting, is_idle, tmp_path):
+    options = f'--vary "{vary}" --set "{setting}" --set horizon=200ms --deadline 50ms'
+
+    _, said = printed(options, tmp_path)
+
+    assert (f"setting {setting.split('=')[0]} has no effect: the sweep varies" in said) == is_idle
+
+
+@pytest.mark.parametrize(("other", "is_idle"), [({"delay": "2ms"}, True), ({"drop": 0}, False)])
+def test_a_keyword_has_an_effect_unless_each_table_of_keys_replaces_it(other, is_idle):
+    vary = {"net": {"one": {"delay": "1ms"}, "other": other}}
+
+    _, said = swept(SPARSE, vary, delay="5ms", horizon="300ms", deadline="50ms")
+
+    assert said == ["setting delay has no effect: the sweep varies net"] * is_idle
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        (
+            f"--protocol '{Path(__file__).as_posix()}:Silent' --vary drop=0",
+            "no node has on_request",
+        ),
+        ("--vary requests=0,3", "with requests=0: requests is 0."),
+    ],
+)
+def test_a_row_without_requests_says_why(options, reason, tmp_path):
+    table, said = printed(options, tmp_path)
+
+    assert table["availability"].isna().sum() == said.count(reason) == 1
 
 
 @seeds(0, 8)

@@ -325,6 +325,28 @@ def test_a_row_with_dead_and_healthy_runs_reads_right(seed, tmp_path):
         assert float(low or number) * UNITS[unit] == pytest.approx(low_us, rel=0.02)
 
 
+@seeds(1, 12)
+def test_a_wait_is_called_a_lower_bound_if_the_run_ended_before_its_answer(seed):
+    """One client asks without a pause, so that it waits from each answer to the next."""
+    times = "exponential 300ms"
+    outages = {"node": "node-0", "time_to_failure": times, "time_to_repair": times}
+    scenario = STEADY.replace(
+        protocol=Echo, nodes=1, arrivals="closed", max_in_flight=1, delay="uniform 10ms 30ms",
+        request_timeout="70ms", horizon="1500ms", random_failures=[outages],
+    )  # fmt: skip
+    longest = []
+    for at in range(4 * seed, 4 * seed + 4):
+        trace = simulate(scenario, seed=at).trace
+        answers_us = [one["time_us"] for one in trace if one["event"] == "complete"]
+        waits_us = np.diff([0, *answers_us, scenario.horizon_us])
+        longest.append((waits_us.max(), waits_us.argmax() == len(answers_us)))
+
+    table = sweep({}, scenario, seed=4 * seed, replications=4, deadline="100ms")
+
+    assert list(zip(table["no_answer_us"], table["no_answer_is_open"], strict=True)) == longest
+    assert ("no_answer_max_us" in summarize(table)["lower_bounds"][0]) == max(longest)[1]
+
+
 @pytest.mark.lengthy
 def test_one_dead_run_does_not_hide_that_the_quantile_may_be_small(tmp_path):
     (row,) = rows_of(printed("--vary failure_probability=0.1 --seeds 0:30", tmp_path))
