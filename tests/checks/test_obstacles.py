@@ -206,3 +206,11 @@ def test_settings_of_clients_are_named_with_any_protocol(wrong, advice):
     assert named(OWN.replace(**wrong)) == list(advice)
     assert simulate(OWN.replace(**wrong | advice), seed=1).verdict == "ok"
     assert named(OWN.replace(protocol=Ignores, **wrong | {"first_contact": "node-1"})) == []
+
+
+def test_a_client_whose_answers_are_lost_is_not_said_to_ask_no_working_node():
+    links = [{"from": "node-1", "to": "client-*", "drop": 0.99}]
+    keys = {"request_timeout": "2s", "first_contact": "node-1", "links": links}
+    violation = simulate(OWN.replace(**keys), seed=1).first_violation
+
+    assert "did not ask often enough to make up for lost answers" in violation.message
