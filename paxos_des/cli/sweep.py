@@ -33,7 +33,7 @@ from paxos_des.sim.describe import format_duration
 from paxos_des.support.files import reject_os_errors, short_path, write_text
 from paxos_des.support.first_release import compat
 from paxos_des.support.text import csv_cell
-from paxos_des.sweep.advice import likewise, open_arrivals, percent, set_keys, where
+from paxos_des.sweep.advice import likewise, open_arrivals, percent, set_keys, with_cells
 from paxos_des.sweep.cautions import START_UP_MAX, has_clients_share, primary_fault, spares_primary
 from paxos_des.sweep.intervals import (
     LEADER_CHANGES,
@@ -146,7 +146,8 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
     points = service_points(table, varied)
     command = _first_violated(table, wanted, out) if counts["violated"] else None
     moved = sorted(_earlier(out) - earlier)
-    figure = plot_service(table, varied, details=True) if plot else None
+    drawn = table if varied else table.assign(scenario=wanted["scenario"].name)  # for an axis
+    figure = plot_service(drawn, varied or ["scenario"], details=True) if plot else None
     figures = save(figure, plot_file or _figure(out)) if figure else []
     if csv is not None:
         summary = summarize(table).map(csv_cell).rename(columns=csv_cell)
@@ -203,12 +204,12 @@ def _arguments(
     if plan is not None and scenario:
         message = "sweep: expected a PLAN or --scenario, got both"
         raise InputError(message)
-    if plan and names_file(str(plan)) and (not vary or is_plan(read_toml(plan))):
+    if plan and names_file(str(plan)) and is_plan(read_toml(plan)):
         wanted = read_plan(plan, further=values)
         make = partial(as_scenario, wanted["scenario"], settings=settings)
         base = common_scenario(wanted["vary"], lambda one: make(protocol=one), protocol)
         return wanted | {"scenario": base}
-    if not vary:
+    if not any((plan, vary, scenario, settings, protocol)):
         message = "sweep: expected a PLAN, or --vary KEY=VALUES"
         raise InputError(message)
     name = scenario or (DEFAULT if plan is None else str(plan))
@@ -246,8 +247,7 @@ def _first_unknown(table: "pd.DataFrame", wanted: dict[str, Any]) -> str:
         place, seed = number * len(points) // len(table), int(table["seed"].iloc[number])
         run = simulate(points[place].scenario, seed=seed, record="nothing")
     why = describe_reasons(run.reasons) or "It is not reproducible"
-    cells = ", ".join(f"{key}={cell}" for key, cell in points[place].cells.items())
-    return f"The first unknown run is seed {seed} with {cells}. {why}."
+    return f"The first unknown run is seed {seed}{with_cells(points[place])}. {why}."
 
 
 def _prepare(option: str, file: Path) -> None:
@@ -318,7 +318,7 @@ def _why_unserved(points: Sequence[Point]) -> Iterator[str]:
         by_reason.setdefault(reason, []).append(point)
     for reason, (first, *others) in by_reason.items():
         yield (
-            f"There is no availability, throughput or latency {where(first).removesuffix(', ')}: "
+            f"There is no availability, throughput or latency{with_cells(first)}: "
             f"{reason}{likewise(len(others))}."
         )
 

@@ -137,9 +137,9 @@ def _run(
     first = points[0]
     seed = plan.seed + (first.case.weather == "own") * (1 + first.number) * _SEEDS_PER_POINT
     part = f"parts/{first.number}"
-    # That warning would name the numbers of points, and is about columns that old plans lack.
+    # These warnings would name the numbers of points, and are about columns that old plans lack.
     with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", ".* waited for (its|their) timeout")
+        warnings.filterwarnings("ignore", ".* (clients ask again sooner|requests waited for)")
         runs = sweep(
             {"point": {one.number: one.scenario.to_dict() for one in points}},
             first.scenario,

@@ -12,6 +12,11 @@ def where(point: Point) -> str:
     return cells and f"with {cells}, "
 
 
+def with_cells(point: Point) -> str:
+    """Return `where` for the end of a clause."""
+    return f" {where(point)}".removesuffix(", ").rstrip()
+
+
 def likewise(others: int, *, is_all: bool = True) -> str:
     """Return the end of a warning that holds for so many other points, or for at least so many."""
     at_least = "" if is_all else "at least "
@@ -32,6 +37,8 @@ def set_keys(keys: Keys, point: Point) -> str:
 def open_arrivals(scenario: Scenario) -> Keys:
     """Return the keys that make clients ask while they wait. Such clients do not think."""
     keys: Keys = {"arrivals": "open"}
+    if scenario.max_in_flight != "all":
+        keys["max_in_flight"] = "all"
     if scenario.think_min_us:
         keys["think_min"] = "0us"
     if scenario.think_max_us:

@@ -17,7 +17,12 @@ from paxos_des.sweep.advice import (
     time_to_set,
     where,
 )
-from paxos_des.sweep.late_requests import LatePoint, causes_of_late_requests
+from paxos_des.sweep.late_requests import (
+    BEFORE_TIMEOUT,
+    LatePoint,
+    causes_of_late_requests,
+    share_before_timeout,
+)
 from paxos_des.sweep.measured_time import window_of
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point, Settings
@@ -77,14 +82,17 @@ def cautions(
     late_points = []
     for at in means.index[means["availability"] < 1]:
         scenario = points[at].scenario
-        rows = numbers.loc[runs.groups[at]].dropna(subset="availability").to_dict("records")
         trial = Trial(scenario, window_of(scenario, settings), extend)
-        late_points.append(LatePoint(points[at], trial, rows))
+        rows = numbers.loc[runs.groups[at]].dropna(subset="availability").to_dict("index")
+        for number, row in rows.items():
+            latencies_us, unanswered = table["latency_us"][number], int(table["unanswered"][number])
+            row[BEFORE_TIMEOUT] = share_before_timeout(latencies_us, unanswered, trial)
+        late_points.append(LatePoint(points[at], trial, list(rows.values())))
     yield from causes_of_late_requests(late_points)
 
 
 def has_clients_share(table: pd.DataFrame) -> bool:
-    """Whether some requests were late only because of their client."""
+    """Whether some late requests are in time with a short timeout."""
     return is_measured(table, LATE_BY_TIMEOUT) and bool((table[LATE_BY_TIMEOUT] > 0).any())
 
 

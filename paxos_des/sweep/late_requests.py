@@ -1,9 +1,12 @@
-"""Says which timer the late requests of a sweep waited for: that of the clients, or the cluster's.
+"""Says which timer helps the late requests of a sweep: that of the clients, or the cluster's.
 
 Each sentence reports a trial: some runs were repeated with the advice, under all checks. These runs
 are the first seeds of a point, late or not. If only the late ones were repeated, any key that
 shifts the random choices would seem to help. No timer helps a dead run, so a statement may be about
 the other runs of a point.
+
+If a short timeout helps, the clients need not be the cause: a repeated request may only make a
+server resend before its own timer does. So a sentence about clients names a remedy, and no cause.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -11,6 +14,9 @@ from math import isnan
 from operator import attrgetter
 from statistics import fmean
 from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
 
 from paxos_des.node.params import default_params
 from paxos_des.scenario.parse import unparse_duration
@@ -32,6 +38,8 @@ HIDDEN_MIN = 0.25
 """Clients that cause this share of the longest time without an answer hide the cluster's part."""
 PARAMS_MAX = 8
 """Each parameter that is tried costs a run."""
+BEFORE_TIMEOUT = "late_before_timeout"
+"""In the row of a `LatePoint`: see `share_before_timeout`."""
 SHORTER = 10
 """The unit of a parameter is not known, so it is divided by this number."""
 
@@ -65,6 +73,12 @@ class LatePoint(NamedTuple):
         return 0 < self.late_share < 2 * self.clusters_share
 
     @property
+    def is_late_before_timeout(self) -> bool:
+        """Whether a short timeout helps, although the clients' own did not end most waits."""
+        before_timeout = fmean(row[BEFORE_TIMEOUT] for row in self.rows)
+        return self.is_late_by_timeout and self.late_share < 2 * before_timeout
+
+    @property
     def has_hidden_recovery(self) -> bool:
         """Whether much of the longest time without an answer is a wait for the clients' timeout."""
         worst = max(self.rows, key=lambda row: row[NO_ANSWER])
@@ -93,6 +107,16 @@ class LatePoint(NamedTuple):
 
 Suspect = tuple[LatePoint, list[LatePoint]]
 """A point, and those of its parts that are worth a trial."""
+
+
+def share_before_timeout(latencies_us: NDArray[np.int64], unanswered: int, trial: Trial) -> float:
+    """Return the share of a run's requests that are late, but waited no longer than one that was
+    answered before its client's timeout. This only chooses the runs that are worth a trial.
+    """
+    answered_us = latencies_us[: len(latencies_us) - unanswered]
+    longest_us = max(answered_us[answered_us < trial.scenario.request_timeout_us], default=0)
+    is_late = latencies_us >= trial.window.deadline_us
+    return float(np.sum(is_late & (latencies_us <= longest_us)) / max(len(latencies_us), 1))
 
 
 def causes_of_late_requests(points: Sequence[LatePoint]) -> Iterator[str]:
@@ -142,8 +166,8 @@ def _blame_timeout(points: Sequence[LatePoint]) -> str | None:
             after = _repeat_all(late.trial, before, keys)
             if after and 2 * _late_share(after) <= _late_share(before):
                 return (
-                    f"{where(late.point)}{percent(late.clients_share)}% of the requests were late "
-                    f"only because their client waited for its timeout "
+                    f"{where(late.point)}{percent(late.clients_share)}% of the requests were late, "
+                    f"but are answered in time if clients ask again sooner "
                     f"({set_keys(keys, late.point)} {_gain(before, after)})"
                     f"{likewise(len(suspects) - rank - 1)}"
                 )
@@ -162,8 +186,8 @@ def _blame_hidden_recovery(points: Sequence[LatePoint]) -> str | None:
             old_us, new_us = (max(row[NO_ANSWER] for row in rows) for rows in (before, after))
             if old_us - new_us >= HIDDEN_MIN * old_us:
                 return (
-                    f"{where(late.point)}clients waited for their timeout, which hides when the "
-                    f"cluster worked again ({set_keys(keys, late.point)} to shorten the longest "
+                    f"{where(late.point)}answers resume earlier if clients ask again sooner "
+                    f"({set_keys(keys, late.point)} to shorten the longest "
                     f"time without an answer in {_seeds(before)} from {rounded_time(old_us)} to "
                     f"{rounded_time(new_us)}{_lost_verdicts(before, after)})"
                     f"{likewise(len(suspects) - rank - 1)}"
@@ -173,7 +197,9 @@ def _blame_hidden_recovery(points: Sequence[LatePoint]) -> str | None:
 
 def _blame_timer(points: Sequence[LatePoint]) -> str | None:
     """Return a sentence about a timer of the cluster. Other points count if it helps them, too."""
-    suspects = _suspects(points, lambda part: part.is_late_by_cluster)
+    suspects = _suspects(
+        points, lambda part: part.is_late_by_cluster or part.is_late_before_timeout
+    )
     for rank, (late, parts) in enumerate(suspects[:POINTS_TRIED]):
         if (found := _find_timer(parts)) is None:
             continue
@@ -187,15 +213,20 @@ def _blame_timer(points: Sequence[LatePoint]) -> str | None:
 
 def _find_timer(parts: Sequence[LatePoint], only: str | None = None) -> tuple[str, str] | None:
     """Return the name of the first timer that, if it is short, halves the late requests that a
-    short timeout of the clients leaves; and the advice.
+    short timeout of the clients leaves; and the advice. If that leaves few, the timer has to halve
+    all of them on its own.
     """
-    for point, trial, rows in parts:
+    for part in parts:
+        point, trial, rows = part
         before = _first_runs(rows)
+        # Clients that wait for their timeout would not notice that the cluster is back sooner.
+        short_timeout = trial.short_timeout
+        if part.is_late_by_timeout:
+            before, short_timeout = [row | {LATE_BY_TIMEOUT: 0.0} for row in before], {}
         worst = max(before, key=_clusters_share)
         for timer in _short_timers(trial):
             name = next(iter(timer))
-            # Clients that wait for their timeout would not notice that the cluster is back sooner.
-            keys = timer | trial.short_timeout
+            keys = timer | short_timeout
             if only not in (None, name) or _try_timer(trial, [worst], keys) is None:
                 continue
             if keys != timer and _try_timer(trial, [worst], timer) is not None:

@@ -190,7 +190,7 @@ def read_plan(path: str | Path, *, further: Vary | None = None) -> dict[str, Any
     if is_old_plan(found):
         return dict(compat("old_plans").sweep_arguments(path))
     plan: PlanFile = parse.convert(found, PlanFile, where)
-    if not (plan.vary or further):
+    if not (plan.vary or further or "scenario" in found):
         parse.reject(f"{where}, vary", plan.vary, "one key or more, with their values")
     changes = {"from": plan.scenario} if isinstance(plan.scenario, str) else {**plan.scenario}
     base = parse.text(changes.pop("from", DEFAULT), f"{where}, scenario, from")

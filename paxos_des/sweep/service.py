@@ -176,13 +176,13 @@ class ServiceMeter:
         arrivals_us = [one.arrived_us for one in self._answered + self._unanswered(end_us)]
         arrived = sum(at_us >= from_us for at_us in arrivals_us)
         first = sorted(self._answered, key=lambda one: one.arrived_us)[:FIRST_REQUESTS]
-        if not arrived:
+        first_answer_us = self._answered[0].arrived_us + self._answered[0].latency_us
+        if not arrived or first_answer_us < from_us:
             return 0.0
         until_us = max(arrivals_us) if self.is_all_answered else end_us
         difference = throughput * (until_us - from_us) / 1e6 / arrived - 1
-        if self._answered[0].arrived_us + self._answered[0].latency_us < from_us:
-            difference = min(difference, 0)  # a backlog that has grown since is not the start-up's
         wait_us = min(np.median([one.latency_us for one in its]) for its in (first, self._answered))
+        wait_us = min(wait_us, first_answer_us)  # a stall after that answer is not the start-up's
         return float(max(difference, min(from_us - wait_us, 0) / (end_us - from_us)))
 
     def _on_timer(self, entry: TimerEvent) -> None:

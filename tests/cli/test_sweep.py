@@ -120,7 +120,6 @@ def test_failures_by_chance_are_printed_with_intervals_and_the_measured_time(tmp
         ((), "expected a PLAN, or --vary"),
         (("wan", "--vary", "drop=0", "--scenario", "wan"), "a PLAN or --scenario, got both"),
         (("wna", "--vary", "drop=0"), "unknown scenario 'wna' (did you mean 'wan'?)"),
-        (("wan",), "expected a PLAN, or --vary"),
         (("nowhere.toml",), "nowhere.toml: cannot read file"),
         (("--vary", "drop"), "--vary: expected KEY=VALUES, got 'drop'"),
         (("--vary", "drop=0", "--vary", "drop=0.1"), "expected each key once"),

@@ -8,6 +8,7 @@ import shlex
 import warnings
 from pathlib import Path
 from random import Random
+from typing import NamedTuple
 
 import pandas as pd
 import pytest
@@ -25,6 +26,7 @@ TO_ACCEPTORS = [{"from": "leader-*", "to": "acceptor-*", "drop": 0.2}]
 OF_CLIENTS = [{"from": "client-*", "to": "*", "drop": 0.2}]
 CRASH = [{"at": "500ms", "crash": "primary"}]
 SHORT = {"request_timeout": "50ms", "request_timeout_max": "0us", "client_retries": "on"}
+SOONER = "clients ask again sooner"
 UNITS_US = {"µs": 1, "ms": 1e3, "s": 1e6}
 
 
@@ -49,6 +51,35 @@ class Flushes(Node):
         for request in self.waiting:
             self.reply(request)
         self.on_start()
+
+
+class Ask(NamedTuple):
+    is_answer: bool = False
+
+
+class Resends(Node):
+    """Answers once a peer has. It asks the peer at each tick, and at each request."""
+
+    params = {"beat": 0.4}  # noqa: RUF012
+
+    def on_start(self):
+        self.waiting = []
+        self.set_timer("beat", self.params["beat"])
+
+    def on_request(self, request):
+        self.waiting.append(request)
+        self.send(self.peers[0], Ask())
+
+    def on_timer(self, _):
+        self.send(self.peers[0], Ask())
+        self.set_timer("beat", self.params["beat"])
+
+    def on_message(self, sender, message):
+        if not message.is_answer:
+            self.send(sender, Ask(is_answer=True))
+            return
+        while self.waiting:
+            self.reply(self.waiting.pop())
 
 
 class FailsOnRetries(Node):
@@ -95,6 +126,11 @@ def swept(scenario, vary=None, **settings):
     with warnings.catch_warnings(record=True, action="always") as caught:
         table = sweep(vary or {}, scenario, **{"replications": 2} | settings)
     return table, [str(one.message) for one in caught]
+
+
+def causes(text):
+    """Return the timers that some warnings name, and `SOONER` for advice on the clients."""
+    return re.findall(rf"{SOONER}|(?<=waited for )\S+", text)
 
 
 def followed(sentence, scenario, settings):
@@ -144,7 +180,7 @@ def test_late_by_timeout_is_what_each_seed_gains_and_advice_keeps_its_promise(se
         short, _ = swept(scenario.replace(**SHORT), **settings)
     gains = (short["availability"] - table["availability"]).clip(lower=0)
     assert list(table["late_by_timeout"]) == pytest.approx(list(gains))
-    for sentence in (one for one in said if "waited for" in one):
+    for sentence in (one for one in said if causes(one)):
         better, _ = followed(sentence, scenario, settings)
         assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
 
@@ -177,7 +213,7 @@ def assert_promise_is_kept(sentence, before, after):
 @pytest.mark.parametrize(
     ("keys", "cause"),
     [
-        ({"links": OF_CLIENTS}, "its timeout"),
+        ({"links": OF_CLIENTS}, SOONER),
         ({"links": TO_ACCEPTORS, "failed_acceptors": 2}, "retransmit_timeout"),
         ({"links": TO_ACCEPTORS, "failed_acceptors": 2} | SHORT, "retransmit_timeout"),
         ({"faults": CRASH} | SHORT, "heartbeat_timeout"),
@@ -200,9 +236,36 @@ def test_a_sweep_names_the_timer_that_late_requests_waited_for(keys, cause):
     table, said = swept(scenario)
 
     assert table["availability"].mean() < 1
-    assert re.findall(r"waited for (its timeout|\S+)", " ".join(said)) == [cause] * bool(cause)
-    for sentence in (one for one in said if "waited for" in one):
+    assert causes(" ".join(said)) == [cause] * bool(cause)
+    for sentence in (one for one in said if causes(one)):
         assert_promise_is_kept(sentence, table, swept(followed(sentence, scenario, {})[0])[0])
+
+
+@seeds(0, 6)
+def test_a_timer_is_named_although_repeated_requests_would_do_its_work(seed):
+    pick = Random(seed).choice
+    scenario = SPARSE.replace(
+        protocol=Resends, links=[{"from": "node-*", "to": "node-*", "drop": pick([0.2, 0.3])}],
+        interarrival_min="200ms", interarrival_max="200ms", request_timeout=pick(["2s", "1h"]),
+        params={"beat": pick([0.15, 0.25])},
+    )  # fmt: skip
+    settings = {"seed": 10 * seed, "replications": 4, "deadline": "100ms"}
+
+    table, said = swept(scenario, **settings)
+
+    assert causes(" ".join(said)) == [SOONER, "params.beat"]
+    for sentence in said:
+        better, _ = followed(sentence, scenario, settings)
+        assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
+
+
+@pytest.mark.lengthy
+def test_no_timer_is_tried_if_late_requests_wait_for_their_clients(monkeypatch):
+    monkeypatch.delattr("paxos_des.sweep.late_requests._short_timers")
+
+    _, said = swept(SPARSE.replace(links=OF_CLIENTS, horizon="8s"))
+
+    assert causes(" ".join(said)) == [SOONER]
 
 
 @pytest.mark.lengthy
@@ -262,8 +325,8 @@ def test_a_second_run_that_violates_a_check_gives_no_gain_but_a_warning(seed):
 @seeds(0, 6)
 def test_dead_runs_hide_no_warning_about_the_others(seed):
     keys, cause = [
-        ({"links": OF_CLIENTS}, "its timeout"),
-        ({"links": OF_CLIENTS, "failed_at": "300ms"}, "its timeout"),
+        ({"links": OF_CLIENTS}, SOONER),
+        ({"links": OF_CLIENTS, "failed_at": "300ms"}, SOONER),
         ({"protocol": Flushes, "nodes": 1}, "params.flush"),
     ][seed % 3]
     scenario = SPARSE.replace(**keys, failure_probability=0.55)
@@ -272,7 +335,7 @@ def test_dead_runs_hide_no_warning_about_the_others(seed):
     table, said = swept(scenario, **settings)
 
     assert 0 < (table["quorum_up"] < 1).sum() < 10
-    (sentence,) = (one for one in said if f"waited for {cause}" in one)
+    (sentence,) = (one for one in said if cause in causes(one))
     better, _ = followed(sentence, scenario, settings)
     assert_promise_is_kept(sentence, table, swept(better, **settings)[0])
 
@@ -291,7 +354,7 @@ def test_dead_runs_hide_no_warning_about_the_others(seed):
 def test_a_warning_counts_the_other_rows_that_its_advice_helps(keys, vary, end):
     _, said = swept(SPARSE.replace(**keys), vary)
 
-    (sentence,) = (one for one in said if "waited for" in one)
+    (sentence,) = (one for one in said if causes(one))
     assert sentence.partition("; likewise ")[2] == (end or "")
 
 
@@ -372,6 +435,22 @@ def test_dead_runs_do_not_hide_the_advice_on_a_warm_up():
     assert sentence.endswith("an answer takes 400 ms (set a warm-up of 600ms)")
 
 
+@seeds(0, 8)
+def test_a_stall_after_the_first_answer_is_not_called_start_up(seed):
+    pick = Random(seed).choice
+    pause = {"at": pick(["200ms", "300ms"]), "pause": "acceptor-*", "duration": "2500ms"}
+    scenario = Scenario.named("steady").replace(faults=[pause], max_in_flight=1, horizon="4s")
+    scenario = scenario.replace(delay=pick(["2ms", "5ms"]), receive_cost="4ms")
+    warm_up_us = pick([0, 500_000])
+
+    table, _ = swept(scenario, seed=seed, warm_up=f"{warm_up_us}us", replications=1)
+
+    trace = simulate(scenario, seed=seed).trace
+    first_us = next(one["time_us"] for one in trace if one["event"] == "complete")
+    share = max(first_us - warm_up_us, 0) / (table["simulated_us"][0] - warm_up_us)
+    assert abs(table["start_up_bias"][0]) <= share
+
+
 @seeds(1, 8)
 def test_a_backlog_is_not_called_start_up_after_the_first_answer(seed):
     pick = Random(seed).choice
@@ -381,7 +460,7 @@ def test_a_backlog_is_not_called_start_up_after_the_first_answer(seed):
 
     table, _ = swept(scenario, seed=seed, warm_up=f"{warm_up_us}us", replications=3)
 
-    for biased in table["seed"][table["start_up_bias"] > 0]:
+    for biased in table["seed"][table["start_up_bias"].abs() > 0]:
         trace = simulate(scenario, seed=biased).trace
         assert next(one["time_us"] for one in trace if one["event"] == "complete") >= warm_up_us
 
@@ -410,6 +489,21 @@ def printed(options, out):
     assert code != 2, complaint
     document = json.loads(text)
     return pd.read_parquet(document["table"]), " ".join(document["warnings"])
+
+
+@pytest.mark.parametrize(
+    "source", ["", "steady", "--scenario steady --plot", "{folder}/plan.toml", "{folder}/keys.toml"]
+)
+@pytest.mark.lengthy
+def test_a_sweep_without_its_only_varied_key_has_one_row(source, tmp_path):
+    (tmp_path / "plan.toml").write_text('scenario = "steady"\n[vary]\n')
+    (tmp_path / "keys.toml").write_text('arrivals = "open"\nrequests = 100\n')
+    options = f"{source.format(folder=tmp_path.as_posix())} --set horizon=1500ms"
+
+    varied, _ = printed(f"{options} --vary drop=0.1", tmp_path / "varied")
+    table, _ = printed(f"{options} --set drop=0.1", tmp_path / "set")
+
+    assert list(table["latency_us"].map(list)) == list(varied["latency_us"].map(list))
 
 
 @pytest.mark.parametrize(
@@ -487,6 +581,7 @@ def test_open_arrivals_keep_requests_coming_in_an_outage(seed, tmp_path):
 
     assert table["availability"][0] < 0.1 < closed["availability"][0]
     assert "understate" not in said
+    assert not table["client_wait_us"][0].any()
 
 
 @pytest.mark.lengthy

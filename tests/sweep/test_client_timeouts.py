@@ -10,7 +10,7 @@ from shell import ROOT, in_process
 from paxos_des import Node, Scenario
 from paxos_des.sweep import read_plan, sweep
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*waited for (its|their) timeout")
+pytestmark = pytest.mark.filterwarnings("ignore:.*if clients ask again sooner")
 
 
 @dataclass(frozen=True)
@@ -228,7 +228,7 @@ def test_a_sweep_warns_if_the_timeout_hides_when_the_cluster_works_again(vary, k
     with warnings.catch_warnings(record=True, action="always") as caught:
         sweep(vary, CLOSED.replace(**keys), replications=1, deadline="100ms")
 
-    assert sum(" timeout" in str(one.message) for one in caught) == is_hidden
+    assert sum("ask again sooner" in str(one.message) for one in caught) == is_hidden
 
 
 @pytest.mark.slow
@@ -244,7 +244,7 @@ def test_long_waits_with_other_reasons_get_no_warning(name, keys, runs):
     with warnings.catch_warnings(record=True, action="always") as caught:
         table = sweep(**plan | {"scenario": plan["scenario"].replace(**keys), "replications": runs})
 
-    assert not [one for one in caught if "hides" in str(one.message)]
+    assert not [one for one in caught if "answers resume" in str(one.message)]
     assert table["no_answer_us"].max() > plan["scenario"].request_timeout_us
 
 
@@ -259,6 +259,6 @@ def test_a_hidden_takeover_is_reported_also_when_the_sweep_is_repeated(tmp_path)
     (warning,) = json.loads(in_process(*arguments, "--json")[1])["warnings"]
     code, printed, _ = in_process(*arguments)
 
-    assert "57.0% of the requests were late only because their client waited" in warning
+    assert "57.0% of the requests were late, but are answered in time if clients ask" in warning
     assert (code, printed.splitlines()[0]) == (0, warning)
     assert "late by timeout" in printed

@@ -216,7 +216,7 @@ def _title(panel: Panel, table: pd.DataFrame) -> str | None:
     if (panel.column, panel.statistic) == (NO_ANSWER, "max"):
         return f"longest time without\nan answer{panel.unit}"
     return {
-        "late_by_timeout": "requests late only by\ntheir client's timeout",
+        "late_by_timeout": "requests in time only\nwith a short timeout",
         "quorum_up": "time with a quorum",
         "violated": "runs that violate a check",
         "throughput": "answers per second",
