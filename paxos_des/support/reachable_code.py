@@ -8,7 +8,7 @@ import gc
 import sys
 from collections.abc import Callable, Hashable, Iterator
 from functools import cached_property, lru_cache, partial, partialmethod
-from types import CellType, CodeType, FunctionType, MethodType, ModuleType
+from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
 
 from paxos_des.errors import INSTALLED
 from paxos_des.names import is_of_package
@@ -26,7 +26,7 @@ class ReachableCode:
     Attributes
     ----------
     objects
-        The functions, classes and values, by their `id`.
+        The functions, classes and values, by their `id`. Those of Python's modules are left out.
     functions, classes
         Those that the user has written.
     """
@@ -47,6 +47,8 @@ class ReachableCode:
             if id(one) not in self.objects:
                 self.objects[id(one)] = one
                 waiting += self._parts_of(one)
+        # Each new reference to a function such as `open` makes a `Program` search all objects.
+        self.objects = {key: one for key, one in self.objects.items() if not _is_of_python(one)}
         if isinstance(root, type) and program_hooks().is_program(root):
             self._imports_late = False  # it imports the library that it hosts
 
@@ -154,6 +156,11 @@ def nested_code(code: CodeType) -> Iterator[CodeType]:
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from nested_code(constant)
+
+
+def _is_of_python(one: object) -> bool:
+    is_code = issubclass(type(one), FunctionType | BuiltinFunctionType | type)
+    return is_code and _package_of(getattr(one, "__module__", None)) in sys.stdlib_module_names
 
 
 def _package_of(module: object) -> str:

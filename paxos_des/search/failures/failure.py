@@ -19,7 +19,7 @@ under the rule of `trust`, and the size of what they ask for is limited.
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial, reduce
 from pathlib import Path
@@ -322,7 +322,9 @@ class Failure:
         if is_old_scenario(found.scenario):
             document = compat("old_failures").translate_failure(document, where)
             found = convert_json(document, _Document, where, FailureError)
-        is_edited = found.checksum is not None and found.checksum != checksum_of(document)
+        is_edited = True
+        with suppress(TypeError, KeyError):  # a malformed schedule is refused below
+            is_edited = found.checksum is not None and found.checksum != checksum_of(document)
         with nullcontext() if is_edited else _naming_obsolete(found, where):
             scenario = _parse_scenario(found, where, folder, trust=trust)
         violation = found.violation
