@@ -372,6 +372,7 @@ def test_advice_says_which_verdicts_it_makes_unknown(monkeypatch):
     assert sentence.endswith("%, but the verdict of seeds 0, 2 is then unknown)")
 
 
+@pytest.mark.lengthy
 @seeds(2, 24)
 def test_advice_brings_a_late_fault_into_the_measured_time(seed):
     pick = Random(seed).choice

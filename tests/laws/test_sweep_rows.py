@@ -70,6 +70,7 @@ def test_a_cluster_that_keeps_up_has_the_throughput_of_its_load(seed, recwarn):
     assert table["throughput"].mean() == pytest.approx(clients * 1000 / gap_ms, rel=0.05)
 
 
+@pytest.mark.lengthy
 @seeds(4, 60)
 def test_a_row_has_the_throughput_of_its_load_or_names_the_start_up(seed, tmp_path):
     pick = Random(seed).choice
@@ -184,6 +185,7 @@ def quorum_system(kind, random):
     return kind, size, *(list(combinations(range(size), one)) for one in (first, second))
 
 
+@pytest.mark.lengthy
 @seeds(2, 10)
 @pytest.mark.parametrize("kind", ["majority", "flexible", "grid"])
 def test_a_run_is_available_exactly_if_its_quorums_are_up(kind, seed):
@@ -230,6 +232,7 @@ def test_a_random_order_of_failures_has_an_interval(tmp_path):
     assert [one["availability"] for one in rows] == ["0.0%", "50.0% (33.2-66.8)"]  # exactly: 60 %
 
 
+@pytest.mark.lengthy
 @seeds(4, 30)
 def test_text_json_and_table_agree_and_chance_has_an_interval(seed, tmp_path):
     pick = Random(seed).choice
@@ -387,6 +390,7 @@ def test_a_throughput_of_zero_is_not_taken_for_a_share():
     assert summarize(table, "throughput", "drop")["high"][0] == 0
 
 
+@pytest.mark.lengthy
 @seeds(6, 20)
 def test_a_row_says_whether_the_primary_failed(seed):
     pick = Random(seed).choice

@@ -32,6 +32,7 @@ def saved(name):
     return Failure.load(FAILURES / f"{name}.json" if name[0].isupper() else schedule_path(name))
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     ("name", "time_us", "node", "shown"),
     [
@@ -64,6 +65,7 @@ def test_paxos_says_who_was_counted_in_which_slot():
     assert "from slot 2 on" in text
 
 
+@pytest.mark.lengthy
 def test_a_decision_names_the_answers_that_it_rests_on():
     run = Failure.load("experiments/epaxos/small-fast-quorum.json").replay()
     calls = [one.call for one in assert_explained(run).moments if one.call]
@@ -132,6 +134,7 @@ def test_print_is_one_line_with_the_verdict():
         assert len(str(one)) < 300
 
 
+@pytest.mark.lengthy
 def test_the_picture_has_the_messages_of_the_steps():
     run = saved("StaleTruncation").replay()
     steps = [one for one in assert_explained(run).moments if one.call]
