@@ -126,7 +126,7 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
         return str(value.name)
     if value is None or isinstance(value, str | int | float):
         is_unclear = type(value) is str and _LIKE_NO_TEXT.fullmatch(value)
-        return repr(value) if is_unclear else str(value)
+        return _quoted(value) if is_unclear else str(value)
     if not depth:
         return "…"
 
@@ -175,6 +175,11 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
             return f"[{last(value)}]"
     copy = snapshot_of(value)
     return repr(value) if copy is value else inner(copy)
+
+
+def _quoted(text: str) -> str:
+    """Return a text in quotes. Unlike `repr`, this leaves its own characters as they are."""
+    return f'"{text}"' if "'" in text else f"'{text}'"
 
 
 def _describe_set(members: list[str], items_max: int) -> str:

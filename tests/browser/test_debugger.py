@@ -90,7 +90,7 @@ def test_code_and_values_stay_text(open_page):
     page.locator("#why .call").click()
 
     expect(page.locator("#listing")).to_contain_text("# <b>bold</b>")
-    expect(page.locator("#listing")).to_contain_text("becomes </script><img src=x")
+    expect(page.locator("#listing")).to_contain_text("becomes '</script><img src=x")
     assert page.locator("#listing :is(img, b, script, a)").count() == 0
 
 
