@@ -126,7 +126,7 @@ def _describe(value: Any, style: _Style, depth: int) -> str:  # noqa: C901, PLR0
         return str(value.name)
     if value is None or isinstance(value, str | int | float):
         is_unclear = type(value) is str and _LIKE_NO_TEXT.fullmatch(value)
-        return _quoted(value) if is_unclear else str(value)
+        return _quoted(str(value)) if is_unclear else str(value)
     if not depth:
         return "…"
 
