@@ -106,6 +106,13 @@ def without_subjects(scenario: Scenario, doubts: Iterable[Doubt]) -> Scenario:
     keys = {one.subject: usual[one.subject] for one in doubts if one.subject in usual}
     with suppress(InputError):
         return scenario.replace(**keys)
+    # A value of the preset may not fit, such as the name of a node. Nobody doubts a default.
+    defaults = Scenario(protocol=scenario.protocol).to_full_dict()
+    for key in keys:
+        for values in (usual, defaults):
+            with suppress(InputError):
+                scenario = scenario.replace(**{key: values[key]})
+                break
     return scenario
 
 
