@@ -23,6 +23,7 @@ _Position = tuple[int, int]
 _DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 _NAME_LOADS = ("LOAD_FAST", "LOAD_DEREF", "LOAD_GLOBAL", "LOAD_NAME")
 _ITEM_ACCESSES = ("BINARY_SUBSCR", "BINARY_SLICE", "DELETE_SUBSCR")
+_CALLS = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
 _RETURNS = ("RETURN_VALUE", "RETURN_CONST")
 
 
@@ -82,6 +83,7 @@ class Instruction(NamedTuple):
     statement: Statement
     reads: tuple[Expression, ...]
     assigns: tuple[str, ...]
+    is_call: bool
 
 
 @dataclass(eq=False)
@@ -148,7 +150,8 @@ def _function_of(code: CodeType, file: str, source: str) -> Function | None:
             reads = [statement.names[name] for name in loaded if name in statement.names]
             reads += _expression_of(instruction, statement)
             assigns = tuple(name for name in assigned if name in statement.assigned)
-            function.instructions[offset] = Instruction(statement, tuple(reads), assigns)
+            is_call = instruction.opname in _CALLS
+            function.instructions[offset] = Instruction(statement, tuple(reads), assigns, is_call)
     return function
 
 
@@ -211,11 +214,16 @@ def _expression_of(instruction: dis.Instruction, statement: Statement) -> list[E
         kind = ast.Attribute
     elif name in _ITEM_ACCESSES or (name == "BINARY_OP" and instruction.argrepr == "[]"):
         kind = ast.Subscript
-    elif name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX"):
+    elif name in _CALLS:
         kind = ast.Call
     else:
         return []
     assert place is not None, instruction
+    is_of_whole = (place.lineno, place.col_offset) == statement.start
+    if is_of_whole and isinstance(statement.node, ast.Assert):
+        # pytest 8.2 gives each part of an `assert` the place of the whole, so only names tell.
+        parts = statement.expressions.values() if kind is ast.Attribute else ()
+        return [one for one in parts if getattr(one.node, "attr", None) == instruction.argval]
     end = place.end_lineno or 0, place.end_col_offset or 0
     found = statement.expressions.get((kind, end))
     return [] if found is None else [found]

@@ -234,10 +234,8 @@ class CodeTracer:
                 self._lines += 1
             for expression in instruction.reads:
                 self._read(running, expression)
-                if isinstance(expression.node, ast.Call):  # it may change all that was read for it
-                    running.passed.update(
-                        one.place.path[:1] for one in lines[-1].reads if one.place
-                    )
+            if instruction.is_call:  # it may change all that was read for it
+                running.passed.update(one.place.path[:1] for one in lines[-1].reads if one.place)
             for name in instruction.assigns:
                 running.assigned[name] = None
                 if not isinstance(statement.node, ast.AugAssign):
