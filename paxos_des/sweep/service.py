@@ -181,8 +181,9 @@ class ServiceMeter:
             return 0.0
         until_us = max(arrivals_us) if self.is_all_answered else end_us
         difference = throughput * (until_us - from_us) / 1e6 / arrived - 1
-        wait_us = min(np.median([one.latency_us for one in its]) for its in (first, self._answered))
-        wait_us = min(wait_us, first_answer_us)  # a stall after that answer is not the start-up's
+        medians_us = [np.median([one.latency_us for one in its]) for its in (first, self._answered)]
+        # A stall after the first answer is not the start-up's.
+        wait_us = min(float(min(medians_us)), first_answer_us)
         return float(max(difference, min(from_us - wait_us, 0) / (end_us - from_us)))
 
     def _on_timer(self, entry: TimerEvent) -> None:

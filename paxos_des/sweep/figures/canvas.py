@@ -141,7 +141,7 @@ def _covers_data(box: Any, axes: Axes) -> bool:  # noqa: ANN401 - a box in pixel
         pixels = artist.get_transform().transform_path(path)
         if box.count_contains(pixels.vertices):
             return True
-        is_whole = is_connected and len(pixels) and np.isfinite(pixels.vertices).all()
+        is_whole = is_connected and len(pixels) and np.isfinite(np.asarray(pixels.vertices)).all()
         if is_whole and pixels.intersects_bbox(box, filled=False):
             return True
     return False
