@@ -81,7 +81,9 @@ def _of_items(
 ) -> Iterator[Update]:
     for key in old | new:
         before, after = old.get(key, ABSENT), new.get(key, ABSENT)
-        if before is not ELSEWHERE and after is not ELSEWHERE and not is_same(before, after):
+        if before is after or before is ELSEWHERE or after is ELSEWHERE:
+            continue
+        if not is_same(before, after):
             yield from _updates((*path, part(key)), before, after)
 
 

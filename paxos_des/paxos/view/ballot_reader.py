@@ -132,7 +132,7 @@ class BallotReader(Reader):
         chosen.append((row, ballot, value))
         self.quorums.on_chosen(slot, as_value(value))
         if value not in before:
-            again = "A second value is chosen: " if before else ""
+            again = "A second value is chosen. Now " if before else ""
             votes = f"{join_names(voters)} have voted for it in ballot {ballot}"
             text = again, format_value(value), f" is chosen in slot {slot}: {votes}"
             self._add(row, "chosen", *text, slot=slot)
@@ -151,14 +151,16 @@ class BallotReader(Reader):
         again = ", which was used before," if (ballot, slot) in self.led else ""
         self.led.add((ballot, slot))
         counted = describe_counted(promises) or "nobody"
-        text = [f"{leader} ends phase 1 of ballot {ballot}{again} {where}: it counts {counted}"]
-        text.append(", and has heard of votes: " if votes else ", and has heard of no vote")
+        text = [f"{leader} ends phase 1 of ballot {ballot}{again} {where}"]
+        text.append(f" with promises from {counted} (")
+        text.append("reported votes: " if votes else "no vote is reported")
         for number, (acceptor, (voted_slot, voted, value)) in enumerate(votes[:VOTES_SHOWN]):
             here = f" in slot {voted_slot}" if slot is None else ""
             text += ["; " * bool(number) + f"{acceptor} for ", format_value(value)]
             text.append(f"{here} in ballot {format_ballot(voted)}")
         if len(votes) > VOTES_SHOWN:
             text.append(f"; and {len(votes) - VOTES_SHOWN:,} more")
+        text.append(")")
         if slot is None:
             self.elections[ballot].append(row)
         elif (leader, ballot, slot) in self.proposed:
@@ -171,7 +173,7 @@ class BallotReader(Reader):
         if entry.get("votes"):
             ballot = format_ballot(entry.get("ballot"))
             counted = describe_counted(counted_acceptors(entry["votes"]))
-            how = f": it counts {counted} in ballot {ballot}"
+            how = f" from the votes of {counted} in ballot {ballot}"
         text = f"{node} learns ", format_value(value), f" in slot {slot}{how}"
         self._add(row, "event", *text, slot=slot)
         rows = self.slots[slot]

@@ -127,14 +127,19 @@ class Findings:
         yield from proof.calls_of_stall(watched, self.repeated, self.subject)
 
     def _of_variant(self, calls: Sequence[HandlerCall]) -> list[HandlerCall]:
-        """Return the steps in which a variant of a correct protocol runs its own rarest line."""
+        """Return the steps in which a variant of a correct protocol runs its own rarest line, the
+        last first. If nodes that break the first rule have such steps, return only theirs.
+        """
         by_line: dict[tuple[str, int], list[HandlerCall]] = {}
         for call in calls if self._roles else ():
             for statement in call.statements if call.previous else ():
                 if statement.file not in self._roles:
                     by_line.setdefault((statement.file, statement.first), []).append(call)
         steps_of_lines = [by_line[line] for line in sorted(by_line)]
-        return list(dict.fromkeys(reversed(min(steps_of_lines, key=len, default=[]))))
+        steps = list(dict.fromkeys(reversed(min(steps_of_lines, key=len, default=[]))))
+        evidence = self.broken[0].evidence if self.broken else ()
+        breaking = {self.story.entries[index].get("node") for index in evidence}
+        return [call for call in steps if call.node in breaking] or steps
 
     def _of_rules(self) -> Iterator[HandlerCall]:
         """Yield the steps of which a protocol's own reader tells, in the slot of the violation."""

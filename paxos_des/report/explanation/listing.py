@@ -40,7 +40,7 @@ _Round = TypeVar("_Round")
 
 WHOLE = 1_000_000
 _VALUE_SIZE = 400
-_REPEATED_SIZE = 30
+_REPEATED_SIZE, _THE_MESSAGE = 30, "the message"
 """A longer message is spelled only in the first line of its step."""
 _ROUNDS_AT_ENDS, _ROUNDS_MAX = 2, 6
 """Of a loop with more rounds, the first and last ones are shown, and each that goes a new way."""
@@ -260,6 +260,7 @@ class Listing:
         for read in line.reads:
             if read.expression.is_shown:
                 reads.setdefault(self._text_of(read), read)
+        reads.pop(f"message = {_THE_MESSAGE}", None)  # it would say nothing
         for text, read in reads.items():
             yield self._read(read, text, is_check=is_check)
         for update in (*line.variables, *line.updates):
@@ -306,7 +307,7 @@ class Listing:
 
     def _value(self, value: Any) -> str:
         text = self._words.value(value, self._size)
-        return "the message" if text == self._long_message else text
+        return _THE_MESSAGE if text == self._long_message else text
 
     @cached_property
     def _long_message(self) -> str | None:

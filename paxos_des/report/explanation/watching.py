@@ -13,6 +13,7 @@ from paxos_des.report.steps.tracer import CHECKS, INVARIANTS
 from paxos_des.report.story.story import Story
 from paxos_des.report.telling import record_again, try_to_tell
 from paxos_des.report.view import view_of
+from paxos_des.sim.events import ErrorEvent
 
 WATCHED_BEFORE, WATCHED_AFTER = 1_500, 500
 """Entries of the trace around each piece of evidence in which steps are watched."""
@@ -51,9 +52,8 @@ def story_for_summary(run: Run) -> Story | None:
 
 def story_for_steps(run: Run, watched: range, detailed: Collection[int]) -> Story | None:
     """Return a story in which some steps have whole snapshots, and all before them outlines."""
-    attention = replace(
-        _attention_to_code(run), watched=watched, outlined=range(watched.start), detailed=detailed
-    )
+    attention = replace(_attention_to_code(run), watched=watched, outlined=range(watched.start))
+    attention = replace(attention, detailed=detailed, checked=detailed)
     has_programs = run.scenario.definition.declared.has_programs
     return try_to_tell(run, attention, 0 if has_programs else run.stats.simulated_us)
 
@@ -66,6 +66,11 @@ def add_details(run: Run, calls: Collection[HandlerCall]) -> bool:
     attention = replace(_attention_to_code(run), detailed=numbers, last=max(numbers, default=0))
     if attention.code is None or not numbers:
         return True
+    checked = numbers
+    if attention.checks != CHECKS:  # a step shows an invariant only if it fails
+        checked = {call.number for call in calls if ErrorEvent in map(type, call.outputs)}
+        attention = replace(attention, checked_us=None)
+    attention = replace(attention, checked=checked)
     again = {_outline(call): call for call in record_again(run, attention)}
     if not all(_outline(call) in again for call in calls if call.is_watched):
         return False

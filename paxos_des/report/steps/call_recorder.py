@@ -63,8 +63,9 @@ class Attention:
     code: ProtocolCode | None = None
     """Without it, no code is followed."""
     checks: Container[CodeType] = ()
-    """The kinds of checks that are followed at `checked_us`: see `CodeTracer`."""
+    """The kinds of checks that are followed at `checked_us`, and in the `checked` steps."""
     checked_us: int | None = None
+    checked: Container[int] = ()
     last: float = inf
     """The number of the step after which the run is stopped."""
 
@@ -149,9 +150,9 @@ class CallRecorder:
     @contextmanager
     def _tracing(self, observer: LineObserver) -> Iterator[None]:
         attention, call, now_us = self.attention, observer.call, self._cluster.env.now
-        has_checks = observer.is_detailed or now_us == attention.checked_us
+        has_checks = call.number in attention.checked or now_us == attention.checked_us
         is_followed = call.is_watched and any(now_us in one for one in attention.periods)
-        if attention.code is None or not (is_followed or has_checks):
+        if attention.code is None or not (is_followed or has_checks or observer.is_detailed):
             yield
             return
         checks = attention.checks if has_checks else ()

@@ -90,9 +90,12 @@ class Origins:
         if (node, name) not in self._candidates:
             found = self._candidates[node, name] = []
             for call in self.of_node[node]:
+                if not call.is_watched:
+                    found.append(call)
+                    continue
                 earlier = call.before if call.previous is None else call.previous.after
                 is_kept = call.after.get(name, self) is call.before.get(name, self)
                 is_kept = is_kept and call.before.get(name, self) is earlier.get(name, self)
-                if not (call.is_watched and is_kept) or call.kind == RESTART or name in call.ended:
+                if not is_kept or call.kind == RESTART or name in call.ended:
                     found.append(call)
         return self._candidates[node, name]

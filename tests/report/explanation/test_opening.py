@@ -10,6 +10,7 @@ import sys
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import NamedTuple
 
 import pytest
@@ -18,6 +19,7 @@ from shell import ROOT, assert_refuses, in_process
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
+from paxos_des.paxos import Acceptor, Prepare
 from paxos_des.report import snapshots
 from paxos_des.report.explanation import opening
 from paxos_des.report.steps import call_recorder
@@ -225,6 +227,27 @@ def test_the_roles_of_paxos_show_their_code_in_a_run_that_passes():
     assert "acceptor.py, Acceptor._on_prepare" in text
     assert "false" in notes_of(text, "if ballot < promised")
     assert "checks" not in text
+
+
+class DeletesReportedVote(Acceptor):
+    def on_message(self, sender, message):
+        super().on_message(sender, message)
+        if isinstance(message, Prepare) and message.slot in self.votes:
+            del self.votes[message.slot]
+
+
+@pytest.mark.lengthy
+def test_the_suggested_step_of_a_variant_is_one_of_the_node_that_breaks_the_rule():
+    scenario = Scenario.named("duel").replace(protocol=DeletesReportedVote, drop=0.3)
+    runs = (simulate(scenario, seed=seed, checks=["reported-votes"]) for seed in range(300))
+    failing = list(islice((run for run in runs if run.first_violation), 6))
+
+    assert len(failing) == 6
+    for run in failing:
+        acceptor = re.search(r"acceptor-\d", run.first_violation.message)[0]
+        text = telling_step(run)
+        assert f"  {acceptor} gets Prepare" in text.splitlines()[0]
+        assert "del self.votes[message.slot]" in text
 
 
 class KeepsLog(Forgets):

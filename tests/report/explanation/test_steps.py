@@ -59,7 +59,7 @@ def test_the_words(name, snapshot):
 
 
 def test_paxos_says_who_was_counted_in_which_slot():
-    assert "counts acceptor-1 twice" in saved("counts-promises-not-acceptors").explain()
+    assert "promises from acceptor-1 twice" in saved("counts-promises-not-acceptors").explain()
     text = saved("old-quorum-dropped-early").explain()
     assert "\nslot 2  " in text
     assert "from slot 2 on" in text
