@@ -3,7 +3,10 @@
 `make picture` calls this. It needs Chromium.
 """
 
+import re
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -16,13 +19,12 @@ from paxos_des.search import Failure
 from paxos_des.sweep import plot_service, sweep
 
 PICTURE = Path(__file__).with_name("images") / "run-page.png"
-RAFT = Path(__file__).parents[1] / "experiments" / "raft" / "stale-truncation.json"
+README = Path(__file__).parents[1] / "README.md"
 TITLE = "The Paxos program of 2009: one slot, two values"
 
 
 def take_picture() -> None:
-    """Write a run page, the steps in the README, and the overview of a run."""
-    Failure.load(RAFT).replay().picture(PICTURE.with_name("steps.svg"))
+    """Write a run page, and the overview of a run."""
     with TemporaryDirectory() as folder, sync_playwright() as playwright:
         page = Path(folder) / "page.html"
         write_page(Failure.load(schedule_path("paxos-2009")).replay(), page, TITLE)
@@ -44,6 +46,21 @@ def draw_sweep() -> None:
     figure.savefig(PICTURE.with_name("sweep.png"), dpi=150)
 
 
+def draw_readme() -> None:
+    """Write the two pictures of the README, with its own acceptor and commands."""
+    text = README.read_text(encoding="utf-8")
+    acceptor = re.findall(r"(?s)```python\n(.*?)```", text)[0]
+    fuzz, sweep_line = re.findall(r"(?m)^\$ paxos-des ((?:fuzz|sweep) .*)", text)
+    with TemporaryDirectory() as folder:
+        Path(folder, "my_acceptor.py").write_text(acceptor, encoding="utf-8")
+        for line in (fuzz, "show found/promises-*.json --svg steps.svg", sweep_line):
+            command = [sys.executable, "-m", "paxos_des", *line.split()]
+            subprocess.run(command, cwd=folder, stdout=subprocess.DEVNULL, check=False)  # noqa: S603
+        for name in ("steps.svg", "failed-acceptors.png"):
+            shutil.copy(Path(folder, name), PICTURE.with_name(name))
+
+
 if __name__ == "__main__":
     take_picture()
     draw_sweep()
+    draw_readme()

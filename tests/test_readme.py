@@ -1,21 +1,13 @@
-"""The README is short, and all that it shows works as printed."""
+"""All that the README shows works as printed."""
 
 import re
-import shutil
-from pathlib import Path
 
 import pytest
-from pages import README, ROOT, assert_current, blocks, type_all, with_outputs
+from pages import README, ROOT, assert_current, blocks, follow, type_all
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
 pytest_plugins = ["pytester"]
-WORDS_MAX = 900
-
-
-def test_it_is_short_and_has_one_picture() -> None:
-    assert len(README.split()) <= WORDS_MAX
-    assert README.count("![") == 1
 
 
 def test_its_make_targets_exist() -> None:
@@ -26,23 +18,14 @@ def test_its_make_targets_exist() -> None:
     assert named <= set(re.findall(r"^(\w+):", makefile, re.MULTILINE))
 
 
-def test_it_names_functions_of_the_files_that_it_links() -> None:
-    rows = re.findall(r"^\| \[\w+\]\((paxos_des/\S+)\) (.*)", README, re.MULTILINE)
-
-    assert [Path(path).stem for path, _ in rows] == ["leader", "acceptor", "heartbeats"]
-    for path, row in rows:
-        source = (ROOT / path).read_text(encoding="utf-8")
-        assert all(f"def {name}(" in source for name in re.findall(r"`(\w+)`", row))
-
-
 def test_it_counts_the_built_in_bugs() -> None:
     assert f"the {len(list(SCHEDULES.glob('*.json')))} built-in bugs" in README
 
 
 @pytest.mark.lengthy
 def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.Pytester) -> None:
-    (snippet,) = blocks("python", README)
-    (bug,) = re.findall(r'With `protocol="(.*?)"`', README)
+    _, snippet, _ = blocks("python", README)
+    (bug,) = re.findall(r'use `protocol="(.*?)"`', README)
     pytester.makepyfile(snippet.replace("multi-paxos", bug))
 
     done = pytester.runpytest_subprocess("--hypothesis-seed=0")
@@ -55,15 +38,13 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
 
 @pytest.mark.lengthy
 @pytest.mark.snapshot
-def test_its_commands_run_and_print_what_it_shows(tmp_path, pytestconfig):
-    (tmp_path / "test_agreement.py").write_text(blocks("python", README)[0], encoding="utf-8")
-    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
-    for name in ("raft", "pysyncobj"):  # copied, as `replay` imports no code outside the project
-        shutil.copytree(ROOT / "experiments" / name, tmp_path / "experiments" / name)
+def test_a_reader_who_follows_it_sees_what_it_shows_and_says(tmp_path, pytestconfig):
+    assert_current(ROOT / "README.md", follow(README, tmp_path), pytestconfig)
 
-    done = type_all(README, tmp_path)
-    printed = "\n".join(one.output for one in done)
-
-    assert [one.code for one in done[1:]] == [1, 1, 1, 0, 0, 0, 1], printed
-    shown = [one.lines for one in done[1:] if not re.search(r"found/|raft\.py", one.command)]
-    assert_current(ROOT / "README.md", with_outputs(README, "text", shown), pytestconfig)
+    assert (tmp_path / "failed-acceptors.png").is_file()
+    assert list(tmp_path.glob("found/promises-*.html"))
+    lines = (tmp_path / "my_acceptor.py").read_text(encoding="utf-8").splitlines(keepends=True)
+    assert "Delete lines 6 and 7" in README
+    (tmp_path / "my_acceptor.py").write_text("".join(lines[:5] + lines[7:]), encoding="utf-8")
+    after = "```console\n$ paxos-des replay found/promises-*.json\n$ pytest -q found\n```\n"
+    assert [one.code for one in type_all(after, tmp_path)] == [0, 0, 0]

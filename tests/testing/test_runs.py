@@ -10,7 +10,7 @@ from hypothesis.internal.observability import with_observability_callback
 from hypothesis.strategies import SearchStrategy, integers
 from sizes import sized
 
-from paxos_des import Run, Scenario, simulate
+from paxos_des import Node, Run, Scenario, simulate
 from paxos_des.errors import InputError
 from paxos_des.paxos.multi_paxos import MULTI_PAXOS
 from paxos_des.paxos.mutants import MUTANTS
@@ -277,6 +277,12 @@ def finds(strategy: SearchStrategy[Run], number: int) -> bool:
 
 @pytest.mark.filterwarnings("ignore::hypothesis.errors.HypothesisDeprecationWarning")
 def test_observability_covers_the_same_lines_of_a_test_as_with_other_strategies() -> None:
+    class Sleepless(Node):
+        def on_start(self):
+            self.sleep(1)
+
+    simulate(Scenario(protocol=Sleepless, requests=0))  # its calls are watched, too
+
     def covered(strategy: SearchStrategy[object]) -> set[int]:
         @settings(FEW, max_examples=1)
         @given(strategy)
@@ -289,4 +295,4 @@ def test_observability_covers_the_same_lines_of_a_test_as_with_other_strategies(
         reports = (getattr(one, "coverage", None) or {} for one in seen)
         return {line for one in reports for line in one.get(__file__, ())}
 
-    assert covered(runs(Scenario(requests=1))) == covered(integers())
+    assert covered(runs(Scenario(requests=1))) == covered(integers()) != set()

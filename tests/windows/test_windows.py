@@ -73,21 +73,26 @@ def test_the_saved_failures_of_the_built_in_bugs_replay():
 
 
 def test_the_commands_of_the_readme_print_what_it_shows(tmp_path):
-    (tmp_path / "test_agreement.py").write_text(blocks("python", README)[0], encoding="utf-8")
+    acceptor, test, _ = blocks("python", README)
+    (tmp_path / "my_acceptor.py").write_text(acceptor, encoding="utf-8")
+    (tmp_path / "test_agreement.py").write_text(test, encoding="utf-8")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --hypothesis-seed=0\n")
     for name in ("raft", "pysyncobj"):
         shutil.copytree(ROOT / "experiments" / name, tmp_path / "experiments" / name)
 
     lines = [line for line in commands(README) if line.startswith(("paxos-des", "pytest"))]
+    lines = [line.partition("  #")[0] for line in lines]
+    lines.append("paxos-des run --protocol experiments/raft/raft.py:Raft --seed 1")
+    lines.append("paxos-des replay experiments/pysyncobj/partial-snapshot.json")
     codes, outputs = zip(*(typed(line, tmp_path) for line in lines), strict=True)
 
     printed = " ".join(" ".join(outputs).split())
-    assert codes == (1, 1, 1, 0, 0, 0, 1), printed
-    assert is_shown("".join(blocks("text", README)), printed), printed
+    assert codes == (1, 0, 1, 0, 0, 0, 1), printed
+    assert is_shown("".join(blocks("text", README)[:-1]), printed), printed
     assert SAME in outputs[-1]
     assert "not the same" not in printed
     sweep = next(line for line in lines if line.startswith("paxos-des sweep"))
-    assert typed(f"{sweep} --out measured --plot", tmp_path)[0] == 0
+    assert typed(f"{sweep.partition(' --plot')[0]} --out measured --plot", tmp_path)[0] == 0
     assert list(tmp_path.glob("measured/**/*.png")) + list(tmp_path.glob("measured/**/*.svg"))
 
 

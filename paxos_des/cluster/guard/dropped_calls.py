@@ -33,8 +33,9 @@ _BUILT_IN = {*dir(builtins), *dir(deque), *dir(dict), *dir(set)}
 """These may call a function and keep its results, as in `items.extend(map(function, keys))`."""
 _INSTRUCTION_BYTES = 2
 _MONITORING: Any = getattr(sys, "monitoring", None)  # from Python 3.12 on
-_SPARE_TOOLS = (3, 4)
-"""The numbers that Python does not reserve for debuggers, coverage, profilers and optimizers."""
+_SPARE_TOOLS = (4, 3)
+"""The numbers that Python does not reserve for debuggers, coverage, profilers and optimizers.
+Hypothesis needs 3."""
 
 
 class DroppedCall(NamedTuple):

@@ -155,7 +155,7 @@ def test_no_deadline_is_drawn_that_the_keys_of_the_user_could_break():
 def test_a_named_scenario_and_another_strategy_draw_nothing():
     assert fuzz("2009", 1, requests=2).scenario.name == "2009"
     assert fuzz(seeds=1, requests=2, strategy="random-delays").scenario.name == "2009"
-    assert fuzz(seeds=1, requests=2).scenario.name == "drawn"
+    assert fuzz(seeds=1, requests=2).scenario.name == "random-scenario"
 
 
 def test_wrong_keys_are_refused():

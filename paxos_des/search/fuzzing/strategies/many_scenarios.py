@@ -19,7 +19,7 @@ from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
 from paxos_des.sim.choices import Random
 
-DRAWN = "drawn"
+DRAWN = "random-scenario"
 """The name of each such scenario."""
 ROUND_SIZE = 1024
 TURN_EVENTS = 4_000
