@@ -74,7 +74,7 @@ INTERNAL = {
 }
 """The members to leave out, for classes whose other members are all listed."""
 FIRST = {
-    "Run": """verdict verdicts reasons violations first_violation explain timeline picture
+    "Run": """verdict ok verdicts reasons violations first_violation explain save timeline picture
         leader_histories logs client_history trace digest finished schedule decisions overrides
         unused_overrides override_numbers words""",
     "Node": """on_start on_restart on_message on_request on_timer send reply redirect set_timer

@@ -2,12 +2,17 @@
 
 import sys
 from collections.abc import Sequence
-from contextlib import redirect_stdout
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
+from paxos_des.cli.options import STANDARD_OUTPUT
+from paxos_des.errors import InputError
+
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
+_PRINTABLE = ("trace", "html", "svg", "csv")
+"""The options whose file can go to standard output."""
 
 
 def takes_scenario(command: str, params: dict[str, Any]) -> bool:
@@ -20,8 +25,24 @@ def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     _import_plugins(params.pop("plugins", ()))
     if name is not None:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}
-    code: int = getattr(import_module(f"{__package__}.{command}"), command)(**params)
+    with _output_of(params):
+        code: int = getattr(import_module(f"{__package__}.{command}"), command)(**params)
     return code
+
+
+def _output_of(params: dict[str, Any]) -> AbstractContextManager[None]:
+    """Keep standard output for the option that has `-` as its file, if there is one."""
+    printing = [f"--{name} -" for name in _PRINTABLE if str(params.get(name)) == STANDARD_OUTPUT]
+    if not printing:
+        return nullcontext()
+    if params["as_json"]:
+        printing.append("--json")
+    if len(printing) > 1:
+        message = f"{printing[0]} and {printing[1]} cannot both write to standard output"
+        raise InputError(message)
+    from paxos_des.cli.console import only_data  # noqa: PLC0415 - `--help` does without
+
+    return only_data()
 
 
 def _import_plugins(modules: Sequence[str]) -> None:

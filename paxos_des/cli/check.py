@@ -10,6 +10,7 @@ from paxos_des.checks.suite import CHECKS
 from paxos_des.cli.check_history import check_history, print_chart
 from paxos_des.cli.console import (
     EXIT_CODES,
+    file_for,
     print_json,
     print_table,
     print_text,
@@ -70,7 +71,8 @@ def _chart(
     exchanges = Overview((), read_known_entries(trace), scenario.horizon_us).exchanges
     chart = chart_of_violation(exchanges, violation, scenario)
     if chart is not None and svg is not None:
-        chart.save(svg)
+        with file_for(svg) as file:
+            chart.save(file)
     return chart
 
 

@@ -7,7 +7,15 @@ from pathlib import Path
 from paxos_des.checks.history_causes import Cause, find_causes
 from paxos_des.checks.history_reader import ClientHistory, ModelChoice, read_history
 from paxos_des.checks.linearizability.checker import HistoryFinding
-from paxos_des.cli.console import EXIT_CODES, print_diagram, print_json, print_table, print_text
+from paxos_des.cli.console import (
+    EXIT_CODES,
+    file_for,
+    is_standard_output,
+    print_diagram,
+    print_json,
+    print_table,
+    print_text,
+)
 from paxos_des.errors import InputError, describe_input, mismatch, printable
 from paxos_des.names import did_you_mean
 from paxos_des.node.values import recorded, value_key
@@ -45,7 +53,8 @@ def check_history(
         focus = list(map(history.line, found.order)).index(causes[0].explains) if causes else 0
         chart = OrderChart(list(map(history.recorded, found.order)), focus)
     if chart is not None and svg is not None:
-        chart.save(svg)
+        with file_for(svg) as picture:
+            chart.save(picture)
     listed = found.order if order else ()
     if as_json:
         print_json(
@@ -99,8 +108,11 @@ def print_chart(chart: OperationsChart | None, svg: Path | None) -> None:
     if chart is not None and not isinstance(chart, OrderChart):
         print_text("")
         print_diagram("".join(f"{line}\n" for line in chart.lines()))
-    if svg is not None:
-        print_text("", f"Saved {svg}." if chart else f"{svg} is not written: there is no chart.")
+    if svg is not None and chart is None:
+        name = "The SVG" if is_standard_output(svg) else svg
+        print_text("", f"{name} is not written: there is no chart.")
+    elif svg is not None and not is_standard_output(svg):
+        print_text("", f"Saved {svg}.")
 
 
 def _marked(history: ClientHistory, found: HistoryFinding) -> Sequence[int]:

@@ -8,7 +8,6 @@ import os
 import shutil
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
-from pathlib import Path
 
 import click
 from click import Argument, Option
@@ -58,7 +57,8 @@ class LazyCommand(click.Command):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         for at, (word, after) in enumerate(pairwise(args) if self is SWEEP else ()):
-            if word == "--plot" and after.endswith((".png", ".svg", ".pdf")):  # or else the plan
+            is_file = after == options.STANDARD_OUTPUT or after.endswith((".png", ".svg", ".pdf"))
+            if word == "--plot" and is_file:  # or else the plan
                 args[at] = "--plot-file"
         try:
             return super().parse_args(ctx, list(args))
@@ -89,6 +89,7 @@ class LazyCommand(click.Command):
         formatter.write_command("Example", self.example)
 
 
+_DASH = "With `-` as FILE, write it to standard output."
 _CHECKS = Option(
     ["--check", "checks"],
     multiple=True,
@@ -137,7 +138,19 @@ RUN = LazyCommand(
             is_flag=True,
             help="Repeat the run in other processes, and show the first event that differs.",
         ),
-        Option(["--trace"], type=Path, metavar="FILE", help="Save the trace as JSON Lines."),
+        Option(
+            ["--save"],
+            type=options.real_file,
+            metavar="FILE",
+            help="If the run violates a check, save it as a failure for `replay`, `show` and "
+            "`shrink`.",
+        ),
+        Option(
+            ["--trace"],
+            type=options.output_file,
+            metavar="FILE",
+            help=f"Save the trace, which has all events of the run, as JSON Lines. {_DASH}",
+        ),
         Option(
             ["--html"],
             type=options.page_file,
@@ -279,7 +292,7 @@ SHRINK = LazyCommand(
     "Make a failure smaller, and write a regression test for it.",
     [
         options.files("One failure, as for replay.", "FILE"),
-        Option(["--out"], type=Path, metavar="FILE", help=_SHRINK_OUT),
+        Option(["--out"], type=options.real_file, metavar="FILE", help=_SHRINK_OUT),
         Option(
             ["--max-seconds"],
             type=options.seconds,
@@ -407,11 +420,16 @@ SWEEP = LazyCommand(
             metavar="DIR",
             help="Folder for all runs. The same command continues an interrupted sweep.",
         ),
-        Option(["--csv"], metavar="FILE", help="Save the summary."),
+        Option(
+            ["--csv"],
+            type=options.output_name,
+            metavar="FILE",
+            help=f"Save a table with one row for each combination. {_DASH}",
+        ),
         Option(
             ["--plot"], is_flag=True, help="Draw availability and latency. FILE.png may follow."
         ),
-        Option(["--plot-file"], type=Path, hidden=True),
+        Option(["--plot-file"], type=options.real_file, hidden=True),
         Option(["--scenario"], metavar="NAME", help="Scenario to vary, instead of PLAN."),
         SETTINGS,
         PROTOCOL,
@@ -492,7 +510,9 @@ def usage_message(error: click.UsageError) -> str:
 
 
 def _name_of(param: click.Parameter) -> str:
-    return param.opts[0] if isinstance(param, Option) else str(param.name).upper()
+    if not isinstance(param, Option):
+        return str(param.name).upper()
+    return param.opts[0].replace("--plot-file", "--plot")  # as the user has typed it
 
 
 def _key_of(option: str) -> str | None:

@@ -10,18 +10,20 @@ import codecs
 import json
 import os
 import re
+import shutil
 import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, redirect_stdout, suppress
 from contextvars import ContextVar
+from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING, TextIO
 
 import msgspec
 
 from paxos_des.checks.check import Verdict, Violation
-from paxos_des.cli.options import wrap_command
+from paxos_des.cli.options import STANDARD_OUTPUT, wrap_command
 from paxos_des.errors import printable
 from paxos_des.support.shell_words import is_windows
 
@@ -45,23 +47,49 @@ _COLOURS = {
 }
 
 
-_JSON_OUTPUT: ContextVar[TextIO] = ContextVar("json_output")
+_DATA_OUTPUT: ContextVar[TextIO] = ContextVar("data_output")
 
 
 @contextmanager
-def only_json() -> Iterator[None]:
-    """Keep standard output for `print_json`. What a user's code prints goes to standard error."""
-    token = _JSON_OUTPUT.set(sys.stdout)
+def only_data() -> Iterator[None]:
+    """Keep standard output for `print_json` or `file_for`. All else that is printed, also by a
+    user's code, goes to standard error.
+    """
+    token = _DATA_OUTPUT.set(sys.stdout)
     try:
         with redirect_stdout(sys.stderr):
             yield
     finally:
-        _JSON_OUTPUT.reset(token)
+        _DATA_OUTPUT.reset(token)
+
+
+def is_standard_output(path: Path | str | None) -> bool:
+    return str(path) == STANDARD_OUTPUT
+
+
+@contextmanager
+def file_for(path: Path) -> Iterator[Path]:
+    """Provide the file for an output option. For `-`, that is a temporary file, which is copied to
+    standard output after the block.
+    """
+    if not is_standard_output(path):
+        yield path
+        return
+    from tempfile import TemporaryDirectory  # noqa: PLC0415 - few commands need it
+
+    with TemporaryDirectory() as folder:
+        yield (file := Path(folder, "output"))
+        output = _DATA_OUTPUT.get()
+        if hasattr(output, "buffer"):  # the same bytes as in a file, whatever the encoding
+            with file.open("rb") as content:
+                shutil.copyfileobj(content, output.buffer)
+        else:
+            output.write(file.read_bytes().decode())
 
 
 def print_json(document: object) -> None:
     text = msgspec.json.format(msgspec.json.encode(document), indent=1).decode()
-    output = _JSON_OUTPUT.get(sys.stdout)
+    output = _DATA_OUTPUT.get(sys.stdout)
     if codecs.lookup(getattr(output, "encoding", None) or "utf-8").name != "utf-8":
         text = re.sub(r"[^\0-\x7f]+", lambda found: json.dumps(found[0])[1:-1], text)
     output.write(text + "\n")

@@ -23,7 +23,11 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module
 from paxos_des.scenario.scenario import Scenario, as_scenario, built_in_bugs, pluralize
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.lookup import as_failure
-from paxos_des.search.failures.saved_scenario import scenario_with_code, scenario_without_code
+from paxos_des.search.failures.saved_scenario import (
+    naming_versions,
+    scenario_with_code,
+    scenario_without_code,
+)
 from paxos_des.search.failures.shell_commands import path_word, plugin_options
 from paxos_des.search.failures.trust import IMPORTS
 from paxos_des.sim.trace import TraceHeader
@@ -84,7 +88,8 @@ def telling_imports() -> Iterator[None]:
 def scenario_of_trace(path: Path, header: TraceHeader, *, trust: bool) -> Scenario:
     """Return the scenario of a saved trace, and import its protocol as that of a failure."""
     where = f"{short_path(path)}, line 1, scenario"
-    return scenario_with_code(header.scenario, where, path.resolve().parent, trust=trust)
+    with naming_versions(header.made_with):
+        return scenario_with_code(header.scenario, where, path.resolve().parent, trust=trust)
 
 
 def choices_of(header: TraceHeader) -> str:
@@ -98,9 +103,10 @@ def choices_of(header: TraceHeader) -> str:
 def suite_with_code(path: Path, header: TraceHeader, *, trust: bool) -> tuple[Scenario, Suite]:
     """Return the scenario of a saved trace, as `scenario_of_trace` does, and its checks."""
     scenario = scenario_of_trace(path, header, trust=trust)
-    return scenario, make_saved_suite(
-        scenario, header.checks, header.version, header.eventually, header.protocol
-    )
+    with naming_versions(header.made_with):
+        return scenario, make_saved_suite(
+            scenario, header.checks, header.version, header.eventually, header.protocol
+        )
 
 
 def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite]:

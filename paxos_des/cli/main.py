@@ -117,9 +117,9 @@ def _as_interrupt() -> Iterator[None]:
 def _output_for(arguments: list[str]) -> AbstractContextManager[None]:
     if "--json" not in arguments or {"--help", "-h"} & set(arguments):
         return nullcontext()
-    from paxos_des.cli.console import only_json  # noqa: PLC0415 - `--help` does without
+    from paxos_des.cli.console import only_data  # noqa: PLC0415 - `--help` does without
 
-    return only_json()
+    return only_data()
 
 
 def _dispatch(arguments: list[str]) -> int:

@@ -22,6 +22,8 @@ PACKAGE = Path(__file__).parents[1]
 SCENARIOS, MUTANTS = "scenario/presets/*.toml", "paxos/mutants/schedules/*.json"
 """Files of the package whose names a shell completes: nothing has to be imported for it."""
 _NAMES_MAX = 3
+STANDARD_OUTPUT = "-"
+"""In place of an output file, it means standard output."""
 
 
 def integer_option(text: str) -> int:
@@ -70,6 +72,26 @@ def seeds(text: str) -> range:
     return found
 
 
+def output_name(text: str) -> str:
+    """Return the name of an output file, or `-` for standard output."""
+    if text != STANDARD_OUTPUT and STANDARD_OUTPUT in Path(text).parts:
+        message = f"expected a path without a file or folder named '-', got {describe_input(text)}"
+        raise ValueError(message)
+    return text
+
+
+def output_file(text: str) -> Path:
+    return Path(output_name(text))
+
+
+def real_file(text: str, kind: str = "file") -> Path:
+    """Return the path of an output that cannot go to standard output."""
+    if text == STANDARD_OUTPUT:
+        message = f"expected the name of a {kind}, got '-': this cannot go to standard output"
+        raise ValueError(message)
+    return output_file(text)
+
+
 def folder(text: str) -> Path:
     try:
         is_valid = bool(text) and (Path(text).is_dir() or not Path(text).exists())
@@ -78,7 +100,7 @@ def folder(text: str) -> Path:
     if not is_valid:
         message = f"expected a folder, got {describe_input(text) if not text else 'a file'}"
         raise ValueError(message)
-    return Path(text)
+    return real_file(text, "folder")
 
 
 def matches(text: str) -> list[str]:
@@ -111,7 +133,7 @@ def input_file(text: str) -> Path:
 def picture_file(text: str, form: str = "svg") -> Path:
     from paxos_des.support.files import output_path  # noqa: PLC0415 - `--help` needs no msgspec
 
-    return output_path(text, form)
+    return output_path(output_name(text), form)
 
 
 def page_file(text: str) -> Path:

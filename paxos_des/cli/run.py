@@ -15,6 +15,8 @@ from paxos_des.cli.console import (
     EXIT_CODES,
     Row,
     caveat_rows,
+    file_for,
+    is_standard_output,
     print_command,
     print_json,
     print_table,
@@ -35,13 +37,14 @@ from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.result import format_counts, quantiles, summary_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import warn_of_unused_classes, why_skipped
-from paxos_des.errors import InputError, describe_input, mismatch, short_repr
+from paxos_des.errors import InputError, describe_input, mismatch, printable, short_repr
 from paxos_des.names import group_of
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.fresh_process import RunRequest
 from paxos_des.search.failures.reproducibility import Difference, find_difference
+from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.shell_commands import file_command, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.sim.choices import Choice
@@ -72,6 +75,7 @@ def run(  # noqa: PLR0913 - one for each option
     protocol: str | None,
     checks: Sequence[str] = (),
     twice: bool = False,
+    save: Path | None = None,
     trace: Path | None = None,
     html: Path | None = None,
     svg: Path | None = None,
@@ -99,39 +103,78 @@ def run(  # noqa: PLR0913 - one for each option
             record: Recording = "digest" if part is None else "trace"
             done = _simulate(wanted, wanted.checks if checks or strategy else CHECKS, record)
         wall_s = time.perf_counter() - began
-        if part is not None:
-            done.trace.save(part)
-        if page is not None:
-            done.timeline(page)
-        if picture is not None:
-            done.picture(picture)
+        _write_files(done, part, page, picture)
+    saved = save if done.verdict == "violated" else None
+    if saved is not None:
+        done.save(saved)
     difference = _difference(done, wanted, twice=twice)
     verdict = done.verdict if difference is None else "unknown"
+    words = words_of_scenario(scenario, settings, protocol, given)
+    words += [word for one in checks for word in ("--check", one)]
+    choices = _schedule_words(seeds, strategy, is_default=default_schedule)
+    again = shell_command("run", *words, *choices)
     if as_json:
-        more = {} if strategy is None else {"seed": seed, "strategy": strategy}
+        more: dict[str, object] = {} if strategy is None else {"seed": seed, "strategy": strategy}
+        if save is not None:
+            more |= {"saved": saved and printable(str(saved)), "command": again}
         print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference, **more})
-    else:
-        which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
-        which = "default schedule" if default_schedule else which
-        print_text(
-            f"scenario {done.scenario.name} · {which} · {short_name(given.protocol)} · {verdict}"
-        )
-        print_text(done.scenario.summary_of_run(has_seed=not default_schedule), "")
-        print_table(_rows(done, wall_s))
-        _print_findings(done, difference, twice=twice)
-        for saved in filter(None, (html, svg)):
-            print_text("", f"Saved {saved}: open it in a browser.")
-        if done.verdict == "violated":
-            words = words_of_scenario(scenario, settings, protocol, given)
-            words += [word for one in checks for word in ("--check", one)]
-            words += ["--strategy", strategy or "random-delays"]
-            words += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
-            print_text("")
-            command = _shrink_by_token(done) if default_schedule else None
-            print_command(
-                "To save and shrink this failure", command or shell_command("fuzz", *words)
-            )
+        return EXIT_CODES[verdict]
+    which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
+    which = "default schedule" if default_schedule else which
+    print_text(
+        f"scenario {done.scenario.name} · {which} · {short_name(given.protocol)} · {verdict}"
+    )
+    print_text(done.scenario.summary_of_run(has_seed=not default_schedule), "")
+    print_table(_rows(done, wall_s))
+    _print_findings(done, difference, twice=twice)
+    _print_pictures(html, svg)
+    if save is not None:
+        _print_what_was_saved(done, save, again)
+    elif done.verdict == "violated":
+        words += ["--strategy", strategy or "random-delays"]
+        words += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
+        print_text("")
+        command = _shrink_by_token(done) if default_schedule else None
+        print_command("To save and shrink this failure", command or shell_command("fuzz", *words))
     return EXIT_CODES[verdict]
+
+
+def _write_files(done: Run, trace: Path | None, page: Path | None, picture: Path | None) -> None:
+    if trace is not None:
+        done.trace.save(trace)
+    if page is not None:
+        done.timeline(page)
+    if picture is not None:
+        done.picture(picture)
+
+
+def _schedule_words(seeds: range, strategy: str | None, *, is_default: bool) -> list[str]:
+    """Return the options of `run` that select the schedule of the last seed."""
+    if is_default:
+        return ["--default-schedule"]
+    words = ["--seed", str(seeds.stop - 1)]
+    if strategy is not None:
+        words += ["--strategy", strategy]
+        if _learns(strategy):
+            words += ["--first-seed", str(seeds.start)]
+    return words
+
+
+def _print_pictures(*files: Path | None) -> None:
+    for file in files:
+        if file is not None and not is_standard_output(file):
+            print_text("", f"Saved {file}: open it in a browser.")
+
+
+def _print_what_was_saved(done: Run, file: Path, again: str) -> None:
+    if done.verdict != "violated":
+        print_text("", f"{file} is not written, because this run violates no check.")
+        print_command("To repeat this run", again)
+        return
+    protocol = protocol_for(file.resolve().parent, done.scenario.protocol)
+    print_text("", f"Saved this failure as {file}.")
+    print_command("To see how it happens", file_command("show", file, protocol))
+    print_command("To shrink it", file_command("shrink", file, protocol))
 
 
 @contextmanager
@@ -396,6 +439,10 @@ def _writable(option: str, path: Path | None) -> Iterator[Path | None]:
     """Make sure, before a run, that a file can be saved after it: see `replacing`."""
     if path is None:
         yield None
+        return
+    if is_standard_output(path):
+        with file_for(path) as file:
+            yield file
         return
     what = f"{option}: cannot write {describe_input(str(path))}"
     try:

@@ -22,7 +22,7 @@ from paxos_des.support.file_kinds import JUDGED, files_in
 
 _WORST_FIRST = ("refused", "violated", "unknown", "ok")
 _CODES = {"refused": WRONG_INPUT, **{str(name): code for name, code in EXIT_CODES.items()}}
-_FOR_ONE = ("trace", "html", "svg", "tla", "without", "compare", "order")
+_FOR_ONE = ("trace", "save", "html", "svg", "tla", "without", "compare", "order")
 
 
 def call_for_each(

@@ -11,7 +11,14 @@ from pathlib import Path
 from typing import Any, Literal
 
 from paxos_des.checks.check import Violation
-from paxos_des.cli.console import print_diagram, print_json, print_page, print_text
+from paxos_des.cli.console import (
+    file_for,
+    is_standard_output,
+    print_diagram,
+    print_json,
+    print_page,
+    print_text,
+)
 from paxos_des.cli.files import (
     choices_of,
     limited_time,
@@ -39,6 +46,7 @@ from paxos_des.report.shiviz import shiviz_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure, limit_trace
+from paxos_des.search.failures.saved_scenario import naming_versions
 from paxos_des.search.failures.shell_commands import (
     file_command,
     opener,
@@ -186,7 +194,8 @@ def _print_saved(file: Path, html: Path | None, svg: Path | None, *, as_json: bo
     if as_json:
         print_json({key: printable(one) for key, one in {"file": str(file), **saved}.items()})
     else:
-        print_text(*(f"Saved {path}: open it in a browser." for path in saved.values()))
+        files = (path for path in saved.values() if not is_standard_output(path))
+        print_text(*(f"Saved {path}: open it in a browser." for path in files))
         if html is not None:
             print_text("The page contains source code of the protocol.")
 
@@ -199,9 +208,11 @@ def _save(
             (file, "") if isinstance(file, Run) else _run_of_file(file, what_if, trust=trust)
         )
         if html is not None:
-            run.timeline(html, command=command)
+            with file_for(html) as page:
+                run.timeline(page, command=command)
         if svg is not None:
-            run.picture(svg)
+            with file_for(svg) as picture:
+                run.picture(picture)
 
 
 def _run_of_file(file: Path, what_if: WhatIf, *, trust: bool) -> tuple[Run, str]:
@@ -242,14 +253,15 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
     saved = _unordered_digest(json.loads(line.decode(errors="replace")) for line, _ in lines)
     # A trace does not say which violations it passed.
     for stop_at, scenario in product((None, ("agreement",), ()), scenarios):
-        run = simulate(
-            scenario,
-            seed=header.seed,
-            schedule=schedule,
-            checks=header.checks,
-            extend=limit_trace,
-            stop_at=stop_at,
-        )
+        with naming_versions(header.made_with):
+            run = simulate(
+                scenario,
+                seed=header.seed,
+                schedule=schedule,
+                checks=header.checks,
+                extend=limit_trace,
+                stop_at=stop_at,
+            )
         if _unordered_digest(run.trace) == saved:
             return require_simulated(run)
     changed = " or ".join((*changes_since(header.made_with, scenario.protocol), "the code"))

@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.checks.check import describe_reasons
 from paxos_des.cli.console import (
     EXIT_CODES,
+    file_for,
+    is_standard_output,
     print_command,
     print_json,
     print_table,
@@ -120,7 +122,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
     wanted |= {key: value for key, value in given.items() if value is not None}
     earlier = _earlier(out)
     for option, file in (("--csv", csv), ("--plot", plot_file)):
-        if file is not None:
+        if file is not None and not is_standard_output(file):
             _prepare(option, Path(file))
     if plot:
         # Other sweeps need no Matplotlib; if it is missing, this is reported before the sweep.
@@ -151,10 +153,9 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
     figures = save(figure, plot_file or _figure(out)) if figure else []
     if csv is not None:
         summary = summarize(table).map(csv_cell).rename(columns=csv_cell)
-        write_text(
-            Path(csv), summary.to_csv(index=False, lineterminator="\n", float_format="%.12g")
-        )
-    files = {"table": out and str(out / TABLE), "summary": csv}
+        with file_for(Path(csv)) as file:
+            write_text(file, summary.to_csv(index=False, lineterminator="\n", float_format="%.12g"))
+    files = {"table": out and str(out / TABLE), "summary": None if is_standard_output(csv) else csv}
     if as_json:
         document: dict[str, Any] = {"runs": len(table), **counts, **files}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}

@@ -51,7 +51,7 @@ from paxos_des.sim.choices import Choice, ChoiceSource, RecordChoices
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import CONTINUES, STOPS, ErrorEvent
 from paxos_des.sim.trace import VERSION_WITH_LOGS, VERSION_WITH_RECOVERY, Recording, Trace
-from paxos_des.support.files import output_path, write_text
+from paxos_des.support.files import as_path, output_path, write_text
 from paxos_des.support.first_release import old_attributes
 from paxos_des.support.own_errors import own_error
 from paxos_des.support.text import warn_about_input
@@ -352,6 +352,11 @@ class Run:
         return f"Run of {self.scenario.name}{seed}: {self._outcome}"
 
     @property
+    def ok(self) -> bool:
+        """Whether the verdict is "ok". It is False for "unknown", too."""
+        return self.verdict == "ok"
+
+    @property
     def _outcome(self) -> str:
         """The verdict, as a sentence."""
         if self.first_violation is not None:
@@ -437,6 +442,14 @@ class Run:
             )
             for violation in self._violations
         )
+
+    def save(self, path: str | Path) -> None:
+        """Save a run that violates a check as a [failure](failures.md#save-a-run), without
+        shrinking it. For any other run, an InputError has the call that repeats it.
+        """
+        from paxos_des.report.saved_run import save_run  # noqa: PLC0415 - few runs need it
+
+        save_run(self, as_path(path))
 
     def timeline(self, path: str | Path, *, command: str = "") -> None:
         """Write a self-contained HTML page that explains the run. It shows `command` as the way to

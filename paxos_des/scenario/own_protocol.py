@@ -37,6 +37,7 @@ from paxos_des.node.runtime.own_methods import (
 from paxos_des.node.runtime.roster import further_arguments
 from paxos_des.scenario.parse import WrittenAs, read_text, reject, text
 from paxos_des.support.deferred_code import signature_of
+from paxos_des.support.extras import MissingLibraryError
 from paxos_des.support.lazy_imports import without_bytecode
 from paxos_des.support.shell_words import with_slashes
 
@@ -376,4 +377,9 @@ def _require_own_neighbours(path: Path, seen: set[Path]) -> None:
 
 def not_imported(name: str, error: BaseException, where: str = "protocol") -> ScenarioError:
     why = printable(shorten(f"{type(error).__name__}: {error}", 400))
-    return ScenarioError(f"{where}: cannot import {describe_input(name)} ({why})")
+    problem = f"{where}: cannot import {describe_input(name)} ({why})"
+    package = (error.name or "") if type(error) is ModuleNotFoundError else ""
+    is_library = package.isidentifier() and package not in sys.stdlib_module_names
+    if is_library and package != name.partition(".")[0]:  # else, the name may be misspelt
+        return MissingLibraryError.of(problem, package)
+    return ScenarioError(problem)

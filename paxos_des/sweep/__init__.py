@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from paxos_des.support.extras import require_packages
 from paxos_des.support.lazy_imports import callable_as, front_door
 
-require_packages("a sweep", "pandas", "pyarrow", "scipy")
+require_packages("a sweep", "pandas", "pyarrow", "scipy", also=("matplotlib",))
 
 from paxos_des.sweep.plan import read_plan
 from paxos_des.sweep.runner import sweep

@@ -55,7 +55,7 @@ _SEED = st.binary(min_size=7, max_size=7).map(lambda drawn: int.from_bytes(drawn
 _SIMPLEST_SEEDS = 256
 
 _VIOLATIONS = frozenset(("violations", "first_violation", REPORTED))
-_VERDICTS = _VIOLATIONS | {"verdict"}
+_VERDICTS = _VIOLATIONS | {"verdict", "ok"}
 _HISTORIES = frozenset(("leader_histories", "logs"))
 _RESULTS = frozenset(("stats", "client_history", "trace"))
 
@@ -296,3 +296,7 @@ class DrawnRun(Run):
     def explain(self, step: int | None = None, *, node: str | None = None) -> str:
         with unwatched(self), untimed():
             return super().explain(step, node=node)
+
+    def save(self, path: str | Path) -> None:
+        with unwatched(self), untimed():
+            super().save(path)

@@ -19,7 +19,7 @@ under the rule of `trust`, and the size of what they ask for is limited.
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial, reduce
 from pathlib import Path
@@ -51,7 +51,7 @@ from paxos_des.scenario.scenario import Scenario, as_scenario, pluralize
 from paxos_des.scenario.user_code import is_library_file
 from paxos_des.scenario.validate import NO_QUORUM
 from paxos_des.search.failures.edits import checksum_of, with_code
-from paxos_des.search.failures.saved_scenario import scenario_with_code
+from paxos_des.search.failures.saved_scenario import naming_versions, scenario_with_code
 from paxos_des.search.failures.size_limits import check_lists, check_size, limit_trace
 from paxos_des.sim.choices import ANSWER_MAX, Choice
 from paxos_des.sim.delays import Constant
@@ -203,7 +203,8 @@ class Failure:
         start = partial(
             simulate, scenario, seed=seed, schedule=schedule, record=record, checks=checks
         )
-        run = start(extend=limit_trace)
+        with _naming_versions(self.found):
+            run = start(extend=limit_trace)
         if run._is_mistimed and not self._has_any_times():
             run = start(extend=_keep_ranges)
         return require_simulated(run)
@@ -380,6 +381,10 @@ NOTES = (*_ANY_TIMES, NO_ANSWER)
 """The keys of `found` without which a replay may give a wrong verdict."""
 
 
+def _naming_versions(found: Mapping[str, Any]) -> AbstractContextManager[None]:
+    return naming_versions(found.get(MADE_WITH), found.get("libraries"))
+
+
 def _keep_ranges(cluster: Cluster) -> None:
     limit_trace(cluster)
     cluster.choices.keeps_ranges = True
@@ -549,7 +554,8 @@ def _parse_scenario(
 ) -> Scenario:
     keys, protocol = document.scenario, document.protocol
     check_lists(keys, f"{where}, scenario")
-    scenario = scenario_with_code(keys, f"{where}, scenario", folder, trust=trust)
+    with _naming_versions(document.found):
+        scenario = scenario_with_code(keys, f"{where}, scenario", folder, trust=trust)
     if protocol != scenario.protocol:
         expected = f"expected {scenario.protocol!r}, as in the scenario"
         reject_file(f"{where}, protocol", f"{expected}, got {short_repr(protocol)}")

@@ -1,7 +1,8 @@
 """Reads the scenario in a failure or a trace. Unlike a scenario file, it may name no other file."""
 
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.edits import CODE_KEYS
 from paxos_des.search.failures.size_limits import check_lists, check_size
 from paxos_des.search.failures.trust import admit_code
+from paxos_des.support.extras import MissingLibraryError
 from paxos_des.support.files import reject_file
 
 
@@ -21,6 +23,24 @@ def scenario_with_code(
     """Return the scenario of a file in this folder, and import its protocol: see `admit_code`."""
     admit_code(_checked_protocol(keys, where), where, folder, trust=trust)
     return Scenario.from_dict(keys, where=where)
+
+
+@contextmanager
+def naming_versions(made_with: object, libraries: object = "") -> Iterator[None]:
+    """Let the advice about a missing package name the version that a file has recorded: in its
+    `made_with`, or in a text such as "pysyncobj 0.3.17, mine".
+    """
+    try:
+        yield
+    except MissingLibraryError as error:
+        versions = {}
+        for library in str(libraries).split(", "):
+            name, _, version = library.partition(" ")
+            versions[name] = version
+        if isinstance(made_with, Mapping):
+            for name, record in made_with.items():
+                versions[name.removesuffix(".py")] = str(record).partition("#")[0].strip()
+        raise error.with_versions(versions) from None
 
 
 def with_saved_keys(scenario: Scenario, keys: Mapping[str, Any], where: str) -> Scenario:

@@ -1,0 +1,61 @@
+"""Saves a run that violates a check as a failure file, without shrinking it."""
+
+from pathlib import Path
+
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.run import Run
+from paxos_des.search.failures.edits import with_code
+from paxos_des.search.failures.failure import Failure
+from paxos_des.search.failures.saved_scenario import protocol_for
+from paxos_des.search.failures.size_limits import check_size
+from paxos_des.support.files import (
+    BYTES_MAX,
+    format_json,
+    reject_file,
+    reject_os_errors,
+    short_path,
+    write_text,
+)
+
+
+def save_run(run: Run, path: Path) -> None:
+    """Write a run to a failure file that `replay` opens, or raise a FailureError."""
+    where = f"cannot save {short_path(path)}"
+    with quiet_nodes():  # they have printed everything in the run itself
+        failure = _failure_of(run, where)
+        check_size(failure.scenario, where, failure.schedule)
+        document = failure.to_dict()
+    # Only the text gets the other name: a scenario with it would import the protocol again.
+    protocol = protocol_for(path.resolve().parent, run.scenario.protocol)
+    text = format_json(with_code(document, {"protocol": protocol}))
+    if (size := len(text.encode())) > BYTES_MAX:
+        problem = f"a failure file has at most {BYTES_MAX:,} bytes, and this run needs {size:,}"
+        reject_file(where, f"{problem} (a run with fewer requests needs less)")
+    with reject_os_errors(where):
+        path.parent.mkdir(parents=True, exist_ok=True)
+    write_text(path, text)
+
+
+def _failure_of(run: Run, where: str) -> Failure:
+    """Return the failure of the first violation whose replay is this very run.
+
+    A replay has only one check, so it ends elsewhere if another check has ended the run. If every
+    replay ends elsewhere, return the first that has its violation.
+    """
+    if run.first_violation is None:
+        problem = f"only a run that violates a check can be saved, and this one is {run.verdict}"
+        reject_file(where, f"{problem}. To repeat it, call {run!r}")
+    check_size(run.scenario, where)
+    found = {} if run.seed is None else {"seed": run.seed}
+    others = []
+    for violation in run._violations:
+        failure = Failure.of(run.scenario, run.schedule, violation.check, found)
+        if failure is None or failure.message != violation.message:
+            continue
+        if run.digest in (None, failure.digest):
+            return failure
+        others.append(failure)
+    if not others:
+        problem = "a failure file holds only a scenario and a schedule, and they do not repeat"
+        reject_file(where, f"{problem} this violation. To repeat it, call {run!r}")
+    return others[0]
