@@ -21,6 +21,7 @@ from paxos_des.names import did_you_mean
 from paxos_des.node.values import recorded, value_key
 from paxos_des.report.charts.operations_chart import OperationsChart, OrderChart, operation_label
 from paxos_des.scenario.own_protocol import load_file
+from paxos_des.scenario.scenario import pluralize
 
 _NOUNS = {"register": "a register", "kv": "a key-value store", "list": "a list", "mutex": "a mutex"}
 _LISTED_MAX, _MARKED_MAX = 10, 4
@@ -135,7 +136,7 @@ def _print_order(history: ClientHistory, order: Sequence[int]) -> None:
     )
     print_diagram("".join(f"{printable(row)}\n" for row in rows))
     if rest := len(history.operations) - len(order):
-        print_text(f"Without effect in this order: {rest:,} with unknown outcome.")
+        print_text(f"The order leaves out {pluralize(rest, 'operation')} with unknown outcome.")
 
 
 def _explain(

@@ -94,41 +94,45 @@ _CHECKS = Option(
     ["--check", "checks"],
     multiple=True,
     metavar="NAME",
-    help="Use only this check; an exception always counts. May be repeated.",
+    help="Run only this check, e.g. agreement. An exception in a node is always a violation. May "
+    "be repeated.",
 )
 _SVG = Option(
     ["--svg"],
     type=options.picture_file,
     metavar="FILE",
-    help="Save a picture of the run; of a violation, its steps.",
+    help="Save a picture of the run. If a check is violated, it shows the steps that lead there. "
+    + _DASH,
 )
 
 RUN = LazyCommand(
     "run",
-    "Run a scenario once and check it.",
+    "Simulate a scenario once, and check the run.",
     [
         options.files(str(options.SCENARIO.help), "[SCENARIO]...", "scenario"),
         Option(
             ["--seed"],
             type=options.integer_option,
             metavar="N",
-            help="Seed of the run.  [default: 0]",
+            help="Seed for all random choices. The same seed gives the same run.  [default: 0]",
         ),
         Option(
             ["--default-schedule"],
             is_flag=True,
-            help="Use no seed: median delays, the earliest time of each timer, no random faults.",
+            help="Make no random choices: each message takes its median delay, each timer fires at "
+            "its earliest time, and no random fault or loss occurs.",
         ),
         Option(
             ["--strategy"],
             metavar="NAME",
-            help="Repeat the run that `fuzz` tries for this seed with this strategy.",
+            help="Repeat the run that `fuzz --strategy NAME` makes for --seed.",
         ),
         Option(
             ["--first-seed"],
             type=options.integer_option,
             metavar="A",
-            help="With --strategy coverage-guided: where the seeds of `fuzz` began.  [default: 0]",
+            help="The first seed of that `fuzz` command. Only coverage-guided needs it, because "
+            "its runs depend on the earlier ones.  [default: 0]",
         ),
         SETTINGS,
         PROTOCOL,
@@ -136,7 +140,8 @@ RUN = LazyCommand(
         Option(
             ["--twice"],
             is_flag=True,
-            help="Repeat the run in other processes, and show the first event that differs.",
+            help="Check that the protocol is deterministic: repeat the run in other processes, "
+            "and show the first event that differs.",
         ),
         Option(
             ["--save"],
@@ -155,7 +160,7 @@ RUN = LazyCommand(
             ["--html"],
             type=options.page_file,
             metavar="FILE",
-            help="Save a page that explains the run.",
+            help=f"Save a web page that explains the run. {_DASH}",
         ),
         _SVG,
         PLUGIN,
@@ -166,14 +171,18 @@ RUN = LazyCommand(
 _DASK = Option(
     ["--dask"],
     metavar="ADDRESS",
-    help="Run on a Dask cluster: its scheduler's address, e.g. tcp://host:8786, or `local` to "
-    "start a cluster of --jobs processes here.",
+    help="Run on the Dask cluster whose scheduler has this address, e.g. tcp://host:8786. `local` "
+    "starts a cluster of --jobs processes on this machine.",
 )
-_SEEDS = "Half-open range of seeds, e.g. 0:1000. 100 is 0:100."
-_FUZZ_OUT = "Folder where failures are saved. The same command continues an interrupted run."
+_SEEDS = "Try one schedule for each seed from A up to, but not including, B. `100` means 0:100."
+_FUZZ_OUT = (
+    "Save each failure in this folder, with a web page and a regression test. If the search is "
+    "interrupted, the same command continues it."
+)
 FUZZ = LazyCommand(
     "fuzz",
-    "Try many schedules of a scenario, and shrink each distinct failure.",
+    "Search for bugs with many random schedules. A schedule says when each message arrives, "
+    "and which faults occur. Each distinct failure is shrunk to a small one, and explained.",
     [
         options.SEARCHED_SCENARIO,
         Option(["--seeds"], type=options.seeds, metavar="A:B", help=_SEEDS),
@@ -185,7 +194,12 @@ FUZZ = LazyCommand(
         ),
         PROTOCOL,
         Option(
-            ["--strategy"], default="coverage-guided", metavar="NAME", help="How to pick schedules."
+            ["--strategy"],
+            default="coverage-guided",
+            metavar="NAME",
+            help="How to pick schedules: coverage-guided builds on runs that did something new, "
+            "random-delays makes the runs of `run --seed`, and pct orders events by random "
+            "priorities.",
         ),
         _CHECKS,
         SETTINGS,
@@ -198,8 +212,13 @@ FUZZ = LazyCommand(
             metavar="K",
             help="Stop after K distinct failures.",
         ),
-        Option(["--no-shrink"], is_flag=True, help="Save failures as they are found."),
-        Option(["--token"], is_flag=True, help="Also print each failure as one word, to share it."),
+        Option(["--no-shrink"], is_flag=True, help="Do not shrink the failures."),
+        Option(
+            ["--token"],
+            is_flag=True,
+            help="Also print each failure as a token: one long word that `replay` takes in place "
+            "of a file.",
+        ),
         PLUGIN,
     ],
     example="paxos-des fuzz --protocol volatile-vote --seeds 0:100 --out found",
@@ -215,28 +234,42 @@ EXPLORE = LazyCommand(
         *(
             Option([name], type=options.integer_option, default=0, metavar="N", help=text)
             for name, text in (
-                ("--crashes", "Crashes in one schedule."),
-                ("--timeouts", "Timers that fire in one schedule."),
-                ("--duplicates", "Messages that arrive twice in one schedule."),
+                ("--crashes", "Allow up to N crashes in a schedule."),
+                ("--timeouts", "Let up to N timers fire in a schedule."),
+                ("--duplicates", "Let up to N messages arrive twice in a schedule."),
             )
         ),
-        Option(["--crashing"], default="*", metavar="NODES", help='Who may crash: "acceptor-*".'),
-        Option(["--full"], is_flag=True, help="Use no reductions."),
+        Option(
+            ["--crashing"],
+            default="*",
+            metavar="NODES",
+            help='The nodes that may crash, e.g. "acceptor-*".',
+        ),
+        Option(
+            ["--full"],
+            is_flag=True,
+            help="Also visit the states that are skipped because they cannot change the result.",
+        ),
         Option(
             ["--max-seconds"],
             type=options.count,
             default="600",
             metavar="S",
-            help="Limit of CPU time.",
+            help="Stop after S seconds of CPU time.",
         ),
         Option(
             ["--max-memory", "max_memory_mib"],
             type=options.count,
             default="4096",
             metavar="MIB",
-            help="Limit of memory.",
+            help="Stop when the search takes this many MiB of memory.",
         ),
-        Option(["--out"], type=options.folder, metavar="DIR", help="Folder for the failure."),
+        Option(
+            ["--out"],
+            type=options.folder,
+            metavar="DIR",
+            help="If a check is violated, save the failure in this folder.",
+        ),
         PLUGIN,
     ],
     example="paxos-des explore duel --protocol accept-below-promise --out explored",
@@ -247,38 +280,48 @@ _WHAT_IF = (
         ["--seed"],
         type=options.integer_option,
         metavar="N",
-        help="FILE is a scenario: run it with this seed.",
+        help="Take a scenario in place of FILE, and run it with this seed.",
     ),
     Option(["--as-found"], is_flag=True, help="Repeat the run as it was before shrinking."),
     Option(
         ["--exact"],
         is_flag=True,
-        help="Run the scenario and schedule of the file, and nothing else.",
+        help="Make only the run that the file describes. Without this, `replay` also tries similar "
+        "runs if that one passes.",
     ),
     Option(
         ["--without"],
         type=options.count,
         multiple=True,
         metavar="N",
-        help="The same, without override number N, as `show` lists it. May be repeated.",
+        help="Like --exact, but leave out override N. An override is one delay, loss or fault of "
+        "the schedule; `show --all` numbers them. May be repeated.",
     ),
     PROTOCOL,
     SETTINGS,
 )
+_FAILURE = (
+    "A failure: its JSON file or its folder, a built-in bug (see `paxos-des mutants`), or a token "
+    "that starts with px1-."
+)
 REPLAY = LazyCommand(
     "replay",
-    "Run a failure again. The exit code is 1 if the same check is violated again, and 0 if the "
-    "failure no longer occurs.",
+    "Run a saved failure again, with the code as it is now. The exit code is 1 if the same check "
+    "is violated again, 0 if the failure no longer occurs, and 3 if that cannot be told.",
     [
-        options.files("Failure files, folders, names of mutants, or tokens that start with px1-."),
+        options.files(f"{_FAILURE} Several may be given."),
         *_WHAT_IF,
         Option(
-            ["--compare"], is_flag=True, help="Show where the nearest passing run goes another way."
+            ["--compare"],
+            is_flag=True,
+            help="Find a similar run that passes, and draw both runs from the point where they "
+            "differ.",
         ),
         Option(
             ["--bisect"],
             is_flag=True,
-            help="For `git bisect run`: exit with 125 if nothing is known.",
+            help="For `git bisect run`: exit with 125 in place of 2 or 3, so that git skips the "
+            "commit.",
         ),
         PLUGIN,
         options.TRUST,
@@ -291,7 +334,7 @@ SHRINK = LazyCommand(
     "shrink",
     "Make a failure smaller, and write a regression test for it.",
     [
-        options.files("One failure, as for replay.", "FILE"),
+        options.files(_FAILURE, "FILE"),
         Option(["--out"], type=options.real_file, metavar="FILE", help=_SHRINK_OUT),
         Option(
             ["--max-seconds"],
@@ -307,36 +350,44 @@ SHRINK = LazyCommand(
 
 SHOW = LazyCommand(
     "show",
-    "Explain a failure or a trace: as text, as a diagram, or as a page.",
+    "Explain a failure or a trace as text, a diagram or a web page.",
     [
-        options.files("One failure, as for replay, or a saved trace.", "FILE"),
+        options.files(f"{_FAILURE} Or a trace from `run --trace`.", "FILE"),
         *_WHAT_IF,
         Option(
             ["--default-schedule"],
             is_flag=True,
-            help="FILE is a scenario: run it without a seed, as `run` does with this option.",
+            help="Take a scenario in place of FILE, and run it as `run --default-schedule` does.",
         ),
         Option(
             ["--step"],
             type=options.step_number,
             metavar="N",
-            help="Print step N: the lines of code that it runs, with their values.",
+            help="Print the lines of code that run in step N, with their values. In a step, a node "
+            "handles one message or timer.",
         ),
         Option(["--node"], metavar="NAME", help="List all steps of this node."),
         Option(
             ["--all", "is_whole"],
             is_flag=True,
-            help="Add the whole schedule, and a diagram. With --node, print its part of the "
-            "diagram. With --step, add the lines that do not run, and shorten nothing.",
+            help="Also print the whole schedule, and a diagram of the messages. With --node, print "
+            "that node's part of the diagram. With --step, also print the lines that do not run, "
+            "and shorten nothing.",
         ),
         Option(["--mermaid", "form"], flag_value="mermaid", help="Print a Mermaid diagram."),
-        Option(["--shiviz", "form"], flag_value="shiviz", help="Print a log for ShiViz."),
-        Option(["--perfetto", "form"], flag_value="perfetto", help="Print a trace for Perfetto."),
+        Option(
+            ["--shiviz", "form"], flag_value="shiviz", help="Print a log for the viewer ShiViz."
+        ),
+        Option(
+            ["--perfetto", "form"],
+            flag_value="perfetto",
+            help="Print a trace for the viewer Perfetto.",
+        ),
         Option(
             ["--html"],
             type=options.page_file,
             metavar="FILE",
-            help="Save a page for a browser instead.",
+            help=f"Save a web page that explains the run, and print no explanation. {_DASH}",
         ),
         _SVG,
         PLUGIN,
@@ -345,36 +396,46 @@ SHOW = LazyCommand(
     example="paxos-des show ignores-accepted-values --html bug.html",
 )
 
-_TLA = "Folder to which the trace is also written, for TLC, the model checker of TLA+."
+_TLA = "Also write the trace to this folder as input for TLC, the model checker of TLA+."
 _MODEL = (
-    "What a client history is about: register, kv, list, mutex, or your own file.py:function. "
-    "By default, its operations tell."
+    "The object that the clients of a history use: register, kv, list, mutex, or your own model as "
+    "file.py:function. By default, it is inferred from the operations."
 )
 _INITIAL = "First value of the register, of each key, or of your model's state, in JSON or EDN."
 _TIMED_OUT = (
-    "With `ended`, an operation takes no effect after its client gave up. By default `pending`, or "
-    "what the scenario of the trace says."
+    "Whether an operation can still take effect after its client has given up: yes with `pending`, "
+    "no with `ended`. The default is `pending`; a trace has the setting of its scenario."
 )
 CHECK = LazyCommand(
     "check",
-    "Check a saved trace, or whether a client history is linearizable.",
+    "Check a saved trace or a client history. A trace gets the checks of its run again. A client "
+    "history lists operations with their results, and is checked for linearizability.",
     [
-        options.files("Traces of `run --trace`, histories (Jepsen's log, EDN, JSON), or folders."),
+        options.files(
+            "Traces from `run --trace`, client histories (a Jepsen log, EDN or JSON), or folders "
+            "of them."
+        ),
         Option(["--model"], metavar="NAME", help=_MODEL),
         Option(["--initial"], metavar="VALUE", help=_INITIAL),
         Option(["--timed-out"], type=click.Choice(["pending", "ended"]), help=_TIMED_OUT),
         Option(
             ["--per-key"],
             is_flag=True,
-            help="Check each key alone. Only for an own model in which no key affects another.",
+            help="Check each key separately. Use this only with a model of your own in which no "
+            "key affects another.",
         ),
-        Option(["--order"], is_flag=True, help="List an order that explains an ok history."),
+        Option(
+            ["--order"],
+            is_flag=True,
+            help="If the history is linearizable, list its operations in a valid order.",
+        ),
         Option(["--tla"], type=options.folder, metavar="DIR", help=_TLA),
         Option(
             ["--svg"],
             type=options.picture_file,
             metavar="FILE",
-            help="Save the chart of operations: a violation, or the order of an ok history.",
+            help="Save a chart of the operations that violate linearizability, or of a valid order "
+            f"of a history. {_DASH}",
         ),
         options.TRUST,
     ],
@@ -384,7 +445,7 @@ CHECK = LazyCommand(
 _names = options.complete(options.MUTANTS, files=False)
 MUTANTS = LazyCommand(
     "mutants",
-    "List the built-in bugs, or explain one.",
+    "List the built-in bugs, or explain one. Each is a mutant: Paxos with one known mistake.",
     [
         Argument(["name"], required=False, shell_complete=_names, help="Name of the bug."),
         PLUGIN,
@@ -398,27 +459,31 @@ SCENARIOS = LazyCommand(
 
 SWEEP = LazyCommand(
     "sweep",
-    "Run every combination of some scenario keys, and print a table of what was measured.",
+    "Measure availability and latency while settings vary. Each combination of the values of "
+    "--vary is run with several seeds, and gets one row of a table.",
     [
         Argument(
             ["plan"],
             required=False,
             type=options.input_file,
             shell_complete=options.complete(options.SCENARIOS),
-            help="TOML file with a plan; or a scenario, as for run.  [default: steady]",
+            help="A TOML file that describes the sweep, or the scenario to vary, as for `run`.  "
+            "[default: steady]",
         ),
         Option(
             ["--vary"],
             multiple=True,
             metavar="KEY=VALUES",
-            help="Values of a scenario key: acceptors=3,5,7, or failed_acceptors=0:4 for 0 to 3. "
-            "A key with dots is inside a table. May be repeated.",
+            help="A setting of the scenario and its values, e.g. acceptors=3,5,7, or "
+            "failed_acceptors=0:4 for 0 to 3. A dot names a part of a setting, as in "
+            "faults.duration. May be repeated.",
         ),
         Option(
             ["--out"],
             type=options.folder,
             metavar="DIR",
-            help="Folder for all runs. The same command continues an interrupted sweep.",
+            help="Save the results of all runs in this folder. If the sweep is interrupted, the "
+            "same command continues it.",
         ),
         Option(
             ["--csv"],
@@ -427,7 +492,10 @@ SWEEP = LazyCommand(
             help=f"Save a table with one row for each combination. {_DASH}",
         ),
         Option(
-            ["--plot"], is_flag=True, help="Draw availability and latency. FILE.png may follow."
+            ["--plot"],
+            is_flag=True,
+            help="Save a figure of availability and latency. The name of a .png, .svg or .pdf file "
+            "may follow.",
         ),
         Option(["--plot-file"], type=options.real_file, hidden=True),
         Option(["--scenario"], metavar="NAME", help="Scenario to vary, instead of PLAN."),
@@ -446,11 +514,24 @@ SWEEP = LazyCommand(
             metavar="N",
             help="Seed of the first run of each combination.  [default: 0]",
         ),
-        Option(["--seeds"], type=options.seeds, metavar="A:B", help="Seeds of each combination."),
         Option(
-            ["--warm-up"], metavar="TIME", help="Leave out earlier requests.  [default: failed_at]"
+            ["--seeds"],
+            type=options.seeds,
+            metavar="A:B",
+            help="Run each combination with the seeds from A up to, but not including, B.",
         ),
-        Option(["--deadline"], metavar="TIME", help="Time for an answer.  [default: 1s]"),
+        Option(
+            ["--warm-up"],
+            metavar="TIME",
+            help="Do not measure requests that arrive before this simulated time, e.g. 500ms.  "
+            "[default: the scenario's failed_at]",
+        ),
+        Option(
+            ["--deadline"],
+            metavar="TIME",
+            help="Availability is the share of requests that are answered within this time.  "
+            "[default: 1s]",
+        ),
         JOBS,
         _DASK,
         PLUGIN,
@@ -478,7 +559,11 @@ class Group(click.Group):
 
 PROGRAM = Group(
     "paxos-des",
-    help="Simulate a whole Paxos system, check it, and find its bugs.",
+    help="Simulate Paxos or your own consensus protocol, find its bugs, and measure it.\n\n"
+    "A scenario describes the nodes, their network and their faults. With a seed, it gives one "
+    "run, which is the same each time. A run that violates a check, such as agreement, is a "
+    "failure.\n\n"
+    "Exit codes: 0 ok, 1 a check is violated, 2 wrong input, 3 a check could not decide.",
     commands=[RUN, FUZZ, EXPLORE, REPLAY, SHRINK, SHOW, CHECK, MUTANTS, SCENARIOS, SWEEP],
     no_args_is_help=False,
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
@@ -496,7 +581,7 @@ def usage_message(error: click.UsageError) -> str:
         case click.BadParameter(param=click.Parameter() as param):
             words = f"{_name_of(param)}: {error.message}"
         case click.NoSuchOption() if error.ctx is not None and error.ctx.parent is None:
-            words = f"unknown option {error.option_name!r} before the command: options follow it"
+            words = f"unknown option {error.option_name!r} before the command: put options after it"
         case click.NoSuchOption(option_name=name, ctx=click.Context(command=command)):
             words = f"unknown option {describe_input(name)}{_option_advice(name, command)}"
         case click.NoSuchCommand():

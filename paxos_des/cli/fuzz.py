@@ -62,10 +62,11 @@ _MEANT_TO_WAIT = (
     "If the protocol is meant to wait while a node is down, say so in its class: "
     'nodes_needed = "all", or the number of nodes that it needs.'
 )
+_OVERRIDES = "delays, losses or faults that differ from the default"
 _ENDS = {
     "max-seconds": "the time of --max-seconds is up",
     "interrupted": "it was interrupted",
-    "gap": "in the last of them: {gap}",
+    "gap": "in the last schedule: {gap}",
 }
 
 
@@ -87,7 +88,9 @@ def fuzz(  # noqa: PLR0913 - one for each option
     token: bool = False,
 ) -> int:
     if seeds is None and max_seconds is None:
-        message = "missing option --seeds. Try 'paxos-des fuzz --help', or add --max-seconds S"
+        message = (
+            "missing option --seeds: add --seeds 100 to try 100 schedules, or --max-seconds 60"
+        )
         raise InputError(message)
     wanted: Scenario | Unnamed = Unnamed.of_options(protocol, settings)
     if scenario is not None:
@@ -141,7 +144,7 @@ def _write(
 ) -> None:
     scenario, seeds = report.scenario, f"seeds {report.seeds.start}:{report.seeds.stop}"
     tried = f"{short_name(scenario.protocol)} · {report.strategy}, {seeds}"
-    searched = "drawn scenarios" if report.is_drawn else f"scenario {scenario.name}"
+    searched = "random scenarios" if report.is_drawn else f"scenario {scenario.name}"
     print_text(f"{searched} · {tried} · {report.outcome}", "")
     print_table(_counts(report))
     explained = set[object]()  # further failures of one check often have the same cause
@@ -176,7 +179,7 @@ def _print_next_step(report: FuzzReport, folder: Path | None, words: Sequence[st
         return
     is_one = len(report.bugs) == 1
     if folder is None:
-        title = f"To save {'it' if is_one else 'each'} with a page and a regression test"
+        title = f"To save {'it' if is_one else 'each'} with a web page and a regression test"
         options = [word for check in report.named_checks for word in ("--check", check)]
         options += ["--strategy", report.strategy] * (report.strategy != DEFAULT)
         first = report.seeds.start if report.learns else report.bugs[0].report.seed
@@ -227,7 +230,8 @@ def _coverage(report: FuzzReport) -> Iterator[Row]:
     """Yield what the schedules have tested, and what not."""
     yield (
         "behaviours",
-        f"{report.behaviours:,} distinct, {report.once:,} of them in only one schedule",
+        f"{report.behaviours:,} distinct sequences of protocol events, "
+        f"{report.once:,} of them in only one schedule",
     )
     scenario = report.scenario
     awaited = summary_of(scenario).awaited(scenario)
@@ -242,7 +246,7 @@ def _coverage(report: FuzzReport) -> Iterator[Row]:
     yield from caveat_rows(report.no_contact, report.tolerated, report.logged)
     yield from _marks(report)
     if report.is_drawn:
-        yield "varied", "the cluster, its features and its faults, except for keys that you set"
+        yield "varied", "the size, settings and faults of the cluster, except for what you have set"
     elif report.varied:
         yield "varied", ", ".join(report.varied)
     if report.never_ran:
@@ -262,7 +266,10 @@ def _results(report: FuzzReport) -> Iterator[Row]:
     if report.not_shrunk:
         left = ", ".join(f"{count:,} of {check}" for check, count in report.not_shrunk.items())
         end = ", or the search had ended" if report.ended in _ENDS else ""
-        yield "not shrunk", f"{left}: earlier ones were all the same{end}"
+        yield (
+            "not shrunk",
+            f"{left}, because the earlier failures all looked like the same bug{end}",
+        )
     if report.not_reproduced:
         failures = pluralize(len(report.not_reproduced), "failure")
         seed, reason = next(iter(report.not_reproduced.items()))
@@ -283,7 +290,7 @@ def _marks(report: FuzzReport) -> Iterator[Row]:
     yield from reached_rows(report.reached, "schedule")
     for name in report.never_reached:
         hint = mark_hint(name, report.scenario, report.reached)
-        why = "so no node recovers: try `lasting`" if name == ENDS_RECOVERY else None
+        why = "so no node recovers: try the scenario `lasting`" if name == ENDS_RECOVERY else None
         yield "never reached", f"{name}, {why or f'which is in must_reach{hint}'}"
 
 
@@ -318,9 +325,12 @@ def _origin(bug: Bug, folder: Path | None) -> Iterator[Row]:
     failure = bug.failure
     is_as_found = bug.report.is_unfinished and failure.original is None
     before = "not shrunk" if is_as_found else f"{bug.report.before:,} before shrinking"
-    cut = "cut short, so " * (SHRINKING in failure.found)
+    cut = "shrinking was cut short, so " * (SHRINKING in failure.found)
     more = "" if bug.report.is_minimal else f"; {cut}`paxos-des shrink` may make it smaller"
-    yield "schedule", f"{pluralize(len(failure.schedule), 'override')}, {before}{more}"
+    yield (
+        "schedule",
+        f"{pluralize(len(failure.schedule), 'override')} ({_OVERRIDES}), {before}{more}",
+    )
     if folder is not None:
         file = folder / bug.report.file
         yield "saved", str(file)
@@ -369,12 +379,12 @@ def _confidence(report: FuzzReport) -> str:
     """Return what a search without a failure proves. The bound needs independent schedules."""
     advice = " Try more seeds." if report.needs_more_seeds else ""
     if report.learns:
-        return f"A rare bug may remain.{advice}"
+        return f"No schedule violated a check, but a rare bug may remain.{advice}"
     bound = Context(prec=2, rounding=ROUND_UP).create_decimal(f"{report.failure_bound:.9g}")
-    decided = " with a verdict" if report.unknown else ""
+    decided = " Unknown schedules do not count." if report.unknown else ""
     return (
-        f"A schedule{decided} fails with a probability of at most {bound:f} "
-        f"({CONFIDENCE:.0%} confidence).{advice}"
+        f"Another schedule of this search fails with a probability of at most {bound:f} "
+        f"({CONFIDENCE:.0%} confidence).{decided}{advice}"
     )
 
 

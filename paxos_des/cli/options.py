@@ -173,34 +173,41 @@ def _scenario(default: str) -> Argument:
         required=False,
         type=expand_pattern,
         shell_complete=complete(SCENARIOS, MUTANTS),
-        help="Name from `paxos-des scenarios`, name of a mutant, or TOML file.  "
-        f"[default: {default}]",
+        help="A built-in scenario (see `paxos-des scenarios`), a built-in bug (see `paxos-des "
+        f"mutants`), or a TOML file. {default}",
     )
 
 
-SCENARIO = _scenario("2009, or own for a protocol of your own")
-SEARCHED_SCENARIO = _scenario("many that are drawn, or own and lasting for a protocol of your own")
-JSON = Option(["--json", "as_json"], is_flag=True, help="Print one JSON document.")
+SCENARIO = _scenario("The default is `2009`, or `own` if the protocol is your own.")
+SEARCHED_SCENARIO = _scenario(
+    "Without one, many random scenarios are tried; if the protocol is your own, variations of "
+    "`own` and `lasting`."
+)
+JSON = Option(["--json", "as_json"], is_flag=True, help="Print the result as JSON.")
 JOBS = Option(["--jobs"], type=count, metavar="N", help="Number of processes.  [default: all CPUs]")
 PROTOCOL = Option(
     ["--protocol"],
     metavar="NAME",
     shell_complete=complete(MUTANTS, files=False),
-    help="Protocol to run instead of the scenario's: a mutant, or your own as file.py:Class. "
-    "For groups of nodes: GROUP=file.py:Class,GROUP=file.py:Class.",
+    help="Run this protocol: multi-paxos, a built-in bug, or your own class as file.py:Class. If "
+    "your protocol has several kinds of node, name each: GROUP=file.py:Class,GROUP=file.py:Class.",
 )
 SETTINGS = Option(
     ["--set", "settings"],
     multiple=True,
     metavar="KEY=VALUE",
-    help="Change a key of the scenario, e.g. drop=0.2. May be repeated.",
+    help="Change a setting of the scenario; e.g. drop=0.2 loses 20% of messages. May be repeated.",
 )
 TRUST = Option(
-    ["--trust"], is_flag=True, help="Import the code that the file names, wherever it is."
+    ["--trust"],
+    is_flag=True,
+    help="Import the protocol that the file names, even if its code is outside your project. "
+    "This runs that code.",
 )
 PLUGIN = Option(
     ["--plugin", "plugins"],
     multiple=True,
     metavar="MODULE",
-    help="Import a module that registers protocols. May be repeated.",
+    help="First import this module, which gives protocols their names with `register`. May be "
+    "repeated.",
 )

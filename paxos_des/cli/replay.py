@@ -62,7 +62,7 @@ def replay(
         if what_if.as_found and shell_commands.as_found(failure) and _seems_fixed(chosen):
             what_if = replace(what_if, as_found=False)
             chosen, notes, _ = what_if.apply(failure)
-            note = "that run no longer has this bug, so this is the result of the whole file"
+            note = "that run no longer has this bug, so this is a replay without --as-found"
             notes.insert(0, ("as found", note))
         replayed = replay_failure(chosen, keeps_horizon=what_if.sets_horizon)
         notes += [] if replayed.run is None else moved_overrides(chosen, replayed.run)
@@ -129,7 +129,7 @@ def _write(path: Path, replayed: Replayed, notes: Notes, what_if: WhatIf) -> Non
     is_of_other_run = replayed.other is not None or replayed.stuck is not None
     if run is not None:
         if replayed.similar is not None:
-            rows.append(("schedule", "that of the file no longer leads to this bug"))
+            rows.append(("schedule", "the saved schedule no longer leads to this bug"))
             other = replace(replayed.similar, original=failure)
             rows += rows_of_changes("that run has", other.scenario_changes)
         elif replayed.verdict == "violated":
@@ -175,7 +175,7 @@ def _next_steps(
         replayed.similar is not None or (replayed.verdict == "unknown" and run.unused_overrides)
     ):
         refresh = file_command("shrink", path, protocol)
-        yield "To search for the failure again, and write the file anew", refresh
+        yield "To search for the failure again, and update the file", refresh
     else:
         yield "To search for a violation, and save it", _search_command(failure)
 
@@ -198,6 +198,8 @@ def _changes(replayed: Replayed) -> list[Row]:
     if changed := replayed.changed:
         return [("changed", "; ".join(changed))]
     if changed is not None:
-        return [("changed", "nothing that the failure has recorded")]
+        return [("changed", "neither Python nor any code whose version the failure has recorded")]
     is_puzzling = replayed.verdict == "violated" and replayed.similar is None
-    return [("changed", "not known: the failure does not say what made it")] * is_puzzling
+    return [
+        ("changed", "not known: the failure does not record the versions of its code")
+    ] * is_puzzling

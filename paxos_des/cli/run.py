@@ -218,7 +218,9 @@ def _difference(done: Run, wanted: _Wanted, *, twice: bool) -> Difference | str 
         if found := find_difference(request):
             return found
     if done.verdict == "ok" != wanted.verdict:
-        return f"the verdict is {wanted.verdict} in the search, but its schedule passes"
+        return (
+            f"the run was {wanted.verdict} in the search, but is ok when its schedule is repeated"
+        )
     return None
 
 
@@ -290,7 +292,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     if done.scenario.total_requests or stats.answered:  # a fault can add a request
         yield "answered", f"{pluralize(stats.answered, 'request')}{_latencies(stats.reply_us)}"
     if stats.unanswered:
-        yield "unanswered", pluralize(stats.unanswered, "request")
+        yield "unanswered", pluralize(stats.unanswered, "request") + _why_unanswered(done)
     yield from caveat_rows(done.no_contact, done.tolerated, done.logged)
     yield from reached_rows(done.reached, "time")
     yield from _histories(done)
@@ -312,6 +314,15 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from _reasons(done)
     yield "digest", done.digest or "none"
     yield "took", f"{wall_s:.2f} s for {stats.events:,} steps of the simulator"
+
+
+def _why_unanswered(done: Run) -> str:
+    """Explain open requests in a run that has reached its goal."""
+    scenario = done.scenario
+    awaits_slots = summary_of(scenario).awaited(scenario) == "slot"
+    if done.finished and awaits_slots and scenario.stop_when == "learned":
+        return "; this scenario ends when every slot is learned, and does not wait for answers"
+    return ""
 
 
 def _reasons(done: Run) -> Iterator[Row]:
@@ -346,8 +357,8 @@ def _histories(done: Run) -> Iterator[Row]:
         yield (
             name,
             f"learned {pluralize(history.length, 'value')}, hash {history.hash[:16]}"
-            + (f", and {after_gap:,} after a gap" if after_gap else "")
-            + (", like all others" if are_equal else "")
+            + (f", and {after_gap:,} more after a slot that it lacks" if after_gap else "")
+            + (", the same as all others" if are_equal else "")
             + ("" if state == "up" else f"; {state} at the end"),
         )
 
@@ -366,7 +377,8 @@ def _faults(done: Run) -> Iterator[Row]:
     faults = done.nemesis
     if faults is None:
         return
-    limit = "only what the protocol has to survive" if faults.bounded else "without a limit"
+    amount = "no more" if faults.bounded else "possibly more"
+    limit = f"{amount} than the protocol has to survive"
     some = "some of " if done.scenario.definition.fault_mix.swarms and len(faults.kinds) > 1 else ""
     yield "faults", f"{some}{', '.join(faults.kinds) or 'none'}; {limit}"
     injected = Counter(faults.happened) + Counter(faults.from_schedule)
@@ -388,9 +400,9 @@ def _end(done: Run) -> str:
         what = summary_of(done.scenario).awaited(done.scenario)
         rest = " or given up" if done.scenario.client_retries == "off" else ""
         if done.scenario.definition.declared.eventually and done.scenario.liveness_deadline_us:
-            rest += ", and eventually was decided"
+            rest += ", and the `eventually` checks had a verdict"
         return f"{at}, when every {what} was {done.scenario.stop_when}{rest}"
-    return f"{at}, at the horizon"
+    return f"{at}, at the horizon (the time limit of the scenario)"
 
 
 def _document(done: Run, wall_s: float) -> dict[str, object]:

@@ -92,7 +92,7 @@ def shrink(
     replays = out.name in test.read_text(errors="replace")
     about_test = f"and {test}, a regression test" if replays else f"but no test: {test} exists"
     after = pluralize(len(small.schedule), "override")
-    result = f"from {shrunk.before:,} to {after}, in {pluralize(shrunk.runs, 'run')}"
+    result = f"from {shrunk.before:,} to {after}, after trying {pluralize(shrunk.runs, 'run')}"
     if max_seconds is not None and not shrunk.is_minimal:
         result += "; stopped by --max-seconds, so shrinking it again may make it smaller"
     print_text("")
@@ -171,8 +171,8 @@ def _not_found(file: Path, out: Path | None, failure: Failure, *, as_json: bool)
     still used, so that the regression test passes until the bug comes back.
     """
     reason = (
-        f"{failure.check} is not violated, also in similar runs with {SEARCH_EVENTS:,} events: the "
-        "bug may be fixed"
+        f"{failure.check} is not violated in this run, nor in similar runs with {SEARCH_EVENTS:,} "
+        "events in all: the bug may be fixed"
     )
     out, done = out or (file if _is_saved(file) else None), "Nothing was saved."
     if out is not None and replay_failure(failure).verdict != "ok":

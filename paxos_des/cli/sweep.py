@@ -173,7 +173,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
         if measured := measured_time(table):
             print_text(measured)
         if counts["violated"]:
-            print_text("Violated runs are not measured.")
+            print_text("Runs that violate a check are left out of these numbers.")
         print_text(*_notes(table, wanted))
         told = ", ".join(f"{count:,} {name}" for name, count in counts.items())
         print_text("", f"{pluralize(len(table), 'run')}: {told}")
@@ -182,7 +182,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
         saved = (*files.items(), *(("figure", one) for one in figures))
         print_table((kind, str(file)) for kind, file in saved if file)
         for place in moved:
-            print_text(f"The results of the sweep before are now in {place}")
+            print_text(f"The results of the previous sweep are now in {place}")
         if command is not None:
             print_command("To replay the first failure", command)
     if counts["violated"]:
@@ -289,9 +289,9 @@ def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
     if closed is not None:
         point = points[closed]
         yield (
-            "With closed arrivals, clients ask no more while they wait, so availability and "
-            f"latency understate an outage ({set_keys(open_arrivals(point.scenario), point)} to "
-            "keep requests coming)."
+            "With closed arrivals, a client sends no new request while it waits, so availability "
+            f"and latency understate an outage ({set_keys(open_arrivals(point.scenario), point)} "
+            "to keep requests coming)."
         )
     if spares_primary(table):
         number = table["primary_failed"].first_valid_index()

@@ -78,13 +78,15 @@ class WhatIf:
         """Return a failure with the other options applied, notes for the user, and the numbers
         that its overrides have in the file.
         """
-        notes = [("edited", "the file was changed after it was saved, so it is run as it reads")]
+        notes = [("edited", "the file was changed after it was saved, so only its own run is made")]
         notes *= bool(failure.is_edited)
         if self.as_found:
             found = as_found(failure)
-            none = "the file keeps no separate run as it was found, so this is its own one"
+            none = "the file has no run from before shrinking, so this is its only run"
             if failure.is_edited:
-                none = "that run is not used after an edit, so this is the edited one"
+                none = (
+                    "the run before shrinking is not used after an edit, so this is the edited run"
+                )
             notes.append(("as found", "this is the run before shrinking" if found else none))
             failure = found or failure
         if (last := max(self.without, default=0)) > (size := len(failure.schedule)):
@@ -126,7 +128,7 @@ class WhatIf:
             other = self._run_with(fewer, failure)
             if other is not None and (other.digest, other.verdicts) == (run.digest, run.verdicts):
                 needed, end = fewer, format_duration(run.stats.simulated_us)
-                why = ": a schedule draws no random faults" * (key.split(".")[0] in RANDOM_KEYS)
+                why = ": a saved schedule has no random faults" * (key.split(".")[0] in RANDOM_KEYS)
                 yield f"{key} has no effect on the run of the file, up to {end}{why}"
 
     def _run_with(self, settings: Sequence[str], failure: Failure) -> Run | None:

@@ -45,6 +45,13 @@ def test_run_prints_one_json_document() -> None:
     assert set(document["leader_histories"]["leader-0"]) == {"length", "hash"}
 
 
+def test_run_says_why_a_scenario_with_one_slot_leaves_requests_unanswered() -> None:
+    reason = "does not wait for answers"
+
+    assert re.search(f"unanswered +2 requests; .*{reason}", in_process("run", "duel")[1])
+    assert reason not in in_process("run", "duel", "--set", "drop=1")[1]
+
+
 def test_a_violation_exits_with_1_and_shows_what_proves_it(tmp_path: Path) -> None:
     trace = tmp_path / "bad.jsonl"
     unbound = MULTI_PAXOS.replace("unbound", acceptor=lambda _, to: Unbound(to.leaders))
@@ -168,7 +175,7 @@ def test_a_misspelt_mutant_is_corrected_wherever_one_is_expected() -> None:
 
 
 def test_an_option_before_the_command_is_refused_with_its_right_place() -> None:
-    assert_refuses("'--json' before the command: options follow it", in_process("--json", "run"))
+    assert_refuses("'--json' before the command: put options after it", in_process("--json", "run"))
 
 
 def test_a_run_of_one_slot_ends_when_it_is_learned() -> None:
@@ -215,7 +222,7 @@ def test_run_says_that_it_uses_some_faults_and_goes_on_after_a_violation_at_its_
     printed = in_process("run", "--protocol", f"{__file__}:FailsAtOnce", "--set", "requests=1")[1]
 
     assert "despite a violation at 0 µs" in printed
-    assert "some of crash, pause, partition; only what" in printed
+    assert "some of crash, pause, partition; no more than" in printed
 
 
 def test_run_gives_no_reason_for_a_check_that_was_not_selected():

@@ -212,7 +212,7 @@ def test_a_file_without_the_run_as_it_was_found_says_so(tmp_path):
     code, printed, _ = in_process("replay", str(file), "--as-found")
 
     assert "--as-found" not in shown
-    assert (code, "keeps no separate run as it was found" in printed) == (1, True)
+    assert (code, "has no run from before shrinking" in printed) == (1, True)
 
 
 def test_no_command_is_taken_from_a_file():

@@ -27,7 +27,7 @@ def test_a_failure_is_shrunk_in_place_with_a_test_beside_it(path: Path) -> None:
     failure = Failure.load(path)
     assert code == 0
     assert (len(failure.schedule), len(failure.core or ())) == (2, 18)
-    assert "from 37 to 2 overrides, in " in printed
+    assert "from 37 to 2 overrides, after trying " in printed
     assert failure.replay().digest == failure.digest
     files = ["Duel 0.html", "Duel 0.json", "test_duel_0.py"]
     assert sorted(one.name for one in path.parent.iterdir()) == files
@@ -121,7 +121,7 @@ def test_a_bug_that_is_fixed_is_not_found_again(
 
     assert code == 3
     assert "no longer violates agreement: trying others" in told
-    assert "also in similar runs with 20,000 events: the bug may be fixed" in printed
+    assert "nor in similar runs with 20,000 events in all: the bug may be fixed" in printed
     assert in_process("replay", str(path))[0] == 0
 
 

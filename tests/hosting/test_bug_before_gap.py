@@ -74,7 +74,7 @@ def test_the_gap_of_a_later_seed_does_not_hide_a_bug(tmp_path):
         assert report["schedules"] == report["violated"] + 1 < 100
         assert "uses a subprocess" in report["gap"]
     text = in_process(*(one for one in SEARCH if one != "--json"), "0:100")[1]
-    assert "in the last of them: node-0 uses a subprocess" in text
+    assert "in the last schedule: node-0 uses a subprocess" in text
 
 
 def test_a_simulation_within_a_node_is_a_gap():

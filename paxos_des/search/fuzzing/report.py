@@ -158,7 +158,7 @@ class FuzzReport:
 
     def __str__(self) -> str:
         counts = f"{self.violated:,} violated, {self.unknown:,} unknown"
-        searched = "drawn scenarios" if self.is_drawn else self.scenario.name
+        searched = "random scenarios" if self.is_drawn else self.scenario.name
         head = f"{self.outcome}: {pluralize(self.schedules, 'schedule')} of {searched}"
         lines = [f"{head}, {counts}", *map(str, self.bugs), self.difference, self.no_contact]
         if self.first_stuck is not None:
