@@ -301,7 +301,7 @@ _WHAT_IF = (
     SETTINGS,
 )
 _FAILURE = (
-    "A failure: its JSON file or its folder, a built-in bug (see `paxos-des mutants`), or a token "
+    "A failure: its JSON file or its folder, a built-in bug (`mutants` lists them), or a token "
     "that starts with px1-."
 )
 REPLAY = LazyCommand(

@@ -228,11 +228,8 @@ def _verdicts(report: FuzzReport) -> Iterator[Row]:
 
 def _coverage(report: FuzzReport) -> Iterator[Row]:
     """Yield what the schedules have tested, and what not."""
-    yield (
-        "behaviours",
-        f"{report.behaviours:,} distinct sequences of protocol events, "
-        f"{report.once:,} of them in only one schedule",
-    )
+    distinct = f"{report.behaviours:,} distinct sequences of protocol events"
+    yield "behaviours", f"{distinct}, {report.once:,} of them in only one schedule"
     scenario = report.scenario
     awaited = summary_of(scenario).awaited(scenario)
     expects_answers = scenario.definition.client_habits.gets_answers and awaited == "request"

@@ -173,8 +173,8 @@ def _scenario(default: str) -> Argument:
         required=False,
         type=expand_pattern,
         shell_complete=complete(SCENARIOS, MUTANTS),
-        help="A built-in scenario (see `paxos-des scenarios`), a built-in bug (see `paxos-des "
-        f"mutants`), or a TOML file. {default}",
+        help="A TOML file, a built-in scenario or a built-in bug. The commands `scenarios` and "
+        f"`mutants` list those. {default}",
     )
 
 
