@@ -109,14 +109,21 @@ def run(  # noqa: PLR0913 - one for each option
         done.save(saved)
     difference = _difference(done, wanted, twice=twice)
     verdict = done.verdict if difference is None else "unknown"
-    words = words_of_scenario(scenario, settings, protocol, given)
-    words += [word for one in checks for word in ("--check", one)]
+
+    def command_for(name: str, *options: str) -> str:
+        """Return a command with this scenario and these checks. It imports all built-in bugs."""
+        words = words_of_scenario(scenario, settings, protocol, given)
+        words += [word for one in checks for word in ("--check", one)]
+        return shell_command(name, *words, *options)
+
     choices = _schedule_words(seeds, strategy, is_default=default_schedule)
-    again = shell_command("run", *words, *choices)
     if as_json:
         more: dict[str, object] = {} if strategy is None else {"seed": seed, "strategy": strategy}
         if save is not None:
-            more |= {"saved": saved and printable(str(saved)), "command": again}
+            more |= {
+                "saved": saved and printable(str(saved)),
+                "command": command_for("run", *choices),
+            }
         print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference, **more})
         return EXIT_CODES[verdict]
     which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
@@ -129,13 +136,13 @@ def run(  # noqa: PLR0913 - one for each option
     _print_findings(done, difference, twice=twice)
     _print_pictures(html, svg)
     if save is not None:
-        _print_what_was_saved(done, save, again)
+        _print_what_was_saved(done, save, command_for("run", *choices))
     elif done.verdict == "violated":
-        words += ["--strategy", strategy or "random-delays"]
-        words += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
+        search = ["--strategy", strategy or "random-delays"]
+        search += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
         print_text("")
         command = _shrink_by_token(done) if default_schedule else None
-        print_command("To save and shrink this failure", command or shell_command("fuzz", *words))
+        print_command("To save and shrink this failure", command or command_for("fuzz", *search))
     return EXIT_CODES[verdict]
 
 
