@@ -62,7 +62,7 @@ _MEANT_TO_WAIT = (
     "If the protocol is meant to wait while a node is down, say so in its class: "
     'nodes_needed = "all", or the number of nodes that it needs.'
 )
-_OVERRIDES = "delays, losses or faults that differ from the default"
+_OVERRIDE = "an override is one delay, loss or fault that differs from the default"
 _ENDS = {
     "max-seconds": "the time of --max-seconds is up",
     "interrupted": "it was interrupted",
@@ -326,7 +326,7 @@ def _origin(bug: Bug, folder: Path | None) -> Iterator[Row]:
     more = "" if bug.report.is_minimal else f"; {cut}`paxos-des shrink` may make it smaller"
     yield (
         "schedule",
-        f"{pluralize(len(failure.schedule), 'override')} ({_OVERRIDES}), {before}{more}",
+        f"{pluralize(len(failure.schedule), 'override')}, {before} ({_OVERRIDE}){more}",
     )
     if folder is not None:
         file = folder / bug.report.file
