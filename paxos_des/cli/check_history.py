@@ -7,12 +7,21 @@ from pathlib import Path
 from paxos_des.checks.history_causes import Cause, find_causes
 from paxos_des.checks.history_reader import ClientHistory, ModelChoice, read_history
 from paxos_des.checks.linearizability.checker import HistoryFinding
-from paxos_des.cli.console import EXIT_CODES, print_diagram, print_json, print_table, print_text
+from paxos_des.cli.console import (
+    EXIT_CODES,
+    file_for,
+    is_standard_output,
+    print_diagram,
+    print_json,
+    print_table,
+    print_text,
+)
 from paxos_des.errors import InputError, describe_input, mismatch, printable
 from paxos_des.names import did_you_mean
 from paxos_des.node.values import recorded, value_key
 from paxos_des.report.charts.operations_chart import OperationsChart, OrderChart, operation_label
 from paxos_des.scenario.own_protocol import load_file
+from paxos_des.scenario.scenario import pluralize
 
 _NOUNS = {"register": "a register", "kv": "a key-value store", "list": "a list", "mutex": "a mutex"}
 _LISTED_MAX, _MARKED_MAX = 10, 4
@@ -45,7 +54,8 @@ def check_history(
         focus = list(map(history.line, found.order)).index(causes[0].explains) if causes else 0
         chart = OrderChart(list(map(history.recorded, found.order)), focus)
     if chart is not None and svg is not None:
-        chart.save(svg)
+        with file_for(svg) as picture:
+            chart.save(picture)
     listed = found.order if order else ()
     if as_json:
         print_json(
@@ -99,8 +109,11 @@ def print_chart(chart: OperationsChart | None, svg: Path | None) -> None:
     if chart is not None and not isinstance(chart, OrderChart):
         print_text("")
         print_diagram("".join(f"{line}\n" for line in chart.lines()))
-    if svg is not None:
-        print_text("", f"Saved {svg}." if chart else f"{svg} is not written: there is no chart.")
+    if svg is not None and chart is None:
+        name = "The SVG" if is_standard_output(svg) else svg
+        print_text("", f"{name} is not written: there is no chart.")
+    elif svg is not None and not is_standard_output(svg):
+        print_text("", f"Saved {svg}.")
 
 
 def _marked(history: ClientHistory, found: HistoryFinding) -> Sequence[int]:
@@ -123,7 +136,7 @@ def _print_order(history: ClientHistory, order: Sequence[int]) -> None:
     )
     print_diagram("".join(f"{printable(row)}\n" for row in rows))
     if rest := len(history.operations) - len(order):
-        print_text(f"Without effect in this order: {rest:,} with unknown outcome.")
+        print_text(f"The order leaves out {pluralize(rest, 'operation')} with unknown outcome.")
 
 
 def _explain(

@@ -22,6 +22,8 @@ PACKAGE = Path(__file__).parents[1]
 SCENARIOS, MUTANTS = "scenario/presets/*.toml", "paxos/mutants/schedules/*.json"
 """Files of the package whose names a shell completes: nothing has to be imported for it."""
 _NAMES_MAX = 3
+STANDARD_OUTPUT = "-"
+"""In place of an output file, it means standard output."""
 
 
 def integer_option(text: str) -> int:
@@ -70,6 +72,26 @@ def seeds(text: str) -> range:
     return found
 
 
+def output_name(text: str) -> str:
+    """Return the name of an output file, or `-` for standard output."""
+    if text != STANDARD_OUTPUT and STANDARD_OUTPUT in Path(text).parts:
+        message = f"expected a path without a file or folder named '-', got {describe_input(text)}"
+        raise ValueError(message)
+    return text
+
+
+def output_file(text: str) -> Path:
+    return Path(output_name(text))
+
+
+def real_file(text: str, kind: str = "file") -> Path:
+    """Return the path of an output that cannot go to standard output."""
+    if text == STANDARD_OUTPUT:
+        message = f"expected the name of a {kind}, got '-': this cannot go to standard output"
+        raise ValueError(message)
+    return output_file(text)
+
+
 def folder(text: str) -> Path:
     try:
         is_valid = bool(text) and (Path(text).is_dir() or not Path(text).exists())
@@ -78,7 +100,7 @@ def folder(text: str) -> Path:
     if not is_valid:
         message = f"expected a folder, got {describe_input(text) if not text else 'a file'}"
         raise ValueError(message)
-    return Path(text)
+    return real_file(text, "folder")
 
 
 def matches(text: str) -> list[str]:
@@ -111,7 +133,7 @@ def input_file(text: str) -> Path:
 def picture_file(text: str, form: str = "svg") -> Path:
     from paxos_des.support.files import output_path  # noqa: PLC0415 - `--help` needs no msgspec
 
-    return output_path(text, form)
+    return output_path(output_name(text), form)
 
 
 def page_file(text: str) -> Path:
@@ -151,34 +173,41 @@ def _scenario(default: str) -> Argument:
         required=False,
         type=expand_pattern,
         shell_complete=complete(SCENARIOS, MUTANTS),
-        help="Name from `paxos-des scenarios`, name of a mutant, or TOML file.  "
-        f"[default: {default}]",
+        help="A TOML file, a built-in scenario or a built-in bug. The commands `scenarios` and "
+        f"`mutants` list those. {default}",
     )
 
 
-SCENARIO = _scenario("2009, or own for a protocol of your own")
-SEARCHED_SCENARIO = _scenario("many that are drawn, or own and lasting for a protocol of your own")
-JSON = Option(["--json", "as_json"], is_flag=True, help="Print one JSON document.")
+SCENARIO = _scenario("The default is `2009`, or `own` if the protocol is your own.")
+SEARCHED_SCENARIO = _scenario(
+    "Without one, many random scenarios are tried; if the protocol is your own, variations of "
+    "`own` and `lasting`."
+)
+JSON = Option(["--json", "as_json"], is_flag=True, help="Print the result as JSON.")
 JOBS = Option(["--jobs"], type=count, metavar="N", help="Number of processes.  [default: all CPUs]")
 PROTOCOL = Option(
     ["--protocol"],
     metavar="NAME",
     shell_complete=complete(MUTANTS, files=False),
-    help="Protocol to run instead of the scenario's: a mutant, or your own as file.py:Class. "
-    "For groups of nodes: GROUP=file.py:Class,GROUP=file.py:Class.",
+    help="Run this protocol: multi-paxos, a built-in bug, or your own class as file.py:Class. If "
+    "your protocol has several kinds of node, name each: GROUP=file.py:Class,GROUP=file.py:Class.",
 )
 SETTINGS = Option(
     ["--set", "settings"],
     multiple=True,
     metavar="KEY=VALUE",
-    help="Change a key of the scenario, e.g. drop=0.2. May be repeated.",
+    help="Change a setting of the scenario; e.g. drop=0.2 loses 20% of messages. May be repeated.",
 )
 TRUST = Option(
-    ["--trust"], is_flag=True, help="Import the code that the file names, wherever it is."
+    ["--trust"],
+    is_flag=True,
+    help="Import the protocol that the file names, even if its code is outside your project. "
+    "This runs that code.",
 )
 PLUGIN = Option(
     ["--plugin", "plugins"],
     multiple=True,
     metavar="MODULE",
-    help="Import a module that registers protocols. May be repeated.",
+    help="First import this module, which gives protocols their names with `register`. May be "
+    "repeated.",
 )

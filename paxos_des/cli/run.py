@@ -15,6 +15,8 @@ from paxos_des.cli.console import (
     EXIT_CODES,
     Row,
     caveat_rows,
+    file_for,
+    is_standard_output,
     print_command,
     print_json,
     print_table,
@@ -35,13 +37,14 @@ from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.result import format_counts, quantiles, summary_of
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import warn_of_unused_classes, why_skipped
-from paxos_des.errors import InputError, describe_input, mismatch, short_repr
+from paxos_des.errors import InputError, describe_input, mismatch, printable, short_repr
 from paxos_des.names import group_of
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.fresh_process import RunRequest
 from paxos_des.search.failures.reproducibility import Difference, find_difference
+from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.shell_commands import file_command, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.sim.choices import Choice
@@ -72,6 +75,7 @@ def run(  # noqa: PLR0913 - one for each option
     protocol: str | None,
     checks: Sequence[str] = (),
     twice: bool = False,
+    save: Path | None = None,
     trace: Path | None = None,
     html: Path | None = None,
     svg: Path | None = None,
@@ -99,39 +103,85 @@ def run(  # noqa: PLR0913 - one for each option
             record: Recording = "digest" if part is None else "trace"
             done = _simulate(wanted, wanted.checks if checks or strategy else CHECKS, record)
         wall_s = time.perf_counter() - began
-        if part is not None:
-            done.trace.save(part)
-        if page is not None:
-            done.timeline(page)
-        if picture is not None:
-            done.picture(picture)
+        _write_files(done, part, page, picture)
+    saved = save if done.verdict == "violated" else None
+    if saved is not None:
+        done.save(saved)
     difference = _difference(done, wanted, twice=twice)
     verdict = done.verdict if difference is None else "unknown"
+
+    def command_for(name: str, *options: str) -> str:
+        """Return a command with this scenario and these checks. It imports all built-in bugs."""
+        words = words_of_scenario(scenario, settings, protocol, given)
+        words += [word for one in checks for word in ("--check", one)]
+        return shell_command(name, *words, *options)
+
+    choices = _schedule_words(seeds, strategy, is_default=default_schedule)
     if as_json:
-        more = {} if strategy is None else {"seed": seed, "strategy": strategy}
+        more: dict[str, object] = {} if strategy is None else {"seed": seed, "strategy": strategy}
+        if save is not None:
+            more |= {
+                "saved": saved and printable(str(saved)),
+                "command": command_for("run", *choices),
+            }
         print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference, **more})
-    else:
-        which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
-        which = "default schedule" if default_schedule else which
-        print_text(
-            f"scenario {done.scenario.name} · {which} · {short_name(given.protocol)} · {verdict}"
-        )
-        print_text(done.scenario.summary_of_run(has_seed=not default_schedule), "")
-        print_table(_rows(done, wall_s))
-        _print_findings(done, difference, twice=twice)
-        for saved in filter(None, (html, svg)):
-            print_text("", f"Saved {saved}: open it in a browser.")
-        if done.verdict == "violated":
-            words = words_of_scenario(scenario, settings, protocol, given)
-            words += [word for one in checks for word in ("--check", one)]
-            words += ["--strategy", strategy or "random-delays"]
-            words += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
-            print_text("")
-            command = _shrink_by_token(done) if default_schedule else None
-            print_command(
-                "To save and shrink this failure", command or shell_command("fuzz", *words)
-            )
+        return EXIT_CODES[verdict]
+    which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
+    which = "default schedule" if default_schedule else which
+    print_text(
+        f"scenario {done.scenario.name} · {which} · {short_name(given.protocol)} · {verdict}"
+    )
+    print_text(done.scenario.summary_of_run(has_seed=not default_schedule), "")
+    print_table(_rows(done, wall_s))
+    _print_findings(done, difference, twice=twice)
+    _print_pictures(html, svg)
+    if save is not None:
+        _print_what_was_saved(done, save, command_for("run", *choices))
+    elif done.verdict == "violated":
+        search = ["--strategy", strategy or "random-delays"]
+        search += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
+        print_text("")
+        command = _shrink_by_token(done) if default_schedule else None
+        print_command("To save and shrink this failure", command or command_for("fuzz", *search))
     return EXIT_CODES[verdict]
+
+
+def _write_files(done: Run, trace: Path | None, page: Path | None, picture: Path | None) -> None:
+    if trace is not None:
+        done.trace.save(trace)
+    if page is not None:
+        done.timeline(page)
+    if picture is not None:
+        done.picture(picture)
+
+
+def _schedule_words(seeds: range, strategy: str | None, *, is_default: bool) -> list[str]:
+    """Return the options of `run` that select the schedule of the last seed."""
+    if is_default:
+        return ["--default-schedule"]
+    words = ["--seed", str(seeds.stop - 1)]
+    if strategy is not None:
+        words += ["--strategy", strategy]
+        if _learns(strategy):
+            words += ["--first-seed", str(seeds.start)]
+    return words
+
+
+def _print_pictures(*files: Path | None) -> None:
+    for file in files:
+        if file is not None and not is_standard_output(file):
+            print_text("", f"Saved {file}: open it in a browser.")
+
+
+def _print_what_was_saved(done: Run, file: Path, again: str) -> None:
+    if done.verdict != "violated":
+        print_text("", f"{file} is not written, because this run violates no check.")
+        print_command("To repeat this run", again)
+        return
+    protocol = protocol_for(file.resolve().parent, done.scenario.protocol)
+    print_text("", f"Saved this failure as {file}.")
+    print_command("To see how it happens", file_command("show", file, protocol))
+    print_command("To shrink it", file_command("shrink", file, protocol))
 
 
 @contextmanager
@@ -175,7 +225,9 @@ def _difference(done: Run, wanted: _Wanted, *, twice: bool) -> Difference | str 
         if found := find_difference(request):
             return found
     if done.verdict == "ok" != wanted.verdict:
-        return f"the verdict is {wanted.verdict} in the search, but its schedule passes"
+        return (
+            f"the run was {wanted.verdict} in the search, but is ok when its schedule is repeated"
+        )
     return None
 
 
@@ -247,7 +299,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     if done.scenario.total_requests or stats.answered:  # a fault can add a request
         yield "answered", f"{pluralize(stats.answered, 'request')}{_latencies(stats.reply_us)}"
     if stats.unanswered:
-        yield "unanswered", pluralize(stats.unanswered, "request")
+        yield "unanswered", pluralize(stats.unanswered, "request") + _why_unanswered(done)
     yield from caveat_rows(done.no_contact, done.tolerated, done.logged)
     yield from reached_rows(done.reached, "time")
     yield from _histories(done)
@@ -269,6 +321,15 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from _reasons(done)
     yield "digest", done.digest or "none"
     yield "took", f"{wall_s:.2f} s for {stats.events:,} steps of the simulator"
+
+
+def _why_unanswered(done: Run) -> str:
+    """Explain open requests in a run that has reached its goal."""
+    scenario = done.scenario
+    awaits_slots = summary_of(scenario).awaited(scenario) == "slot"
+    if done.finished and awaits_slots and scenario.stop_when == "learned":
+        return "; this scenario ends when every slot is learned, and does not wait for answers"
+    return ""
 
 
 def _reasons(done: Run) -> Iterator[Row]:
@@ -303,8 +364,8 @@ def _histories(done: Run) -> Iterator[Row]:
         yield (
             name,
             f"learned {pluralize(history.length, 'value')}, hash {history.hash[:16]}"
-            + (f", and {after_gap:,} after a gap" if after_gap else "")
-            + (", like all others" if are_equal else "")
+            + (f", and {after_gap:,} more after a slot that it lacks" if after_gap else "")
+            + (", the same as all others" if are_equal else "")
             + ("" if state == "up" else f"; {state} at the end"),
         )
 
@@ -323,7 +384,8 @@ def _faults(done: Run) -> Iterator[Row]:
     faults = done.nemesis
     if faults is None:
         return
-    limit = "only what the protocol has to survive" if faults.bounded else "without a limit"
+    amount = "no more" if faults.bounded else "possibly more"
+    limit = f"{amount} than the protocol has to survive"
     some = "some of " if done.scenario.definition.fault_mix.swarms and len(faults.kinds) > 1 else ""
     yield "faults", f"{some}{', '.join(faults.kinds) or 'none'}; {limit}"
     injected = Counter(faults.happened) + Counter(faults.from_schedule)
@@ -345,9 +407,9 @@ def _end(done: Run) -> str:
         what = summary_of(done.scenario).awaited(done.scenario)
         rest = " or given up" if done.scenario.client_retries == "off" else ""
         if done.scenario.definition.declared.eventually and done.scenario.liveness_deadline_us:
-            rest += ", and eventually was decided"
+            rest += ", and the `eventually` checks had a verdict"
         return f"{at}, when every {what} was {done.scenario.stop_when}{rest}"
-    return f"{at}, at the horizon"
+    return f"{at}, at the horizon (the time limit of the scenario)"
 
 
 def _document(done: Run, wall_s: float) -> dict[str, object]:
@@ -396,6 +458,10 @@ def _writable(option: str, path: Path | None) -> Iterator[Path | None]:
     """Make sure, before a run, that a file can be saved after it: see `replacing`."""
     if path is None:
         yield None
+        return
+    if is_standard_output(path):
+        with file_for(path) as file:
+            yield file
         return
     what = f"{option}: cannot write {describe_input(str(path))}"
     try:

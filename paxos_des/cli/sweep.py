@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any
 from paxos_des.checks.check import describe_reasons
 from paxos_des.cli.console import (
     EXIT_CODES,
+    file_for,
+    is_standard_output,
     print_command,
     print_json,
     print_table,
@@ -120,7 +122,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
     wanted |= {key: value for key, value in given.items() if value is not None}
     earlier = _earlier(out)
     for option, file in (("--csv", csv), ("--plot", plot_file)):
-        if file is not None:
+        if file is not None and not is_standard_output(file):
             _prepare(option, Path(file))
     if plot:
         # Other sweeps need no Matplotlib; if it is missing, this is reported before the sweep.
@@ -151,10 +153,9 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
     figures = save(figure, plot_file or _figure(out)) if figure else []
     if csv is not None:
         summary = summarize(table).map(csv_cell).rename(columns=csv_cell)
-        write_text(
-            Path(csv), summary.to_csv(index=False, lineterminator="\n", float_format="%.12g")
-        )
-    files = {"table": out and str(out / TABLE), "summary": csv}
+        with file_for(Path(csv)) as file:
+            write_text(file, summary.to_csv(index=False, lineterminator="\n", float_format="%.12g"))
+    files = {"table": out and str(out / TABLE), "summary": None if is_standard_output(csv) else csv}
     if as_json:
         document: dict[str, Any] = {"runs": len(table), **counts, **files}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}
@@ -172,7 +173,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
         if measured := measured_time(table):
             print_text(measured)
         if counts["violated"]:
-            print_text("Violated runs are not measured.")
+            print_text("Runs that violate a check are left out of these numbers.")
         print_text(*_notes(table, wanted))
         told = ", ".join(f"{count:,} {name}" for name, count in counts.items())
         print_text("", f"{pluralize(len(table), 'run')}: {told}")
@@ -181,7 +182,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
         saved = (*files.items(), *(("figure", one) for one in figures))
         print_table((kind, str(file)) for kind, file in saved if file)
         for place in moved:
-            print_text(f"The results of the sweep before are now in {place}")
+            print_text(f"The results of the previous sweep are now in {place}")
         if command is not None:
             print_command("To replay the first failure", command)
     if counts["violated"]:
@@ -288,9 +289,9 @@ def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
     if closed is not None:
         point = points[closed]
         yield (
-            "With closed arrivals, clients ask no more while they wait, so availability and "
-            f"latency understate an outage ({set_keys(open_arrivals(point.scenario), point)} to "
-            "keep requests coming)."
+            "With closed arrivals, a client sends no new request while it waits, so availability "
+            f"and latency understate an outage ({set_keys(open_arrivals(point.scenario), point)} "
+            "to keep requests coming)."
         )
     if spares_primary(table):
         number = table["primary_failed"].first_valid_index()
