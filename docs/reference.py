@@ -203,7 +203,7 @@ def commands() -> str:
     for name, command in PROGRAM.commands.items():
         context = command.make_context(name, [], parent=program, resilient_parsing=True)
         text = re.sub(r"\n  (--json|-h, --help) .*", "", command.get_help(context))
-        if name != "run":
+        if name not in ("run", "fuzz"):  # without a scenario, `fuzz` does something else
             text = re.sub(r"(\n  \[SCENARIO\]) .*(\n    .*)*", r"\1  As for run.", text)
         taken = ", ".join(f"`{one.split()[0]}`" for one in shared if f"\n  {one} " in text)
         text = re.sub(rf"\n  (?:{'|'.join(shared)}) .*(\n    .*)*", "", text)

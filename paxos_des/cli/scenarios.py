@@ -17,6 +17,10 @@ def scenarios(*, as_json: bool) -> int:
     for name in ("own", "lasting"):
         with_clients = Scenario.named(name).replace(protocol=_Server)
         summaries[name] = f"with your protocol: {with_clients.summary}"
+    for name in summaries:
+        if nemesis := Scenario.named(name).nemesis:
+            kinds = "all" if isinstance(nemesis.kinds, str) else ", ".join(nemesis.kinds)
+            summaries[name] += f"; kinds of fault: {kinds}"
     if as_json:
         print_json(summaries)
     else:

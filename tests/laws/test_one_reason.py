@@ -33,7 +33,7 @@ def facts_of(run):
     last_us = max((one["time_us"] for one in run.trace if one["event"] in changes), default=0)
     is_early = run.stats.simulated_us < last_us + (run.scenario.liveness_deadline_us or 0)
     return {
-        "no request is answered and nothing is learned, so that the checks have nothing to judge": (
+        "no request is answered and nothing is learned, so the checks have nothing to judge": (
             not kinds["ok"] and not kinds["learn"]
         ),
         "no quorum is left": is_down,

@@ -27,7 +27,7 @@ from paxos_des.paxos.types import Command, Operation, Slot, Value
 
 client_bug = partial(register_mutant, group="clients, reads and leases")
 lease_bug = partial(
-    client_bug, check="linearizability", random_delays_only="controlled scheduling has no clocks"
+    client_bug, check="linearizability", random_delays_only="an untimed run has no clocks"
 )
 
 LEASED_READS: dict[str, object] = {

@@ -135,7 +135,7 @@ def register_mutant(
             message = f"register_mutant: {name} needs {' and '.join(f'{key}=' for key in missing)}"
             raise InputError(message)
         if details["check"] in _HAVE_DEADLINES:
-            details["random_delays_only"] = "controlled scheduling has no time limit"
+            details["random_delays_only"] = "an untimed run has no time limit"
         roles = protocol or _protocol_with(replacement)
         with_bug = replace(roles, name=name, bug=roles.bug or name)
         register(with_bug, home=replacement.__module__)

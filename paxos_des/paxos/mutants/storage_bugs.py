@@ -216,7 +216,7 @@ storage_bug(
             )
         ],
     },
-    random_delays_only="controlled scheduling has no failing fsyncs",
+    random_delays_only="an untimed run has no failing fsyncs",
 )(ignoring_failed_fsyncs)
 
 
@@ -279,7 +279,7 @@ storage_bug(
         "fsync": "0us",
         "faults": [{"at": "18ms", "corrupt": "acceptor-0", "duration": "1ms"}],
     },
-    random_delays_only="controlled scheduling does not corrupt disks",
+    random_delays_only="an untimed run does not corrupt disks",
 )(truncating_at_corruption)
 
 

@@ -87,7 +87,7 @@ program_bug(
     check="agreement",
     preset="2009",
     scenario_changes={**ONE_LEADER, "delay": "bimodal 1ms 20s 0.1"},
-    random_delays_only="a gap needs three requests, and controlled scheduling allows only two",
+    random_delays_only="a gap needs three requests, and an untimed run allows only two",
 )(leader.BuggyLeader)
 one_bug("compares-count-with-port", check="promises")
 one_bug("reports-promised-ballot", check="reported-votes")
