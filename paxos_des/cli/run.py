@@ -260,9 +260,11 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
         counts = (
             f"{count} of {pluralize(len(names), group_of(names[0]))}" for names, count in groups
         )
+        until_us = done.scenario.failed_until_us
+        end = "on" if until_us is None else f"to {format_duration(until_us)}"
         yield (
             "failed",
-            f"{', '.join(counts)}, from {format_duration(done.scenario.failed_at_us)} on",
+            f"{', '.join(counts)}, from {format_duration(done.scenario.failed_at_us)} {end}",
         )
     yield "ended", _end(done)
     yield from verdict_rows(done.verdicts)

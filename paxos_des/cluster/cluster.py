@@ -107,10 +107,11 @@ def assumptions_of(
         scenario.definition.voter_sets(scenario),
         model.until_us,
         None if drift is None else round(drift * TRUE_RATE_PPM),
-        () if scenario.failed_at_us else failed.names,
-        failed.possible if scenario.failed_at_us else ((),),
+        () if scenario.has_timed_failures else failed.names,
+        failed.possible if scenario.has_timed_failures else ((),),
         scenario.failed_at_us,
         declares_recovery(scenario),
+        scenario.failed_until_us,
     )
 
 
@@ -209,7 +210,7 @@ class Cluster:
         self.nemesis: Nemesis | None = None
         self.random_failures: FailureRepairProcess | None = None
         has_faults = scenario.faults or scenario.random_failures or choices.injected_faults
-        if has_faults or scenario.failed_at_us or scenario.nemesis is not None:
+        if has_faults or scenario.has_timed_failures or scenario.nemesis is not None:
             self._add_faults(scenario)
         self.eventually: EventuallyWatch | None = None
         if scenario.liveness_deadline_us is not None and protocol.declared.eventually:
@@ -258,7 +259,7 @@ class Cluster:
         for name, (_, send_cost) in self._prepared.costs.items():
             if send_cost != FREE:
                 self.network.charge_sending(name, self.processors[name].send)
-        for name in () if self.scenario.failed_at_us else self.failed.names:
+        for name in () if self.scenario.has_timed_failures else self.failed.names:
             self.machines[name].fail()
         for machine in self.machines.values():
             machine.start()
@@ -321,7 +322,7 @@ class Cluster:
             roles, self.machines, self.network, self.stop_condition.await_request
         )
         injector.has_old_rules = scenario.crash_rules == "v1"
-        if scenario.failed_at_us:
+        if scenario.has_timed_failures:
             self.env.call_at(scenario.failed_at_us, self.failed.fail, injector)
         if scenario.has_script:
             self.script = Script(

@@ -78,7 +78,7 @@ def narrate(
     """Return the words for a run. `repeat` simulates it, and returns false or raises an exception
     if it was another run. Then, and without `repeat`, the words follow from the scenario alone.
     """
-    has_faults = scenario.faults or scenario.failed_at_us or scenario.failed_order != "index"
+    has_faults = scenario.faults or scenario.has_timed_failures or scenario.failed_order != "index"
     if repeat is not None and (overrides or has_faults):
         narrator = Narrator(scenario)
         try:
@@ -212,12 +212,12 @@ class Narrator:
         return f"{moment}, {action}{'; this step does not happen' if is_open else result}"
 
     def _failed_nodes(self) -> Iterator[str]:
-        """Yield what `failed_at` and `failed_order` do."""
+        """Yield what `failed_at`, `failed_for` and `failed_order` do."""
         scenario, cluster = self._scenario, self._cluster
         at_us, names = scenario.failed_at_us, scenario.failed_names
         if scenario.failure_probability:
             names = () if cluster is None else cluster.failed.names
-        if not names or not (at_us or scenario.failed_order != "index"):
+        if not names or not (scenario.has_timed_failures or scenario.failed_order != "index"):
             return
         if cluster is not None or len(scenario.possible_failed) == 1:
             who = join_names(list(names if cluster is None else cluster.failed.names))
@@ -227,7 +227,8 @@ class Narrator:
             who = f"the {pluralize(len(names), 'node')} {scenario.failed_order} from the primary"
         is_late = cluster is not None and cluster.env.now < at_us
         result = "; the run ends before that" if is_late else ""
-        yield f"at {format_duration(at_us)}, fail {who}{result}"
+        how_long = f" for {format_duration(for_us)}" if (for_us := scenario.failed_for_us) else ""
+        yield f"at {format_duration(at_us)}, fail {who}{how_long}{result}"
 
     def describe(self, override: Choice) -> str:
         key, sentence = override.key, self._describe(override)

@@ -64,7 +64,8 @@ def schedulable(scenario: Scenario) -> Scenario:
     These are left out:
 
     - everything that happens to nodes and links at certain times (faults, the nemesis, random
-    failures, `failed_at`, clock errors), as the scheduler causes crashes, losses and delays itself;
+    failures, `failed_at`, `failed_for`, clock errors), as the scheduler causes crashes, losses and
+    delays itself;
     - the adversarial pump, which is a simpler form of controlled scheduling;
     - processor time, bandwidth and the liveness deadline, as a scheduler may delay any event.
 

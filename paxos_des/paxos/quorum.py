@@ -1,7 +1,7 @@
 """Quorums: which sets of acceptors are enough for phase 1 and for phase 2.
 
 Every phase-1 quorum must intersect every phase-2 quorum. Two quorums of the same phase need not
-intersect (*Flexible Paxos*, Howard et al. 2016, section 2).
+intersect (*Flexible Paxos*, Howard et al. 2016, section 2). Only `Unsafe` may break that rule.
 """
 
 from collections.abc import Collection
@@ -9,8 +9,6 @@ from dataclasses import dataclass
 
 from paxos_des.errors import ScenarioError, mismatch
 from paxos_des.names import NodeId, index_of
-
-NEED_NOT_MEET = "quorums need not meet"
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,17 +35,34 @@ class Flexible:
     phase2: int
 
     def __post_init__(self) -> None:
-        most, both = f"{self.acceptors}, the number of acceptors", self.phase1 + self.phase2
+        self._check_sizes()
+        both = self.phase1 + self.phase2
+        expected = (
+            f"sizes that add up to more than {self.acceptors}, the number of acceptors: "
+            "smaller quorums need not intersect "
+            f'(to see what then goes wrong, set quorums = "unsafe {self.phase1} {self.phase2}")'
+        )
+        _require(both > self.acceptors, expected, f"{self.phase1} + {self.phase2} = {both}")
+
+    def _check_sizes(self) -> None:
+        most = f"{self.acceptors}, the number of acceptors"
         for name, size in (("phase1", self.phase1), ("phase2", self.phase2)):
             _require(1 <= size <= self.acceptors, f"1 to {most}", f"{name} = {size}")
-        sizes = f"phase1 + phase2 = {self.phase1} + {self.phase2} = {both}"
-        _require(both > self.acceptors, f"more than {most}", f"{sizes}, so {NEED_NOT_MEET}")
 
     def is_phase1(self, voters: Collection[NodeId]) -> bool:
         return len(voters) >= self.phase1
 
     def is_phase2(self, voters: Collection[NodeId]) -> bool:
         return len(voters) >= self.phase2
+
+
+class Unsafe(Flexible):
+    """Quorums of any two sizes. If they do not intersect, Paxos can choose two values."""
+
+    __slots__ = ()
+
+    def __post_init__(self) -> None:
+        self._check_sizes()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,9 +15,10 @@ from msgspec import Meta
 
 from paxos_des.names import NodeId, acceptor_name, leader_name
 from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
-from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums
+from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums, Unsafe
 from paxos_des.scenario import parse
 from paxos_des.scenario.delay_syntax import AnyDelay
+from paxos_des.scenario.key_hints import hint_for, words_of
 from paxos_des.scenario.keys import Count
 from paxos_des.scenario.parse import (
     Duration,
@@ -36,16 +37,18 @@ from paxos_des.sim.delays import Constant
 class QuorumConfig(msgspec.Struct, frozen=True):
     """Which sets of acceptors are quorums."""
 
-    kind: Literal["majority", "flexible", "grid"] = "majority"
+    kind: Literal["majority", "flexible", "unsafe", "grid"] = "majority"
     sizes: tuple[int, ...] = ()  # of quorums of phases 1 and 2; or the numbers of rows and columns
 
     def system(self, acceptors: int) -> Quorums:
-        """Return the quorum system for a number of acceptors, if quorums always overlap there."""
+        """Return the quorum system for a number of acceptors, if the sizes fit that number."""
         if self.kind == "majority":
             return Majority(acceptors)
         first, second = self.sizes
         if self.kind == "flexible":
             return Flexible(acceptors=acceptors, phase1=first, phase2=second)
+        if self.kind == "unsafe":
+            return Unsafe(acceptors=acceptors, phase1=first, phase2=second)
         return Grid(acceptors=acceptors, rows=first, columns=second)
 
     def rule(self, acceptors: int) -> QuorumRule:
@@ -59,7 +62,12 @@ class QuorumConfig(msgspec.Struct, frozen=True):
         return " ".join((self.kind, *map(str, self.sizes)))
 
 
-_SIZES = {"majority": (), "flexible": ("phase1", "phase2"), "grid": ("rows", "columns")}
+_SIZES = {
+    "majority": (),
+    "flexible": ("phase1", "phase2"),
+    "unsafe": ("phase1", "phase2"),
+    "grid": ("rows", "columns"),
+}
 
 
 def quorums(found: object, where: str) -> QuorumConfig:
@@ -70,10 +78,26 @@ def quorums(found: object, where: str) -> QuorumConfig:
         words = [found[key] for key in ("kind", *keys)] if set(found) == {"kind", *keys} else []
     kind, *sizes = words or [""]
     if str(kind) not in _SIZES or len(sizes) != len(_SIZES[kind]):
-        allowed = "'majority', 'flexible PHASE1 PHASE2' or 'grid ROWS COLUMNS', or a table"
+        allowed = (
+            "'majority', 'flexible PHASE1 PHASE2', 'unsafe PHASE1 PHASE2' or 'grid ROWS COLUMNS', "
+            "or a table"
+        )
         parse.reject(where, found, allowed)
     numbers = [int(one) if re.fullmatch("[0-9]{1,9}", str(one)) else one for one in sizes]
     return QuorumConfig(kind, convert(numbers, tuple[Size, ...], where))
+
+
+def _phases_sized_by(name: str) -> tuple[int, ...]:
+    """Return the phases of which a user may think that a key sets the size of the quorums."""
+    text = "".join(words_of(name))
+    rest = re.sub("quorums?", "", text.replace("size", ""))
+    if name == "quorums" or not ("quorum" in text or text in ("q1", "q2")):
+        return ()
+    if rest in ("1", "q1", "p1", "phase1", "prepare", "promise", "read", "election"):
+        return (1,)
+    if rest in ("2", "q2", "p2", "phase2", "accept", "write", "replication"):
+        return (2,)
+    return () if rest else (1, 2)
 
 
 class Change(Table, frozen=True):
@@ -157,7 +181,10 @@ class PaxosSettings(ProtocolSettings):
     batch_wait_us: parse.DurationOrZero = 1_000
     """Longest time for which the primary holds a request back to fill a batch."""
     quorums: AnyQuorums = QuorumConfig()
-    """`majority`, `flexible PHASE1 PHASE2` (quorum sizes), or `grid ROWS COLUMNS`."""
+    """Which sets of acceptors are quorums: any `majority`; with `flexible 4 2`, any 4 in phase 1
+    and any 2 in phase 2; with `grid ROWS COLUMNS`, a row in phase 1 and a column in phase 2.
+    `unsafe 2 2` is like `flexible`, but also allows sizes with which quorums need not intersect.
+    """
     max_slots: Count | Literal["unbounded"] = "unbounded"
     """Leaders propose only in slots below this number."""
     heartbeats: Literal["on", "off"] = "on"
@@ -196,6 +223,24 @@ class PaxosSettings(ProtocolSettings):
     """With `on`, a leader becomes and stays primary only if a quorum answers it within
     `heartbeat_timeout`.
     """
+
+    def hint_for_key(self, name: str, given: Mapping[str, object]) -> str:
+        """For a key such as `phase1_quorum`, name the `quorums` that have the given sizes."""
+        acceptors = given.get("acceptors", self.acceptors)
+        if not _phases_sized_by(name) or type(acceptors) is not int:
+            return ""
+        sizes: dict[int, int] = {}
+        for key, size in given.items():
+            if type(size) is int and 1 <= size <= acceptors:
+                sizes |= dict.fromkeys(_phases_sized_by(key), size)
+        if not sizes:
+            return hint_for(["quorums"])
+        # The other size is the smallest one with which quorums intersect.
+        first = sizes.get(1) or acceptors + 1 - sizes[2]
+        second = sizes.get(2) or acceptors + 1 - first
+        if first + second > acceptors:
+            return f': use quorums="flexible {first} {second}"'
+        return f': use quorums="unsafe {first} {second}", as such quorums need not intersect'
 
     @cached_property
     def leader_names(self) -> Names:

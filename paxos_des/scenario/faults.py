@@ -20,6 +20,7 @@ from msgspec.structs import replace
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario import parse
+from paxos_des.scenario.key_hints import hint_in_table
 from paxos_des.scenario.parse import ClockRate, Duration, DurationOrZero, SignedDuration, Text
 from paxos_des.scenario.protocol.partitions import SHAPES
 from paxos_des.scenario.rules import Table, key_of, unparse
@@ -237,7 +238,7 @@ def fault(found: object, where: str) -> Fault:
     for key in given:
         if key not in ("at", *options):
             keys = ("at", action, *options)
-            hint = did_you_mean(str(key), keys)
+            hint = hint_in_table(str(key), keys)
             parse.reject(where, key, f"one of the keys {', '.join(keys)}", hint)
     if not given.keys() >= set(rule.required):
         keys = ("at", action, *rule.required)

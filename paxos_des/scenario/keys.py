@@ -13,24 +13,33 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta
 
-from paxos_des.errors import ScenarioError, describe_input
-from paxos_des.names import did_you_mean
+from paxos_des.errors import ScenarioError
+from paxos_des.node.params import default_params
 from paxos_des.scenario import latency_matrix, parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED, AnyBandwidth
 from paxos_des.scenario.costs import FREE, AnyCosts
 from paxos_des.scenario.delay_syntax import AnyDelay, LinkDelay
 from paxos_des.scenario.faults import AnyFault
+from paxos_des.scenario.key_hints import hint_for, keys_meant, misspelled
 from paxos_des.scenario.latency_matrix import AnyMatrix, Regions
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.node_params import AnyParams, Params
 from paxos_des.scenario.own_protocol import AnyProtocol, protocol_in
 from paxos_des.scenario.parse import Duration, DurationOrZero, Probability, Text
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
 from paxos_des.sim.delays import Constant, Uniform
 from paxos_des.sim.fault_kinds import RULES
 
 Count = Annotated[int, Meta(ge=1, le=10**7)]
-_NAMES_SHOWN = 12
+_USUAL_KEYS = (
+    "acceptors", "leaders", "nodes", "params", "clients", "requests", "delay", "drop", "faults",
+    "nemesis", "horizon",
+)  # fmt: skip
+_FOR_OWN_PROTOCOLS = {
+    "acceptors": "nodes", "leaders": "nodes",
+    "failed_acceptors": "failed_nodes", "failed_leaders": "failed_nodes",
+}  # fmt: skip
 _USUAL_WORDS = {"loss": "drop=0.1", "latency": "delay=5ms", "duration": "horizon=10s"}
 _TARGETS = {"node": '"NODE"', "link": '["NODE","NODE"]', "parts": '[["NODE"],["NODE"]]'}
 
@@ -101,6 +110,10 @@ class CommonKeys:
     """
     failed_at_us: DurationOrZero = 0
     """Time at which the nodes of `failed_…` and `failure_probability` fail."""
+    failed_for_us: Duration | None = None
+    """How long these nodes stay down. They then continue with the state that they had. With `none`,
+    they stay down for good.
+    """
     failed_order: Literal["index", "nearest", "farthest", "random"] = "index"
     """Which nodes of a group fail: those with the lowest `index`; the `nearest` or `farthest` from
     the first primary, by the median round trip; or `random` ones.
@@ -236,21 +249,50 @@ def setting_for(word: str) -> str | None:
     return _USUAL_WORDS.get(word, rest and f'faults=[{{at="1s",{word}={rest}}}]')
 
 
+def hint_for_key(name: str, protocol: ProtocolDefinition) -> str:
+    """Return a half-sentence that says what to write in place of an unknown key."""
+    declared = declared_keys(CommonKeys, protocol.settings_type)
+    keys = [one.removesuffix("_us") for one in declared]
+    if not protocol.kinds:
+        keys = [key for key in keys if key not in ("nodes", "params")]
+    times = [key for key in keys if f"{key}_us" in declared or key.endswith("_timeout")]
+    if hint := _hint_for_param(name, protocol):
+        return hint
+    if name in ("seed", "seeds", "random_seed"):
+        return ": the seed is not a part of the scenario, but an option of the command or function"
+    if name.startswith("nemesis_"):
+        return hint_for(["nemesis"])
+    name = name.partition(".")[0]
+    meant = keys_meant(name, keys, times)
+    # Two kinds of fault have names with which most users mean a key.
+    if name not in ("request", "timeout") and (example := setting_for(name)):
+        return f": use {example}"
+    usual = ", ".join(key for key in _USUAL_KEYS if key in keys)
+    return (
+        hint_for(meant)
+        or f"; the usual keys are {usual} (the manual lists all under Scenario keys)"
+    )
+
+
+def hint_for_key_of_paxos(name: str, protocol: ProtocolDefinition) -> str:
+    """Return what `hint_for_key` does, for a key that only Paxos has."""
+    meant = [_FOR_OWN_PROTOCOLS[name]] if name in _FOR_OWN_PROTOCOLS else []
+    return _hint_for_param(name, protocol) or hint_for(meant)
+
+
+def _hint_for_param(name: str, protocol: ProtocolDefinition) -> str:
+    params = [param for kind in protocol.kinds.values() for param in default_params(kind)]
+    return hint_for([f"params.{one}" for one in misspelled(name.rpartition(".")[2], params)])
+
+
 def parse_keys(keys: Mapping[str, object], where: str, settings_type: type) -> dict[str, Any]:
-    """Return the value of each attribute that is given, of `CommonKeys` or of the settings."""
+    """Return the value of each attribute that is given. All keys must be known: those of
+    `CommonKeys`, or of the settings.
+    """
     declared = declared_keys(CommonKeys, settings_type)
     given: dict[str, object] = {}
     for name, found in keys.items():
         attribute = attribute_of(name, declared)
-        if attribute not in declared:
-            known = [key.removesuffix("_us") for key in declared]
-            hint = (
-                f": use {meant}" if (meant := setting_for(name)) else did_you_mean(str(name), known)
-            )
-            some = "" if hint else f"; known are {', '.join(known[:_NAMES_SHOWN])}, …"
-            place = where.strip(": ") or "scenario"
-            message = f"{place}: unknown key {describe_input(name)}{hint}{some}"
-            raise ScenarioError(message)
         if attribute in given:
             message = f"{where}{name} is given twice, with _us and without"
             raise ScenarioError(message)
@@ -263,7 +305,11 @@ def parse_keys(keys: Mapping[str, object], where: str, settings_type: type) -> d
         values = vars(parse.convert(given, CommonKeys, ""))
         values |= vars(parse.convert(given, settings_type, ""))
     except ScenarioError as error:
-        message = where + re.sub(r"^(\w+?)_us\b", r"\1", str(error))
+        message = str(error)
+        field = declared.get(message.partition(":")[0])
+        if field is not None and field.name.endswith("_us") and field.default is None:
+            message = message.replace(", got ", ", or none, got ", 1)
+        message = where + re.sub(r"^(\w+?)_us\b", r"\1", message)
         raise ScenarioError(message) from None
     return {attribute: values[attribute] for attribute in given}
 

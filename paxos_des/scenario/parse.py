@@ -22,6 +22,7 @@ from msgspec import Meta, inspect
 
 from paxos_des.errors import FailureError, ScenarioError, describe_input, mismatch
 from paxos_des.names import did_you_mean
+from paxos_des.scenario.key_hints import hint_in_table
 from paxos_des.support.files import read_bytes, short_path
 from paxos_des.support.text import NESTING_MAX, TOO_DEEP, decode_text
 
@@ -137,7 +138,7 @@ def _explain(
         if wrong is None:
             required = ", ".join(key for key, field in keys.items() if field.required)
             return path, mismatch("", f"a table with the keys {required}", describe_input(found))
-        hint = did_you_mean(str(wrong), keys)
+        hint = hint_in_table(str(wrong), keys)
         return path, mismatch("", f"one of the keys {', '.join(keys)}", describe_input(wrong), hint)
     words = [
         word for one in expected if isinstance(one, inspect.LiteralType) for word in one.values

@@ -21,12 +21,12 @@ from typing import Any
 
 import msgspec
 
-from paxos_des.errors import ScenarioError, describe_input, mismatch, short_repr
+from paxos_des.errors import ScenarioError, describe_input, short_repr
 from paxos_des.names import NodeId, did_you_mean, is_of_package
 from paxos_des.scenario import parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED
 from paxos_des.scenario.delay_syntax import format_delay
-from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, OF_TIMERS
+from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, OF_TIMERS, Fault
 from paxos_des.scenario.giving_way import concession
 from paxos_des.scenario.groups import failed_in, fit_groups
 from paxos_des.scenario.keys import (
@@ -36,6 +36,8 @@ from paxos_des.scenario.keys import (
     attribute_of,
     declared_keys,
     format_keys,
+    hint_for_key,
+    hint_for_key_of_paxos,
     parse_keys,
     parse_setting,
     resolve_paths,
@@ -68,6 +70,7 @@ _WRITTEN_IF_SET = (
     "default_seed",
     "recovery_bound",
     "failed_at_us",
+    "failed_for_us",
     "failed_order",
     "failure_probability",
     "check_quorum",
@@ -345,6 +348,22 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """Whether a run may have nodes that fail at `failed_at`."""
         return bool(self.failed_names or self.failure_probability)
 
+    @property
+    def has_timed_failures(self) -> bool:
+        """Whether the nodes of `failed_…` start, and are then failed as by a fault. Otherwise they
+        are down from the start, and for good.
+        """
+        return bool(self.failed_at_us or self.failed_for_us)
+
+    @property
+    def failed_until_us(self) -> int | None:
+        """When the nodes of `failed_…` return; None if they stay down."""
+        return None if self.failed_for_us is None else self.failed_at_us + self.failed_for_us
+
+    def failure_of(self, name: NodeId) -> Fault:
+        """Return the fault that does to a node what `failed_at` and `failed_for` say."""
+        return Fault(self.failed_at_us, "fail", (name,), duration_us=self.failed_for_us)
+
     @cached_property
     def failed_groups(self) -> tuple[tuple[Names, int], ...]:
         """Each group of which nodes fail, and how many do."""
@@ -395,11 +414,13 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         return (self.failed_names,)
 
     def without_late_failures(self) -> "Scenario":
-        """Return this scenario without failed nodes, unless they are failed from the start."""
-        if not self.failed_at_us:
+        """Return this scenario without failed nodes, unless they are down in the whole run."""
+        if not self.has_timed_failures:
             return self
         keys = ("failed_nodes", "failure_probability", *self.definition.failed_keys)
-        return self.replace(**dict.fromkeys(keys, 0), failed_at_us=0, failed_order="index")
+        return self.replace(
+            **dict.fromkeys(keys, 0), failed_at_us=0, failed_for_us=None, failed_order="index"
+        )
 
     @cached_property
     def client_names(self) -> Names:
@@ -470,12 +491,12 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         faults = [f"{pluralize(len(self.faults), 'fault')} at fixed times"] if self.faults else []
         if self.has_script:
             faults = [f"a script of {pluralize(len(self.faults), 'fault')}"]
-        if self.failed_at_us and self.failed_names:
-            failing = pluralize(len(self.failed_names), "node")
-            faults.append(f"{failing} failed at {unparse_duration(self.failed_at_us)}")
+        how_long = f" for {unparse_duration(self.failed_for_us)}" if self.failed_for_us else ""
+        when = f"at {unparse_duration(self.failed_at_us)}{how_long}"
+        if self.has_timed_failures and self.failed_names:
+            faults.append(f"{pluralize(len(self.failed_names), 'node')} failed {when}")
         if share := self.failure_probability:
-            at = unparse_duration(self.failed_at_us)
-            faults.append(f"nodes fail at {at} with a probability of {100 * share:.3g} %")
+            faults.append(f"nodes fail {when} with a probability of {100 * share:.3g} %")
         if self.random_failures:
             faults.append("random outages")
         if self.nemesis is not None:
@@ -641,15 +662,26 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         name = self.protocol
         if "protocol" in keys:
             name = parse_keys({"protocol": keys["protocol"]}, where, ProtocolSettings)["protocol"]
-        settings_type = definition_of(name).settings_type
-        known = declared_keys(CommonKeys, settings_type)
-        usual = declared_keys(protocol_named(DEFAULT_PROTOCOL).settings_type)
+        protocol = definition_of(name)
+        known = declared_keys(CommonKeys, protocol.settings_type)
         for key in keys:
-            if attribute_of(key, known) not in known and attribute_of(key, usual) in usual:
-                expected, got = "a key of any protocol", "one that only Paxos has"
-                hint = did_you_mean(key, [one for one in known if one.endswith("nodes")])
-                raise ScenarioError(mismatch(where + key.removesuffix("_us"), expected, got, hint))
-        return parse_keys(keys, where, settings_type)
+            if attribute_of(key, known) not in known:
+                raise ScenarioError(self._about_unknown_key(key, keys, protocol, where))
+        return parse_keys(keys, where, protocol.settings_type)
+
+    def _about_unknown_key(
+        self, key: str, keys: Mapping[str, object], protocol: ProtocolDefinition, where: str
+    ) -> str:
+        """Return the refusal of one of some keys, which a protocol does not have."""
+        usual = declared_keys(protocol_named(DEFAULT_PROTOCOL).settings_type)
+        if attribute_of(key, usual) in usual:
+            key = key.removesuffix("_us")
+            hint = hint_for_key_of_paxos(key, protocol)
+            return f"{where}{key}: only the built-in Paxos has this key{hint}"
+        has_same_keys = type(self.settings) is protocol.settings_type
+        settings = self.settings if has_same_keys else protocol.settings_type()
+        hint = settings.hint_for_key(key, keys) or hint_for_key(key, protocol)
+        return f"{where.strip(': ') or 'scenario'}: unknown key {describe_input(key)}{hint}"
 
     def _change(self, keys: Mapping[str, object], where: str) -> None:
         """Change some keys. Settings that a new protocol does not have are dropped."""

@@ -202,7 +202,7 @@ def endless_faults(
     may_crash = it.random_failures or any(
         one.rule.stops == "down" or one.rule.corrupts for one in it.faults
     )
-    failures = (Fault(it.failed_at_us, "fail", (name,)) for name in failed)
+    failures = map(it.failure_of, failed)
     healed = () if it.nemesis is None else (Fault(it.nemesis.until_us, "heal-all"),)
     for fault in sorted(
         (*failures, *it.faults, *healed), key=lambda one: (bool(one.trigger), one.at_us)
@@ -273,7 +273,7 @@ def _refuse_without_quorum(it: "Scenario", lasting: _Lasting) -> NoReturn:
 def _check_horizon(it: "Scenario", deadline_us: int) -> None:
     """Refuse a horizon that comes before the deadline for liveness."""
     ends_us = [0 if it.nemesis is None else it.nemesis.until_us]
-    ends_us.append(it.failed_at_us if it.may_fail_nodes else 0)
+    ends_us.append((it.failed_until_us or it.failed_at_us) if it.may_fail_nodes else 0)
     ends_us += [fault.at_us + fault.length_us for fault in it.faults]
     for rule in it.random_failures:
         if rule.end_us is None:

@@ -81,7 +81,7 @@ def test_refuses_what_does_not_fit_the_acceptors_or_need_not_meet() -> None:
         (lambda: Flexible(acceptors=3, phase1=3, phase2=0), "expected 1 to 3, .*, got phase2 = 0"),
         (
             lambda: Flexible(acceptors=6, phase1=4, phase2=2),
-            "expected more than 6, .* need not meet",
+            "more than 6, .* need not intersect .*unsafe 4 2",
         ),
         (lambda: Grid(acceptors=6, rows=2, columns=2), "expected 6, .* = 4 places"),
         (lambda: Grid(acceptors=6, rows=-2, columns=-3), "1 or more rows and columns"),

@@ -87,7 +87,7 @@ BAD: list[tuple[str, dict[str, object]]] = [
     ("cannot read file", {"delay": {"kind": "samples", "file": "nowhere/pings.txt"}}),
     ("'majority'", {"quorums": "majorty"}),
     ("'majority'", {"quorums": {"kind": ["grid"]}}),
-    ("need not meet", {"quorums": "flexible 1 2"}),
+    ("need not intersect", {"quorums": "flexible 1 2"}),
     ("the number of acceptors", {"quorums": "grid 2 2"}),
     ("at least one of delay, drop, duplicate", {"links": [{"from": "*", "to": "*"}]}),
     ("matches some node", {"links": [{"from": "cleint-*", "to": "*", "drop": 1}]}),

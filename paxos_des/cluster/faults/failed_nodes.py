@@ -2,7 +2,6 @@
 
 from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.names import NodeId
-from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.protocol.topology import Names
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import ChoiceKey, ChoiceSource, probability_threshold, stream_id
@@ -47,7 +46,7 @@ class FailedNodes:
         """Fail them after the start. As a fault, that outlasts another `fail` with a duration."""
         self._is_due = False
         for name in self.names:
-            injector.apply(Fault(self._scenario.failed_at_us, "fail", (name,)))
+            injector.apply(self._scenario.failure_of(name))
 
     def _with_chance(self, names: Names) -> Names:
         if not self._by_chance:

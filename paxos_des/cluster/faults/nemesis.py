@@ -179,6 +179,7 @@ class FaultTolerance(NamedTuple):
     failing: tuple[tuple[NodeId, ...], ...] = ((),)  # one of these sets fails later
     failing_us: int = 0
     has_recovery: bool = False  # a class calls `begins_recovery`
+    failing_until_us: int | None = None  # when the `failing` nodes return; None: never
 
 
 class FaultBudget:
@@ -222,6 +223,8 @@ class FaultBudget:
             if not (is_safe and cause.kind == "crash" and is_safe(name))
         ]
         is_failing = until_us >= known.failing_us or fault.kind in PERMANENT
+        if known.failing_until_us is not None and from_us > known.failing_until_us:
+            is_failing = False
         return all(
             self.is_enough((*self._for_ever, *meanwhile, *harmed, *failing))
             for failing in (known.failing if is_failing else ((),))

@@ -125,7 +125,7 @@ def _ended_by_nemesis(it: Scenario, asked: Asked, faults: dict[Fault, str]) -> I
     """Yield the user's faults that may last longer without the nemesis."""
     if it.nemesis is None:
         return
-    keys = {"failed_nodes", "failure_probability", *it.definition.failed_keys}
+    keys = {"failed_nodes", "failure_probability", "failed_for", *it.definition.failed_keys}
     why = "the nemesis then ends all faults"
     if faults or asked.keys & keys:
         with suppress(ScenarioError):  # under a deadline, faults that last have to leave a quorum
@@ -144,7 +144,7 @@ def _ended_by_nemesis(it: Scenario, asked: Asked, faults: dict[Fault, str]) -> I
 
 
 def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
-    """Yield what `failed_at` and `failed_order` need."""
+    """Yield what `failed_at`, `failed_for` and `failed_order` need."""
     at_us, centre = it.failed_at_us, it.failed_centre
     for key in ("failed_at", "failed_order", "failure_probability"):
         fails = bool(it.failed_names) if key == "failed_order" else it.may_fail_nodes
@@ -153,6 +153,7 @@ def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
         rest = " beyond keeping the nodes up" * (key == "failed_at")
         yield Doubt(key, "the run ends before, at its horizon", at_us < it.horizon_us, rest)
         yield Doubt(key, _ENDED_BEFORE, partial(_has_reached, at_us), rest)
+    yield from _doubts_about_return(it)
     groups = [names for names, count in it.failed_groups if count < len(names)]
     yield Doubt("failed_order", "all nodes of the group fail", bool(groups))
     if it.failed_order in ("nearest", "farthest"):
@@ -172,6 +173,23 @@ def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
         )
         subject = f"failed_order at {unparse_duration(at_us)}"  # a sweep may vary the time
         yield Doubt(subject, why, _is_around_primary, " around the primary")
+
+
+def _doubts_about_return(it: Scenario) -> Iterator[Doubt]:
+    """Yield what `failed_for` needs."""
+    if it.failed_for_us is None:
+        return
+    yield Doubt("failed_for", f"no node fails (set {_failed_key(it)})", it.may_fail_nodes)
+    until_us = it.failed_at_us + it.failed_for_us
+    is_healed = it.nemesis is not None and it.failed_at_us <= it.nemesis.until_us < until_us
+    if is_healed or not it.may_fail_nodes:
+        return
+    subject = f"failed_for of {unparse_duration(it.failed_for_us)}"  # a sweep may vary the time
+    rest = "" if it.failed_at_us else " beyond letting the nodes start before they fail"
+    why = "the run reaches its horizon before the nodes return"
+    yield Doubt(subject, why, until_us < it.horizon_us, rest)
+    why = 'the run ended before the nodes returned (set stop_when = "horizon")'
+    yield Doubt(subject, why, partial(_has_reached, until_us), rest)
 
 
 def _failed_key(it: Scenario) -> str:

@@ -17,8 +17,8 @@ from paxos_des.scenario.scenario import Scenario
 
 SUBJECTS_SHOWN = 4
 _TIMED = (
-    "faults", "nemesis", "random_failures", "failed_at", "clocks", "receive_cost", "send_cost",
-    "pump", "bandwidth",
+    "faults", "nemesis", "random_failures", "failed_at", "failed_for", "clocks", "receive_cost",
+    "send_cost", "pump", "bandwidth",
 )  # fmt: skip
 """Keys that a scheduled run leaves out."""
 RANDOM_KEYS = ("drop", "duplicate", "nemesis", "random_failures", "failure_probability")

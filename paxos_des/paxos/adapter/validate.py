@@ -2,11 +2,9 @@
 
 from collections.abc import Mapping
 
-from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.node import Node
 from paxos_des.paxos.lease import holder_duration_us
-from paxos_des.paxos.quorum import NEED_NOT_MEET
 from paxos_des.paxos.settings import PaxosSettings, asked_for, settings_of
 from paxos_des.scenario.parse import reject, unparse_duration
 from paxos_des.scenario.protocol.definition import KeyNeed
@@ -20,7 +18,7 @@ _OF_LEASES = ("lease_duration", "max_clock_drift")
 
 def validate_settings(scenario: Scenario) -> None:
     it = settings_of(scenario)
-    _check_quorums(scenario)
+    check_value("quorums", lambda: it.quorum_system)
     has_replicas, can_change = scenario.state_machine != "none", it.reconfiguration_lag != "never"
     rules = [
         (it.failed_acceptors > it.acceptors, "failed_acceptors", f"0 to {it.acceptors}"),
@@ -43,21 +41,6 @@ def validate_settings(scenario: Scenario) -> None:
     _check_changes(it, "reconfigurations")
     for name in it.primary_names:
         require_known("initial_primaries", name, it.leader_names)
-
-
-def _check_quorums(scenario: Scenario) -> None:
-    """Refuse wrong quorums. If they need not meet, say how to see what that leads to."""
-    try:
-        check_value("quorums", lambda: settings_of(scenario).quorum_system)
-    except ScenarioError as error:
-        if not str(error).endswith(NEED_NOT_MEET):
-            raise
-        bug = "flexible-sum-n"
-        way = f"to see what then goes wrong, run `paxos-des fuzz {bug} --seeds 100`"
-        if getattr(scenario.definition, "bug", "") == bug:
-            way = f"{bug} makes such quorums itself: leave out quorums"
-        message = f"{error}; {way}"
-        raise ScenarioError(message) from None
 
 
 def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:

@@ -50,7 +50,7 @@ def quorum_rule(acceptors: int, kind: str = "majority", sizes: tuple[int, ...] =
     """Return the rule that the key `quorums` states."""
     if kind == "majority":
         return _BySize(acceptors, acceptors // 2 + 1, acceptors // 2 + 1)
-    return _BySize(acceptors, *sizes) if kind == "flexible" else _RowOrColumn(acceptors, *sizes)
+    return _RowOrColumn(acceptors, *sizes) if kind == "grid" else _BySize(acceptors, *sizes)
 
 
 def has_both_quorums(rule: QuorumRule, voters: Collection[NodeId]) -> bool:

@@ -50,6 +50,12 @@ warning about keys that change something else."""
 class ProtocolSettings:
     """The scenario keys that a protocol adds. A subclass declares them as `CommonKeys` does."""
 
+    def hint_for_key(self, name: str, given: Mapping[str, object]) -> str:
+        """Return a half-sentence that says what to write in place of one of the `given` keys, which
+        is unknown. With an empty one, the refusal suggests keys by their names.
+        """
+        return ""
+
 
 class FaultMix(NamedTuple):
     """Which faults the nemesis favours."""

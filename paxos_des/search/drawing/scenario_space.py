@@ -74,7 +74,7 @@ def last_fault_us(fixed: Keys) -> int:
     ends_us += [rule.end_us or 0 for rule in fixed.get("random_failures", ())]
     nemesis = fixed.get("nemesis")
     ends_us.append(0 if nemesis is None else nemesis.until_us)
-    ends_us.append(fixed.get("failed_at_us", 0))
+    ends_us.append(fixed.get("failed_at_us", 0) + (fixed.get("failed_for_us") or 0))
     return max(ends_us)
 
 
@@ -142,7 +142,9 @@ def _with_failed_node(nemeses: Aspect, fixed: Keys, group: str, until_us: int) -
     """
     failed = {key for key in fixed if key.startswith("failed_")}
     count = {"failed_nodes": {group: 1}}
-    if failed - {"failed_at_us", "failed_order"} or (not failed and "nemesis" in fixed):
+    if failed - {"failed_at_us", "failed_for_us", "failed_order"} or (
+        not failed and "nemesis" in fixed
+    ):
         return nemeses
     if failed:
         return Aspect([{**one, **count} for one in nemeses.options], nemeses.options)

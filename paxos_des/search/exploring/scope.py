@@ -70,8 +70,12 @@ class Scope:
             keys["duplicate"] = 0.01
         has_faults = scenario.faults or scenario.nemesis or scenario.random_failures
         unseen = ["the faults of the scenario"] if has_faults else []
-        if scenario.may_fail_nodes and scenario.failed_at_us:
-            unseen.append("nodes that fail at failed_at")
+        if scenario.may_fail_nodes and scenario.has_timed_failures:
+            unseen.append(
+                "nodes that fail at failed_at or return after failed_for"
+                if scenario.failed_for_us
+                else "nodes that fail at failed_at"
+            )
         elif scenario.failure_probability or (
             scenario.failed_names and scenario.failed_order == "random"
         ):

@@ -86,8 +86,8 @@ class BoundWatch:
         scenario, trace, self._failed = cluster.scenario, cluster.trace, cluster.failed
         self._failed_us = scenario.failed_at_us
         self._sets = [one for one in scenario.definition.voter_sets(scenario) if one.is_spared]
-        self._down = set(() if self._failed_us else self._failed.names)
-        if self._failed_us:
+        self._down = set(() if scenario.has_timed_failures else self._failed.names)
+        if scenario.has_timed_failures:
             trace.observe(FailEvent, self._on_fail)
         trace.observe(CrashEvent, self._on_crash)
         trace.observe(RestartEvent, lambda event: self._down.discard(event.node))

@@ -156,6 +156,7 @@ SIMPLE: tuple[dict[str, Any], ...] = (
     {"failed_nodes": 0},
     {"failure_probability": 0.0},
     {"failed_at_us": 0},
+    {"failed_for_us": None},
     {"failed_order": "index"},
     {"latency_matrix": None, "regions": ()},
 )  # fmt: skip
@@ -347,6 +348,7 @@ _OTHER_PASSES = (
     "failed_nodes",
     "failure_probability",
     "failed_at_us",
+    "failed_for_us",
     "horizon_us",
     "default_seed",
     "liveness_deadline_us",
