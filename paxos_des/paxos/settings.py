@@ -157,7 +157,8 @@ class PaxosSettings(ProtocolSettings):
     acceptors: Annotated[int, Meta(ge=1, le=1000)] = 5
     """Number of acceptors."""
     leaders: Annotated[int, Meta(ge=1, le=100)] = 2
-    """Number of leaders."""
+    """Number of leaders. Each is a proposer and a learner. The one that proposes is the *primary*.
+    """
     standby_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
     """Number of further acceptors, which take part once a reconfiguration adds them."""
     failed_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
@@ -167,7 +168,9 @@ class PaxosSettings(ProtocolSettings):
     initial_primaries: Literal["highest", "all", "none"] | tuple[Text, ...] = "highest"
     """Leaders that start as primary: `highest` (the last one), `all`, `none`, or a list."""
     phase1: Literal["per-slot", "stable"] = "stable"
-    """Whether phase 1 runs once for all slots (`stable`), or `per-slot`."""
+    """With `stable`, a primary runs phase 1 (Prepare and Promise) once for all slots of the log.
+    With `per-slot`, it runs phase 1 for each slot.
+    """
     reconfigurations: tuple[Change, ...] = ()
     """List of changes of the acceptors. Each has a time `at`, and `add = "acceptor-5"`,
     `remove = "acceptor-0"` or `replace = ["acceptor-0", "acceptor-5"]`.
@@ -175,7 +178,7 @@ class PaxosSettings(ProtocolSettings):
     reconfiguration_lag: Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"] = "never"
     """Number of slots after which a chosen reconfiguration takes effect."""
     window: Count = 100
-    """Number of slots that a stable leader works on at once."""
+    """Largest number of slots in which the primary proposes at once, with `phase1 = "stable"`."""
     batch_size: Annotated[int, Meta(ge=1, le=10_000)] = 1
     """Largest number of requests in one slot."""
     batch_wait_us: parse.DurationOrZero = 1_000
@@ -188,7 +191,7 @@ class PaxosSettings(ProtocolSettings):
     max_slots: Count | Literal["unbounded"] = "unbounded"
     """Leaders propose only in slots below this number."""
     heartbeats: Literal["on", "off"] = "on"
-    """With `off`, the primary sends none."""
+    """With `on`, the primary sends heartbeats, and another leader takes over if they stop."""
     heartbeat_interval_us: Duration = 1_000_000
     """Time between two heartbeats."""
     heartbeat_timeout: AnyDelay = Constant(2_000_000)
@@ -196,25 +199,33 @@ class PaxosSettings(ProtocolSettings):
     drawn anew after each heartbeat.
     """
     elections: Literal["highest-index", "highest-ballot"] = "highest-index"
-    """Which of several primaries the other leaders follow; with `highest-ballot`, the latest."""
+    """Which primary the other leaders follow if there are several: the one with the
+    `highest-index`, or the one with the `highest-ballot`.
+    """
     retransmit_timeout_us: Duration = 500_000
     """Time after which a leader resends an unanswered message."""
     backoff_min_us: Duration = 10_000
-    """Shortest time before a rejected leader tries a higher ballot. It doubles each time."""
+    """Shortest time for which a leader waits after a rejection, before it tries a higher ballot. It
+    doubles with each rejection.
+    """
     backoff_max_us: Duration = 50_000
-    """Longest such time, which doubles too."""
+    """Longest time for which a leader waits after a rejection. It doubles too."""
     gap_timeout_us: Duration = 1_000_000
     """Time after which the primary fills a gap in its log with a no-op."""
     catch_up_interval_us: Duration = 500_000
     """Time between two attempts of a leader to get values that it missed."""
     catch_up_batch: Annotated[int, Meta(ge=1, le=10**6)] = 500
-    """Largest number of values in one answer to such a leader."""
+    """Largest number of missed values that a leader gets in one message."""
     snapshot_interval: Count | Literal["never"] = "never"
     """Number of slots between two snapshots."""
     peer_timeout_us: Duration = 10_000_000
-    """Time without a message after which a leader no longer prevents the deletion of slots."""
+    """Slots are deleted from the log only when all leaders have a snapshot of them. A leader that
+    has been silent for this time does not count.
+    """
     reads: Literal["log", "lease"] = "log"
-    """With `lease`, a primary that holds a lease answers reads without a slot."""
+    """With `log`, a read takes a slot, like a write. With `lease`, a primary that holds a lease
+    answers reads from its own state.
+    """
     lease_duration_us: Duration = 500_000
     """Time for which an acceptor grants a lease."""
     max_clock_drift: Probability = 0.01

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from paxos_des.errors import ScenarioError
 from paxos_des.names import did_you_mean
 from paxos_des.scenario import parse
-from paxos_des.scenario.key_hints import hint_in_table
+from paxos_des.scenario.key_hints import hint_for, hint_in_table, misspelled
 from paxos_des.scenario.parse import ClockRate, Duration, DurationOrZero, SignedDuration, Text
 from paxos_des.scenario.protocol.partitions import SHAPES
 from paxos_des.scenario.rules import Table, key_of, unparse
@@ -225,8 +225,13 @@ _TARGETS: dict[str, tuple[Any, str]] = {
 def fault(found: object, where: str) -> Fault:
     table: Mapping[Any, Any] = found if isinstance(found, Mapping) else {}
     actions = [action for action in ACTIONS if action in table]
-    if len(actions) != 1 or not table.keys() & {"at", "on", "after"}:
-        parse.reject(where, found, f"a table with at, on or after, and one of {', '.join(ACTIONS)}")
+    if len(actions) > 1:
+        parse.reject(where, actions, "one fault in each table")
+    if not actions:
+        expected = f"a table with a time (at) and one of the faults {', '.join(ACTIONS)}"
+        parse.reject(where, found, expected, _hint_for_action(table))
+    if not table.keys() & {"at", "on", "after"}:
+        parse.reject(where, found, "the key 'at' with a time, or 'on' or 'after' with a step")
     action = actions[0]
     target = table[action]
     kind, place = _kind_and_target(action, target, f"{where}, {action}" if where else action)
@@ -250,13 +255,23 @@ def fault(found: object, where: str) -> Fault:
     return made
 
 
+def _hint_for_action(table: Mapping[Any, Any]) -> str:
+    """Return a half-sentence about a table that names no fault; or nothing."""
+    for key in table:
+        if key in ("drop", "lose", "loss"):
+            return ": to lose messages, use filter or cut"
+        if key not in ("at", *OPTIONS) and (meant := misspelled(str(key), ACTIONS)):
+            return hint_for(meant)
+    return ""
+
+
 def _check_options(made: Fault, found: Mapping[Any, Any], where: str) -> None:
     if made.amount_us < 0 and made.kind != "clock-jump":
         parse.reject(f"{where}, amount", found["amount"], "0us or more")
     if made.interval_us == 1:  # it lasts for half of the time
         parse.reject(f"{where}, interval", found["interval"], "2us or more")
     if (made.state == "one-link") != bool(made.peer):
-        parse.reject(where, found, "a key peer with the state 'one-link', and with no other")
+        parse.reject(where, found, "the key peer if the state is 'one-link', and otherwise no peer")
     if made.on and made.after:
         parse.reject(where, found, "only one of the keys on and after")
     if made.until and made.until.nth == "every":

@@ -50,14 +50,27 @@ _FILLERS = frozenset((
 ))  # fmt: skip
 """Words that add nothing to a name: `num_acceptors` is `acceptors`, and `drop_rate` is `drop`."""
 _OF_TIMES = frozenset(("timeout", "duration", "interval", "period", "time", "wait"))
-_GENERIC = _OF_TIMES | {"min", "max", "size", "limit", "at", "for", "default", "random"}
+_GENERIC = _OF_TIMES | {
+    "min",
+    "max",
+    "size",
+    "limit",
+    "at",
+    "for",
+    "in",
+    "out",
+    "up",
+    "when",
+    "default",
+    "random",
+}
 """Words that do not say what a key is about."""
 _FIELDS_OF_MESSAGES = ("slot", "slots", "ballot", "round", "term", "index", "value")
 _SUGGESTIONS_MAX = 3
 _SHORT_WORD = 3
 """A word of up to so many letters becomes another word by one typo."""
-_LONG_WORD = 9
-"""A word of so many letters can still be recognized with two typos."""
+_LONG_WORD = 6
+"""A word of so many letters can still be recognized with two typos, unless one is its start."""
 
 
 def words_of(name: str) -> list[str]:
@@ -141,14 +154,14 @@ def _is_misspelling(words: list[str], right: list[str]) -> bool:
     if _is_close("".join(words), "".join(right), typos_max=1):
         return True
     return len(words) == len(right) and all(
-        _is_close(word, other, typos_max=2 if len(other) >= _LONG_WORD else 1)
+        _is_close(word, other, 2 if len(other) >= _LONG_WORD and word[0] == other[0] else 1)
         for word, other in zip(words, right, strict=True)
     )
 
 
 def _is_close(word: str, right: str, typos_max: int) -> bool:
-    if len(right) <= _SHORT_WORD:
-        return sorted(word) == sorted(right)
+    if len(right) <= _SHORT_WORD and set(word) != set(right):
+        return False
     return abs(len(word) - len(right)) <= typos_max and _typos(word, right) <= typos_max
 
 

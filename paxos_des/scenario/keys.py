@@ -57,30 +57,33 @@ class CommonKeys:
     name: Text = "custom"
     """Name in the output; by default, that of the scenario's file."""
     protocol: AnyProtocol = DEFAULT_PROTOCOL
-    """`multi-paxos`, a mutant, or your own: `file.py:Class`."""
+    """`multi-paxos`, the name of a built-in bug (a mutant), or your own class: `file.py:Class`."""
     nodes: rules.AnyNodes = rules.NodeCounts()
     """Number of nodes of your own protocol, or a table with the number in each of its groups."""
     params: AnyParams = Params()
     """Table of values for the `params` that your protocol declares."""
     default_random: Literal["per-node", "same"] = "per-node"
-    """With `same`, `Node.random` gives each node and each restart the same numbers in the default
-    schedule.
+    """What `Node.random` gives in a run without a seed: other numbers for each node and after each
+    restart (`per-node`), or always the `same` numbers.
     """
     default_seed: Annotated[int, Meta(ge=0, le=2**53)] | None = None
-    """In a run without a seed, it draws `Node.random` and the times that have no override. It adds
-    no loss and no fault.
+    """In a run without a seed, `Node.random` and all random times are drawn with this seed, unless
+    the schedule overrides them. It adds no loss and no fault.
     """
     recovery_bound: Literal["off", "on"] = "off"
-    """With `on`, the faults of a schedule keep the bound of a removed nemesis while nodes recover
-    (`begins_recovery`).
+    """With `on`, a fault of a schedule is skipped if too few nodes would be left while others
+    recover (`begins_recovery`). A bounded nemesis has that rule too, so shrinking sets this key
+    when it removes one.
     """
     handler_cpu_limit_us: Duration = 3_000_000
     """CPU time after which a handler of your own protocol counts as endless."""
     event_limit: Annotated[int, Meta(ge=1, le=10**15)] = 100_000
-    """Messages or events of your own protocol in one simulated second that count as a storm."""
+    """Largest number of messages or events that your own protocol may cause in one simulated
+    second. More are reported as a storm of messages.
+    """
     stall_max_us: DurationOrZero | None = None
-    """Longest time for which the threads of a `Program` lose the processor, each between two of its
-    waits. By default, the `stall_max` of the adapter, or 20 ms.
+    """Longest time for which a thread of a `Program` may be held up between two blocking calls, as
+    a busy machine would do. By default, the `stall_max` of the `Program`, or 20 ms.
     """
     program_rules: Literal["v1", "v2"] = "v2"
     """With `v1`, the clocks of a `Program` stand still within an event, log files are discarded,
@@ -103,23 +106,29 @@ class CommonKeys:
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0
-    """Number of nodes that fail, or a table by group. In Paxos, a number counts acceptors."""
+    """Number of nodes that fail, or a table with that number for each group. In Paxos, a number
+    counts acceptors. A failed node handles no messages and no timers, but keeps its state.
+    """
     failure_probability: Probability = 0.0
     """Probability that each acceptor, or each node of your own protocol, fails. With the same seed,
-    a higher probability adds nodes.
+    a higher probability fails the same nodes and further ones.
     """
     failed_at_us: DurationOrZero = 0
-    """Time at which the nodes of `failed_…` and `failure_probability` fail."""
+    """Time at which the nodes of `failed_acceptors`, `failed_leaders`, `failed_nodes` and
+    `failure_probability` fail.
+    """
     failed_for_us: Duration | None = None
-    """How long these nodes stay down. They then continue with the state that they had. With `none`,
-    they stay down for good.
+    """How long the failed nodes stay down, counted from `failed_at`. They then continue with the
+    state that they had. With `none`, they stay down for good.
     """
     failed_order: Literal["index", "nearest", "farthest", "random"] = "index"
-    """Which nodes of a group fail: those with the lowest `index`; the `nearest` or `farthest` from
-    the first primary, by the median round trip; or `random` ones.
+    """Which nodes of a group fail: those with the lowest `index`; those `nearest` to the first
+    primary or `farthest` from it, by the median round trip; or `random` ones.
     """
     faults: tuple[AnyFault, ...] = ()
-    """List of [faults](faults.md) at fixed times or steps."""
+    """List of [faults](faults.md). Each begins at a fixed time, or when a node handles or sends a
+    certain message.
+    """
     nemesis: NemesisConfig | None = None
     """Table of settings for [random faults](scenarios.md#random-faults)."""
     random_failures: tuple[rules.FailureRepairRule, ...] = ()
@@ -127,45 +136,59 @@ class CommonKeys:
     requests: Annotated[int, Meta(ge=0, le=10**7)] = 100
     """Number of requests that all clients send in total."""
     state_machine: Literal["none", "kv", "register", "list"] = "none"
-    """What commands are applied to: `kv`, `register` or `list`."""
+    """What the chosen commands are applied to: a key-value store (`kv`), a `register`, a `list`, or
+    `none`.
+    """
     operations: rules.AnyOperations = rules.OperationMix()
-    """`puts` for plain writes, or weights by operation, such as `{ put = 2, get = 1 }`."""
+    """What clients ask for: only writes (`puts`), or a random mix with these weights, such as `{
+    put = 2, get = 1 }`.
+    """
     key_count: Annotated[int, Meta(ge=1, le=1000)] = 1
     """Number of keys that operations on `kv` use."""
     max_in_flight: Count | Literal["all"] = "all"
     """Number of unanswered requests that a client may have."""
     arrivals: Literal["closed", "open", "poisson"] = "closed"
-    """With `closed`, a client fills `max_in_flight`, and then asks again after each answer. With
-    `open` or `poisson`, requests arrive regardless of answers.
+    """When clients send requests. With `closed`, a client sends `max_in_flight` requests, and then
+    another one after each answer. With `open` (at intervals) or `poisson` (at a rate), it does not
+    wait for answers.
     """
     arrival_rate: Annotated[float, Meta(ge=0.001, le=10**6)] = 100.0
     """Requests per second of each client, with Poisson arrivals."""
     think_min_us: DurationOrZero = 0
     """Shortest time between an answer and the next request, with closed arrivals."""
     think_max_us: DurationOrZero = 0
-    """Longest such time."""
+    """Longest time between an answer and the next request, with closed arrivals."""
     interarrival_min_us: Duration = 10_000
     """Shortest time between two requests of a client, with open arrivals."""
     interarrival_max_us: Duration = 10_000
-    """Longest such time."""
+    """Longest time between two requests of a client, with open arrivals."""
     first_contact: Text = "highest"
-    """Leader that a client asks first: `highest`, `spread` (each in turn), `own` (client i asks
-    leader i), or a name. In your own protocol, the default also asks each node in turn.
+    """Leader that a client asks first: the one with the `highest` index, each in turn (`spread`),
+    leader i for client i (`own`), or the one with this name. With your own protocol, the default
+    also asks each node in turn.
     """
     client_retries: Literal["on", "off"] = "on"
     """With `off`, a client sends a request once, and gives it up after `request_timeout`."""
     timed_out: Literal["pending", "ended"] = "pending"
-    """With `ended`, an operation must not take effect after its client has given it up."""
+    """What the check of linearizability assumes of a request that its client has given up: it may
+    still take effect later (`pending`), or it must not (`ended`).
+    """
     request_timeout_us: Duration = 2_000_000
-    """A client sends an unanswered request to the next leader after one to two of these times."""
+    """Time for which a client waits for an answer before it sends the request to the next leader. A
+    request can wait up to twice as long.
+    """
     request_timeout_max_us: DurationOrZero = 0
     """If set, the request timeout doubles with each attempt, up to this limit."""
     retry_jitter: Probability = 0.0
-    """Largest random addition to the request timeout, as a share of it."""
+    """Largest random addition to the request timeout: with 0.5, it is up to 50 % longer."""
     pump: Literal["plain", "adversarial"] = "plain"
-    """With `adversarial`, a node handles its messages late and in any order."""
+    """How a node takes messages from its inbox: as they arrive (`plain`), or late and in any order
+    (`adversarial`).
+    """
     pump_wait_us: Duration = 100_000
-    """Time that the adversarial pump waits for a message before it delivers an earlier one."""
+    """Time for which the adversarial pump waits for a new message before it delivers one that it
+    has held back.
+    """
     pump_skip: Probability = 0.05
     """Probability that the adversarial pump skips a delivery."""
     delay: LinkDelay = Uniform(low_us=200, high_us=1_000)
@@ -177,8 +200,9 @@ class CommonKeys:
     intra_region_delay_us: DurationOrZero = 1_000
     """Time that a message takes within a region."""
     transport: Literal["datagram", "ordered", "first-come", "shuffled"] = "datagram"
-    """Datagrams are handled after the timers of their microsecond. `ordered` gives [links as over
-    TCP](scenarios.md#ordered-links). `first-come` and `shuffled` are for [old
+    """With `datagram`, messages can be lost, duplicated and reordered, as over UDP. One that
+    arrives in the same microsecond as a timer fires is handled after it. `ordered` gives [links as
+    over TCP](scenarios.md#ordered-links). `first-come` and `shuffled` are for [old
     files](../formats.md#values-of-version-010).
     """
     transport_retry_us: Duration = 200_000
@@ -188,8 +212,8 @@ class CommonKeys:
     duplicate: Probability = 0.0
     """Probability that a message arrives twice."""
     bandwidth: AnyBandwidth = UNLIMITED
-    """What each link carries in each direction, such as `10MB/s` or `100Mbit/s`. A message's time
-    on the link adds to its `delay`.
+    """Capacity of each link in each direction, such as `10MB/s` or `100Mbit/s`. The time to
+    transmit a message adds to its `delay`.
     """
     links: tuple[rules.LinkRule, ...] = ()
     """List of links, by `from` and `to`, with their own `delay`, `drop`, `duplicate` or
@@ -206,8 +230,9 @@ class CommonKeys:
     fsync: AnyDelay = Constant(0)
     """Time that a disk takes to make a write durable, written like `delay`."""
     disk_faults: rules.DiskFaults = rules.DiskFaults()
-    """Table of probabilities: `torn`, that a crash keeps a part of a write; `lost_names`, that a
-    [loss of power](libraries.md#files) undoes a change of a folder.
+    """Table of two probabilities. `torn`: a crash leaves a part of an unfinished write on the disk.
+    `lost_names`: a [loss of power](libraries.md#files) undoes the creation, renaming or removal of
+    a file.
     """
     horizon_us: Duration = 60_000_000
     """Simulated time at which the run ends at the latest."""
@@ -218,7 +243,9 @@ class CommonKeys:
     `Node.eventually`.
     """
     stop_when: Literal["answered", "learned", "horizon"] = "answered"
-    """What ends the run: all requests `answered`, all values `learned`, or only the `horizon`."""
+    """What ends the run: all requests are `answered`, all leaders have `learned` all values, or
+    only the `horizon`.
+    """
 
 
 Fields = dict[str, Field[Any]]

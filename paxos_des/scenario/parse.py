@@ -49,6 +49,7 @@ def reject_missing(where: str, allowed: str) -> NoReturn:
 
 def located(where: str, message: str) -> str:
     """Put a location in front of a message, which may begin with a location inside it."""
+    message = message.removeprefix(", ")  # that location was added to an empty one
     if message.startswith(f"{where}: "):
         return message
     starts_with_place = not message.startswith(("expected ", "cannot ", "unknown "))

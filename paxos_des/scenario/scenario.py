@@ -586,7 +586,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             start._change({key: value}, "")
             said.append(words)
         if said:
-            warn_about_input(f"the preset gives way to your keys: {'; '.join(said)}")
+            warn_about_input(f"the preset is changed to fit your keys: {'; '.join(said)}")
         return scenario
 
     def with_whole_tables(self, keys: Mapping[str, object]) -> dict[str, object]:

@@ -90,7 +90,7 @@ def _check_targets(it: "Scenario", fault: Fault) -> None:
         programs = (group for group, one in kinds.items() if program_hooks().is_program(one))
         hosted = {name for group in programs for name in it.groups[group]}
         if hosted.issuperset(it.roles.nodes(fault, it.leader_names[-1])):
-            allowed = "a node that is no Program: its library reads the clock (use clock-rate)"
+            allowed = "a node that is not a Program: its library reads the clock (use clock-rate)"
             reject(f"faults, {fault.kind}", fault.nodes[0], allowed)
 
 

@@ -34,7 +34,7 @@ def check_fault_target(fault: Fault, roles: Topology, where: str) -> None:
     aim = fault.rule.aim
     if aim == "link" and not has_link(fault, roles):
         is_loop = len(set(fault.nodes)) == 1
-        expected = "a link between two nodes" if is_loop else "a link with a leader's end"
+        expected = "a link between two nodes" if is_loop else "a link to or from a leader"
         ends = {
             name for one in fault.nodes for name in roles.targets(one, roles.all, roles.leaders[0])
         }

@@ -54,7 +54,9 @@ class Trigger(Table, frozen=True):
         if self.handles and self.timer:
             parse.reject("", self.to_dict(), "handles or timer: a step has only one cause")
         if self.target and not self.sends:
-            parse.reject("", self.to_dict(), "the key to only together with sends")
+            parse.reject(
+                "", self.to_dict(), "the key 'sends' too: 'to' is the receiver of a message"
+            )
 
     @property
     def types(self) -> tuple[str, ...]:

@@ -50,24 +50,24 @@ def validate(it: "Scenario") -> None:
 
 def _check_contradictions(it: "Scenario") -> None:
     rules = [
-        (it.pump_skip == 1, "pump_skip", "a number below 1, or no message is delivered"),
+        (it.pump_skip == 1, "pump_skip", "a number below 1: with 1, no message is ever delivered"),
         (it.pump == "adversarial" and it.liveness_deadline_us is not None,
-         "pump", "plain, where liveness_deadline is set: the other one has no longest delay"),
+         "pump", "plain: liveness_deadline is set, and this pump can delay a message for any time"),
         (it.pump == "adversarial" and it.transport == "ordered",
-         "pump", "plain with transport = 'ordered': the other one reorders messages"),
+         "pump", "plain: transport is 'ordered', and this pump reorders messages"),
         (it.arrivals != "poisson" and it.arrival_rate != CommonKeys.arrival_rate,
-         "arrival_rate", "no rate without arrivals = 'poisson'"),
+         "arrival_rate", "no rate: only arrivals = 'poisson' uses this key"),
         (it.transport != "ordered" and "reset" in it.fault_kinds,
          "transport", "ordered for the fault reset: other links have no connections"),
         (it.requests and not it.clients, "clients", f"1 or more, to send {it.requests} requests"),
         (it.key_count > 1 and (it.state_machine != "kv" or not it.operations.weights),
-         "key_count", "1, except for the state machine 'kv' with a table of operations"),
+         "key_count", "1: more keys need state_machine = 'kv' and a table of operations"),
         (it.think_max_us and it.arrivals != "closed",
-         "think_max_us", "0us with open arrivals: they do not wait"),
+         "think_max_us", "0us: clients pause after an answer only with arrivals = 'closed'"),
         (it.think_max_us and it.max_in_flight == "all",
-         "think_max_us", "0us with all requests in flight at once: nobody waits for an answer"),
+         "think_max_us", "0us: with max_in_flight = 'all', a client sends all requests at once"),
         (0 < it.request_timeout_max_us < it.request_timeout_us, "request_timeout_max_us",
-         f"0us, or from request_timeout, which is {unparse_duration(it.request_timeout_us)}"),
+         f"0us, or at least request_timeout, which is {unparse_duration(it.request_timeout_us)}"),
     ]  # fmt: skip
     check_rules(it, rules, ranges=("think", "interarrival"))
 
@@ -104,7 +104,9 @@ def _check_declared_operations(it: "Scenario") -> None:
         for kind in it.definition.classes:
             if kind.operations and kind.operations != operations:
                 reject(
-                    f"{kind.__name__}.operations", kind.operations, "none, as a function draws them"
+                    f"{kind.__name__}.operations",
+                    kind.operations,
+                    "no list, as another class has a function for them",
                 )
         return
     by_text: dict[str, object] = {}  # a schedule names an operation by its JSON
@@ -125,7 +127,7 @@ def _check_operations(it: "Scenario") -> None:
     known = _OPERATIONS.get(it.state_machine, ())
     weights = it.operations.weights
     if weights and not known:
-        reject("operations", dict(weights), "'puts' where there is no state_machine")
+        reject("operations", dict(weights), "'puts': other operations need a state_machine")
     for name, _ in weights:
         if name not in known:
             allowed = f"one of {', '.join(known)} with the state machine {it.state_machine!r}"
@@ -166,14 +168,17 @@ def _check_faults(it: "Scenario") -> None:
     for rule in it.random_failures:
         check_fault_target(Fault(0, rule.fault, (rule.node,)), it.roles, "random_failures")
     if it.nemesis is not None and it.nemesis.until_us >= it.horizon_us:
-        allowed = f"a time before the horizon, {unparse_duration(it.horizon_us)}, or it never heals"
+        allowed = (
+            f"a time before the horizon, which is {unparse_duration(it.horizon_us)}: "
+            "the random faults have to end before the run does"
+        )
         reject("nemesis, until", unparse_duration(it.nemesis.until_us), allowed)
     is_judged = it.nemesis is None or it.nemesis.bounded != "no"
     if it.liveness_deadline_us is not None and is_judged:
         for fault in endless_faults(it, ()).values() if it.has_script else ():
             if fault.kind == "hold-timers":
                 why = "liveness_deadline is set, and progress may need timers"
-                reject("faults", str(fault), f"a duration, or healing: {why}")
+                reject("faults", str(fault), f"a fault that ends: {why}")
         lasting = [endless_faults(it, one, only_certain=True) for one in it.possible_failed]
         if all(lasting) and it.nemesis is not None and it.nemesis.leaves:
             _refuse_beside_leaves(it, [*lasting[0].values()][-1])
@@ -252,7 +257,7 @@ def _lacks_quorum(it: "Scenario", down: set[tuple[NodeId, ...]]) -> bool:
 
 
 def _refuse_beside_leaves(it: "Scenario", last: Fault) -> NoReturn:
-    why = "nemesis.leaves takes all nodes that the protocol can spare"
+    why = "nemesis.leaves already stops or cuts off all nodes that the protocol can do without"
     if last in it.faults:
         reject("faults", str(last), f"a fault with a duration: {why}")
     reject("failed_at", unparse_duration(it.failed_at_us), f"a time before nemesis.until: {why}")
@@ -263,11 +268,11 @@ def _refuse_without_quorum(it: "Scenario", lasting: _Lasting) -> NoReturn:
     if it.definition.kinds:
         why += " (a class that needs fewer nodes says so with nodes_needed)"
     if last in it.faults:
-        reject("faults", str(last), f"a duration, or healing: {why}")
+        reject("faults", str(last), f"a fault that ends: {why}")
     leaders_up = {(name,) for name in it.leader_names} - {place for _, place in lasting}
     group = group_of(it.roles.voters[0] if leaders_up else it.leader_names[0])
     key = f"failed_{group}s" if getattr(it, f"failed_{group}s", 0) else "failed_nodes"
-    reject(key, unparse(key, getattr(it, key)), f"fewer: {why}")
+    reject(key, unparse(key, getattr(it, key)), f"fewer, or a time in failed_for: {why}")
 
 
 def _check_horizon(it: "Scenario", deadline_us: int) -> None:
@@ -283,6 +288,7 @@ def _check_horizon(it: "Scenario", deadline_us: int) -> None:
     least_us = max(ends_us) + deadline_us
     if it.horizon_us < least_us:
         allowed = (
-            f"{unparse_duration(least_us)} or later: liveness_deadline after the last fault is over"
+            f"{unparse_duration(least_us)} or later: "
+            "the run has to go on for the liveness_deadline after the last fault has ended"
         )
         reject("horizon", unparse_duration(it.horizon_us), allowed)

@@ -57,7 +57,7 @@ SETTINGS: list[tuple[str, str]] = [
     ("--set acceptors: expected", "acceptors=" + "9" * 5_000),
     ("--set acceptors: expected", "acceptors=" + "[" * 5_000),
     ("--set delay: expected a duration", "delay=-2ms"),
-    ("expected more than 3, the number of acceptors", "quorums=flexible 1 2"),
+    ("add up to more than 3, the number of acceptors", "quorums=flexible 1 2"),
     ("did you mean 'acceptor-0'", 'faults=[{at="1s",crash="aceptor-0"}]'),
 ]
 FILES: list[tuple[str, bytes]] = [

@@ -75,7 +75,7 @@ FOR_SEARCHES = (
     {"nemesis": '{until="200ms",kinds=["crash"],bounded="drawn"}', "liveness_deadline": "500ms"},
     {"faults": '[{at="8s",heal="all"}]'}, {"failed_nodes": 1},
 )  # fmt: skip
-SHOWN_BY_A_RUN = "the run ended before|no node had named a leader|too few slots were chosen"
+SHOWN_BY_A_RUN = "the run ended before|no node had called believes|too few slots were chosen"
 """Only a run shows these reasons, and what lies behind them. So a second warning may follow, whose
 advice has to work."""
 

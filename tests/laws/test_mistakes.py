@@ -178,8 +178,9 @@ def test_a_page_is_not_saved_under_the_name_of_a_picture():
         simulate("duel").timeline("x.png")
 
 
-def test_the_refusal_of_quorums_that_do_not_meet_names_a_command_that_fails_by_them():
+def test_the_refusal_of_quorums_that_do_not_meet_names_a_key_that_fails_by_them():
     said = in_process("run", "--set", "acceptors=4", "--set", "quorums=flexible 2 2")[2]
-    words = re.search("`paxos-des (.*)`", said)[1].split()
+    setting = re.search(r"set (quorums = .*)\)", said)[1]
+    words = "fuzz", "duel", "--set", "acceptors=4", "--set", setting, "--seeds", "100"
 
     assert in_process(*words, "--max-failures", "1", "--no-shrink", "--jobs", "1")[0] == 1

@@ -217,7 +217,9 @@ def test_a_process_that_waits_for_requests_in_vain_gets_advice_that_works():
     keys += ["clients=1", "requests=2", "first_contact=node-4"]
     asked = as_scenario("own", protocol=ServesOnFifthNode, settings=keys).replace(drop=0)
 
-    assert said == ["receive(Request) has no effect: no client asks (set clients and requests)"]
+    assert said == [
+        "receive(Request) has no effect: no client sends a request (set clients and requests)"
+    ]
     assert simulate(asked).stats.answered == 2
 
 

@@ -5,6 +5,7 @@ from itertools import combinations, product
 
 import pytest
 
+from paxos_des import Scenario, simulate
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, acceptor_name
 from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums
@@ -89,3 +90,27 @@ def test_refuses_what_does_not_fit_the_acceptors_or_need_not_meet() -> None:
     for make, says in cases:
         with pytest.raises(ScenarioError, match=says):
             make()
+
+
+@pytest.mark.parametrize("sizes", ["3 3", "4 2", "1 5"])
+def test_unsafe_quorums_that_intersect_are_flexible_ones(sizes: str) -> None:
+    unsafe, flexible = (
+        simulate("duel", seed=1, acceptors=5, quorums=f"{kind} {sizes}")
+        for kind in ("unsafe", "flexible")
+    )
+
+    assert (unsafe.digest, unsafe.verdicts) == (flexible.digest, flexible.verdicts)
+
+
+@pytest.mark.parametrize("sizes", ["1 1", "2 2", "3 1", "1 3"])
+def test_with_quorums_that_do_not_intersect_two_values_are_chosen(sizes: str) -> None:
+    scenario = Scenario.named("duel").replace(acceptors=5, quorums=f"unsafe {sizes}", drop=0.3)
+    violations = (simulate(scenario, seed=seed).first_violation for seed in range(100))
+
+    assert next(filter(None, violations)).check == "chosen-once"
+
+
+@pytest.mark.parametrize("sizes", ["0 2", "2 6"])
+def test_an_unsafe_quorum_has_from_one_to_all_acceptors(sizes: str) -> None:
+    with pytest.raises(ScenarioError, match=r"expected .*1 to"):
+        Scenario(quorums=f"unsafe {sizes}")

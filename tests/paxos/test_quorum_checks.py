@@ -178,7 +178,7 @@ def test_without_the_key_nothing_new_is_written():
     [
         ({"heartbeats": "off"}, 'it needs heartbeats = "on"'),
         ({"leaders": 1}, "it needs two leaders"),
-        ({"protocol": "paxos-2009"}, "the leaders of this protocol are not made from Leader"),
+        ({"protocol": "paxos-2009"}, "the leaders of this protocol are not subclasses of Leader"),
     ],
 )
 def test_the_key_is_not_silently_ignored(keys, why):

@@ -100,6 +100,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "timed_out",
         "failure_probability",
         "failed_at_us",
+        "failed_for_us",
         "failed_order",
         "check_quorum",
         "bandwidth",

@@ -66,7 +66,7 @@ def test_a_horizon_that_leaves_no_time_is_refused(at):
 
 
 def test_the_reason_why_failed_at_has_no_effect_holds_for_all_points():
-    with pytest.warns(UserWarning, match="failed_at has no effect beyond .*: the run ends before"):
+    with pytest.warns(UserWarning, match="failed_at has no effect beyond .*: the run reaches its"):
         sweep(
             {"failed_acceptors": [0, 3]},
             STEADY.replace(failed_at="5s"),

@@ -34,7 +34,7 @@ from paxos_des.sim.describe import describe_moment
 from paxos_des.sim.fault_kinds import RULES, FaultKind
 
 _DRAWS_TRIED = 6
-_ENDED_BEFORE = 'the run ended before (set stop_when = "horizon")'
+_ENDED_BEFORE = 'the run ended before that time (set stop_when = "horizon")'
 _NO_WALL_CLOCK = "no node with that clock read wall_clock (or time.time() in a Program)"
 _NO_WRITE = "no write came while it lasted"
 _NOT_READ = "the node did not read the damage: it reads its disk only after a crash"
@@ -151,7 +151,7 @@ def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
         advice = f" (set {_failed_key(it)})" * (key == "failed_at")  # an order needs more
         yield Doubt(key, f"no node fails{advice}", fails)
         rest = " beyond keeping the nodes up" * (key == "failed_at")
-        yield Doubt(key, "the run ends before, at its horizon", at_us < it.horizon_us, rest)
+        yield Doubt(key, "the run reaches its horizon first", at_us < it.horizon_us, rest)
         yield Doubt(key, _ENDED_BEFORE, partial(_has_reached, at_us), rest)
     yield from _doubts_about_return(it)
     groups = [names for names, count in it.failed_groups if count < len(names)]
@@ -168,8 +168,8 @@ def _doubts_about_failed(it: Scenario) -> Iterator[Doubt]:
         yield Doubt("failed_order", why, differs or _spares_primary)
     if it.failed_needs_primary and it.failed_names:
         why = (
-            f"no node had named a leader with believes when the nodes failed, so it measured from "
-            f"{centre} (set a later failed_at)"
+            "when the nodes failed, no node had called believes() to name a leader, so distances "
+            f"were measured from {centre} (set a later failed_at)"
         )
         subject = f"failed_order at {unparse_duration(at_us)}"  # a sweep may vary the time
         yield Doubt(subject, why, _is_around_primary, " around the primary")
@@ -199,7 +199,7 @@ def _failed_key(it: Scenario) -> str:
 def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Doubt]:
     """Yield the reasons for which a fault may change nothing, the most specific one first."""
     rule, has_changed = fault.rule, partial(_has_changed, fault)
-    yield Doubt(subject, "the run ends before, at its horizon", fault.at_us < it.horizon_us)
+    yield Doubt(subject, "the run reaches its horizon first", fault.at_us < it.horizon_us)
     if "amount" in rule.required:
         yield Doubt(subject, "its amount is 0", bool(fault.amount_us))
     yield Doubt(subject, _ENDED_BEFORE, partial(_has_begun, fault))
@@ -223,7 +223,7 @@ def _doubts_about_fault(it: Scenario, fault: Fault, subject: str) -> Iterator[Do
         yield Doubt(f"draw of {subject}", "the partition has only one form", len(cuts) > 1)
     named = (*fault.nodes, *(name for group in fault.groups for name in group))
     if (PRIMARY in named or fault.shape == "primary-alone") and len(it.leader_names) > 1:
-        why = f"no node named a leader with believes, so it hit {it.leader_names[-1]}"
+        why = f"no node called believes() to name a leader, so it hit {it.leader_names[-1]}"
         yield Doubt(subject, why, _has_primary, " on a primary")
 
 

@@ -185,7 +185,7 @@ def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
             why = "it has no on_message, and none of its processes has called receive"
             yield Doubt(f"a message to {kind.__name__}", why, partial(_reads_its_inbox, kind))
     if it.definition.kinds and not it.names_asked:
-        why = "no client asks (set clients and requests)"
+        why = "no client sends a request (set clients and requests)"
         yield Doubt("receive(Request)", why, _awaits_no_request)
 
 
@@ -260,7 +260,7 @@ def _doubts_about_eventually(it: Scenario) -> Iterator[Doubt]:
         yield Doubt("eventually", why, nemesis.bounded != "no" and _is_bounded)
     yield Doubt("eventually", "", _has_judged, why_of=_why_undecided)
     if nemesis is not None and nemesis.leaves is not None and len(servers) > 1:
-        why = "nemesis.leaves harms all others (to compare nodes, raise nodes_needed)"
+        why = "nemesis.leaves spares only one node (to compare nodes, raise nodes_needed)"
         is_alone = all(it.definition.is_core(it, (name,)) for name in servers)
         yield Doubt("eventually", why, not is_alone, " beyond a single node")
 
@@ -289,7 +289,7 @@ def _general_rules(it: Scenario) -> list[_Rule]:
          it.first_contact != "spread" or not it.definition.client_habits.asks_any),
         (("pump_wait", "pump_skip"), 'it needs pump = "adversarial"', it.pump == "adversarial"),
         (("grace_period",), 'stop_when is "horizon"', it.stop_when != "horizon"),
-        (("stop_when",), "no node called learned",
+        (("stop_when",), "no node called learned()",
          it.stop_when != "learned" or not is_own or _has_learned),
         (("handler_cpu_limit", "event_limit", "default_random"),
          "it needs a protocol of your own", bool(homes_of(it.protocol))),
@@ -314,7 +314,7 @@ def _rules_of_network(it: Scenario, asked: Asked) -> Iterator[_Rule]:
     if has_matrix and "intra_region_delay" in asked.keys:
         is_near = any(it._regions[one] == it._regions[other] for one, other in it.roles.pairs())
         yield ("intra_region_delay",), "no link is within a region", is_near
-    yield ("duplicate",), "ordered links duplicate nothing", not is_ordered
+    yield ("duplicate",), "ordered links never duplicate a message", not is_ordered
     yield ("transport_retry",), 'it needs transport = "ordered"', is_ordered
     has_faults = it.faults or it.nemesis or it.random_failures
     may_lose = it.drop or any(rule.drop for rule in it.links) or has_faults
@@ -334,7 +334,7 @@ def _doubts_about_link_rule(it: Scenario, place: int, rule: LinkRule) -> Iterato
             is_last = any(_last_rule(it, key, link) == place for link in links)
             yield Doubt(f"{key} in {subject}", "later rules replace it", is_last)
     if rule.duplicate and links:
-        why = "ordered links duplicate nothing"
+        why = "ordered links never duplicate a message"
         yield Doubt(f"duplicate in {subject}", why, it.transport != "ordered")
     yield Doubt(subject, "no message was sent there", partial(has_carried, links))
 

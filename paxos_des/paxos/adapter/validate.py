@@ -27,15 +27,16 @@ def validate_settings(scenario: Scenario) -> None:
         (not median_us(it.heartbeat_timeout),
          "heartbeat_timeout", "a delay with a median above 0us"),
         (it.reconfigurations and not can_change,
-         "reconfiguration_lag", "a number of slots, where acceptors change"),
+         "reconfiguration_lag", "a number of slots: reconfigurations need this key"),
         (can_change and it.quorums.kind != "majority",
-         "quorums", "majority, where acceptors change"),
+         "quorums", "majority: other quorums do not work with a reconfiguration_lag"),
         (it.reads == "lease" and (it.phase1 != "stable" or not has_replicas),
          "reads", "log: a lease needs phase1 = 'stable' and a state_machine"),
         (it.reads == "lease" and not holder_duration_us(it.lease_duration_us, it.max_clock_drift),
-         "max_clock_drift", "a smaller number, or a longer lease: its holder could never use it"),
+         "max_clock_drift",
+         "a smaller number, or a longer lease_duration: a primary could never rely on its lease"),
         (it.snapshot_interval != "never" and not has_replicas,
-         "snapshot_interval", "never, without a state_machine"),
+         "snapshot_interval", "never: snapshots need a state_machine"),
     ]  # fmt: skip
     check_rules(it, rules, ranges=("backoff",))
     _check_changes(it, "reconfigurations")
@@ -52,7 +53,7 @@ def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
         (("heartbeat_interval", "heartbeat_timeout", "elections", "check_quorum"),
          'it needs heartbeats = "on"', it.heartbeats == "on"),
         (("check_quorum",), "it needs two leaders", it.leaders > 1),
-        (("check_quorum",), "the leaders of this protocol are not made from Leader",
+        (("check_quorum",), "the leaders of this protocol are not subclasses of Leader",
          it.heartbeats == "off" or it.leaders == 1 or _checks_quorum),
         (("catch_up_interval", "catch_up_batch", "peer_timeout"),
          "it needs two leaders", it.leaders > 1),
@@ -74,7 +75,7 @@ def needs_of_settings(scenario: Scenario) -> list[KeyNeed]:
          " on the log"),
         (("standby_acceptors",), "no reconfiguration adds an acceptor",
          any(one.joins for one in it.reconfigurations), " on quorums"),
-        (("reconfigurations",), "the run ends before, at its horizon", any(in_time),
+        (("reconfigurations",), "the run reaches its horizon first", any(in_time),
          " on the acceptors"),
     ]  # fmt: skip
 
@@ -95,7 +96,7 @@ def _check_changes(it: PaxosSettings, where: str) -> None:
     for place, (_, change, members) in enumerate(changes):
         here = f"{where}, item {place}"
         if change.at_us < last_us:
-            allowed = f"{unparse_duration(last_us)} or later, as the one before"
+            allowed = f"{unparse_duration(last_us)} or later: list the changes in the order of time"
             reject(f"{here}, at", unparse_duration(change.at_us), allowed)
         last_us = change.at_us
         here += ", add" if change.add else ", remove" if change.remove else ", replace"
@@ -104,7 +105,7 @@ def _check_changes(it: PaxosSettings, where: str) -> None:
         if change.joins:
             free = tuple(name for name in it.acceptor_names if name not in members)
             if not free:
-                reject(here, change.joins, "no acceptor, as standby_acceptors is 0")
+                reject(here, change.joins, "a standby acceptor: standby_acceptors has none left")
             require_known(here, change.joins, free)
         if not change.of(members):
-            reject(here, change.leaves, "one that leaves some acceptor")
+            reject(here, change.leaves, "a change that keeps at least one acceptor")

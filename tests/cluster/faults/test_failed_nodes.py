@@ -10,8 +10,12 @@ from hypothesis import find as find_example
 from hypothesis import settings
 
 from paxos_des import Node, Scenario, simulate
+from paxos_des.cluster.cluster import assumptions_of
+from paxos_des.cluster.faults.nemesis import FaultBudget
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.errors import ScenarioError
+from paxos_des.scenario.faults import Fault
+from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.search.exploring import explore
 from paxos_des.testing import scenarios
 from paxos_des.testing.property_hooks import property_hooks_of
@@ -123,6 +127,54 @@ def test_a_late_failure_is_the_same_as_a_fault():
     assert simulate(late, seed=1).digest == simulate(same, seed=1).digest
 
 
+RETURNING = [
+    (WAN, {"failed_acceptors": 3}),
+    (WAN, {"failed_leaders": 2}),
+    (WAN, {"failure_probability": 0.7}),
+    (WAN.replace(liveness_deadline="2s", horizon="3s"), {"failed_acceptors": 3}),
+    (WAN.replace(fsync="1ms", transport="ordered"), {"failed_nodes": 2, "failed_order": "random"}),
+    (
+        WAN.replace(nemesis={"until": "250ms", "every": "50ms", "kinds": ["cut"]}),
+        {"failed_acceptors": 1},
+    ),
+    (OWN, {"failed_nodes": 3}),
+]
+
+
+@pytest.mark.filterwarnings("ignore:.*no effect")
+@pytest.mark.parametrize("at", ["0us", "100ms"])
+@pytest.mark.parametrize(("scenario", "keys"), RETURNING)
+def test_nodes_that_return_are_the_same_as_faults_with_a_duration(scenario, keys, at):
+    brief = scenario.replace(**keys, failed_at=at, failed_for="200ms")
+    run = simulate(brief, seed=1)
+    failed = [one["node"] for one in run.trace if one["event"] == "fail"]
+    faults = [{"at": at, "fail": name, "duration": "200ms"} for name in failed]
+    same = simulate(scenario.replace(faults=faults), seed=1)
+
+    assert faults
+    assert (run.digest, run.verdicts, run.reasons) == (same.digest, same.verdicts, same.reasons)
+
+
+def test_the_return_of_failed_nodes_is_told_and_replayed():
+    scenario = DOWN.replace(failed_for="300ms", failed_order="random")
+    run = simulate(scenario, seed=1)
+    saved = Scenario.from_dict(scenario.to_dict(), where="a file")
+
+    assert set(failures(run, "heal").values()) == {300_000}
+    assert run.stats.answered == 1
+    assert run.words.faults[0].endswith(" for 300 ms")
+    assert scenario.summary.endswith("3 nodes failed at 0us for 300ms")
+    assert simulate(saved, schedule=run.schedule).digest == run.digest
+
+
+def test_a_bounded_nemesis_may_stop_nodes_again_when_the_failed_ones_have_returned():
+    scenario = OWN.replace(failed_nodes=2, failed_for="100ms")
+    budget = FaultBudget(assumptions_of(scenario, NemesisConfig()))
+
+    assert not budget.allows(Fault(50_000, "crash", ("node-4",), duration_us=1))
+    assert budget.allows(Fault(150_000, "crash", ("node-4",), duration_us=1))
+
+
 def test_a_late_failure_outlasts_an_earlier_fault():
     scenario = DOWN.replace(failed_at="2ms", faults=[BRIEFLY])
 
@@ -220,6 +272,8 @@ CUT = {"at": "0us", "cut": ["leader-*", "acceptor-[01]"]}
             "failed_at: expected a time before nemesis.until",
         ),
         ({"failed_at": "55s", "failed_acceptors": 1}, "horizon: expected 65s or later"),
+        ({"failed_at": "5s", "failed_for": "50s"}, "horizon: expected 65s or later"),
+        ({"failed_for": "ever"}, "failed_for: expected a duration .*, or none, got"),
     ],
 )
 def test_what_cannot_work_is_refused(keys, said):
@@ -232,10 +286,15 @@ def test_what_cannot_work_is_refused(keys, said):
     [
         (WAN.replace(failed_at="1ms"), "failed_at has no effect: no node fails"),
         (WAN.replace(failed_order="random"), "failed_order has no effect: no node fails"),
-        (WAN.replace(failed_nodes=1, failed_at="1s"), "at its horizon"),
+        (WAN.replace(failed_nodes=1, failed_at="1s"), "reaches its horizon first"),
         (Scenario(requests=1, failed_nodes=1, failed_at="1s"), "the run ended before"),
+        (WAN.replace(failed_for="1ms"), "failed_for has no effect: no node fails"),
+        (WAN.replace(failed_nodes=1, failed_for="1s"), "its horizon before the nodes return"),
+        (Scenario(requests=1, failed_nodes=1, failed_for="1s"), "ended before the nodes returned"),
+        (WAN.replace(failed_nodes=1, failed_for="5s", nemesis={"until": "500ms"}),
+         "failed_for and failed_nodes have no effect after 500ms"),
         (Scenario(requests=1, failed_nodes=1, failed_order="nearest"), "equally far"),
-        (OWN.replace(failed_nodes=1, failed_order="nearest"), "so it measured from node-4"),
+        (OWN.replace(failed_nodes=1, failed_order="nearest"), "were measured from node-4"),
         (WAN.replace(failed_nodes=1, failed_at="2ms", faults=[{"at": "1ms", "heal": "acceptor-0"}]),
          "there is no such fault at that time"),
     ],
@@ -256,12 +315,16 @@ def test_other_points_of_a_sweep_do_not_change_the_warning_about_the_primary(key
 
     (sentence,) = IdleSettings(points.values()).sentences()
 
-    assert "so it measured from node-4" in sentence
+    assert "were measured from node-4" in sentence
 
 
 @pytest.mark.parametrize(
     ("keys", "limit"),
-    [({"failed_at": "1s"}, "failed_at"), ({"failed_order": "random"}, "other failed nodes")],
+    [
+        ({"failed_at": "1s"}, "failed_at"),
+        ({"failed_for": "1s"}, "failed_for"),
+        ({"failed_order": "random"}, "other failed nodes"),
+    ],
 )
 def test_explore_says_what_it_leaves_out(keys, limit):
     found = explore(Scenario(acceptors=2, leaders=1, requests=1, failed_nodes=1, **keys))

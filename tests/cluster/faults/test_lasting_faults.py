@@ -316,8 +316,8 @@ def test_the_number_may_come_from_a_later_base_class_or_be_only_a_field():
     [
         ("did you mean 'crash'", 'nemesis.leaves=["crashed"]'),
         ("leaves: expected", "nemesis.leaves=3"),
-        ("takes all nodes", 'faults=[{at="7s",crash="leader-0"}]'),
-        ("a key peer with the state", 'faults=[{at="1s",leave="leader-0",state="one-link"}]'),
+        ("already stops or cuts off", 'faults=[{at="7s",crash="leader-0"}]'),
+        ("the key peer if the state", 'faults=[{at="1s",leave="leader-0",state="one-link"}]'),
         ("peer: expected", 'faults=[{at="1s",leave="leader-0",state="one-link",peer="leader-0"}]'),
         ("expected one of", 'faults=[{at="1s",leave="client-0",state="mute"}]'),
     ],

@@ -278,7 +278,7 @@ def test_a_script_whose_lines_all_have_an_effect_gets_no_warning():
     [
         ({"on": {"node": "node-1"}, "pause": "it"}, "at least one of handles, timer, sends"),
         ({"on": {"handles": "Knock", "timer": 1}, "pause": "it"}, "only one cause"),
-        ({"on": {"handles": "Knock", "to": "node-1"}, "pause": "it"}, "together with sends"),
+        ({"on": {"handles": "Knock", "to": "node-1"}, "pause": "it"}, "the key 'sends' too"),
         ({"on": {"send": "Knock"}, "pause": "it"}, "did you mean 'sends'"),
         ({"on": {"sends": "Knok"}, "pause": "it"}, "did you mean 'Knock'"),
         ({"on": KNOCK | {"node": "node-7"}, "pause": "it"}, "on, node: expected one of"),
@@ -308,7 +308,7 @@ LIVE = Scenario(leaders=1, requests=2, max_in_flight=1, liveness_deadline="100ms
 def test_refuses_a_deadline_if_timers_may_be_held_for_good():
     faults = [{"at": "0ms", "hold-timers": "leader-0"}, {"on": {"sends": "Accept"}, "heal": "all"}]
 
-    with pytest.raises(ScenarioError, match="a duration, or healing"):
+    with pytest.raises(ScenarioError, match="a fault that ends"):
         LIVE.replace(faults=faults)
 
 
@@ -441,7 +441,7 @@ def test_a_hosted_library_takes_steps_but_has_no_timers():
     paused = plain.replace(faults=[{"on": {"sends": "Reply"}, "pause": "it", "duration": "5ms"}])
 
     assert times(paused, "complete") == [pytest.approx(times(plain, "complete")[0] + 5)]
-    with pytest.raises(ScenarioError, match="a node that is no Program"):
+    with pytest.raises(ScenarioError, match="a node that is not a Program"):
         plain.replace(faults=[{"at": "1ms", "timeout": "node-0"}])
 
 

@@ -328,7 +328,7 @@ def test_a_fix_of_safety_need_not_meet_the_added_deadline():
 
 @pytest.mark.lengthy
 @pytest.mark.parametrize("keys", [{"nemesis": "none"}, {"horizon": "5s"}])
-@pytest.mark.filterwarnings("ignore:the preset gives way")
+@pytest.mark.filterwarnings("ignore:the preset is changed")
 def test_no_node_stays_down_against_the_keys_of_the_user(keys):
     report = fuzz(protocol=NeedsAll, seeds=12, requests=3, **keys)
 
