@@ -18,7 +18,7 @@ from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
 from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums, Unsafe
 from paxos_des.scenario import parse
 from paxos_des.scenario.delay_syntax import AnyDelay
-from paxos_des.scenario.key_hints import hint_for, words_of
+from paxos_des.scenario.key_hints import hint_for, split_name
 from paxos_des.scenario.keys import Count
 from paxos_des.scenario.parse import (
     Duration,
@@ -89,7 +89,7 @@ def quorums(found: object, where: str) -> QuorumConfig:
 
 def _phases_sized_by(name: str) -> tuple[int, ...]:
     """Return the phases of which a user may think that a key sets the size of the quorums."""
-    text = "".join(words_of(name))
+    text = "".join(split_name(name))
     rest = re.sub("quorums?", "", text.replace("size", ""))
     if name == "quorums" or not ("quorum" in text or text in ("q1", "q2")):
         return ()

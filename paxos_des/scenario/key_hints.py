@@ -73,7 +73,7 @@ _LONG_WORD = 6
 """A word of so many letters can still be recognized with two typos, unless one is its start."""
 
 
-def words_of(name: str) -> list[str]:
+def split_name(name: str) -> list[str]:
     """Return the words of a name, in lower case, however they are joined."""
     return re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).lower())
 
@@ -100,14 +100,14 @@ def hint_for(keys: list[str]) -> str:
 
 def misspelled(name: str, keys: Iterable[str]) -> list[str]:
     """Return the key that differs from a name by the fewest typos, if these are few enough."""
-    words = words_of(name)
-    close = [key for key in keys if _is_misspelling(words, words_of(key))]
-    return sorted(close, key=lambda key: _typos("".join(words), "".join(words_of(key))))[:1]
+    words = split_name(name)
+    close = [key for key in keys if _is_misspelling(words, split_name(key))]
+    return sorted(close, key=lambda key: _typos("".join(words), "".join(split_name(key))))[:1]
 
 
 def keys_meant(name: str, keys: Collection[str], times: Collection[str]) -> list[str]:
     """Return the keys that a name may stand for. `times` are those whose value is a time."""
-    words = words_of(name)
+    words = split_name(name)
     essential = [word for word in words if word not in _FILLERS]
     for some in (words, essential):
         if found := _called(some, keys) or misspelled("_".join(some), keys):
@@ -119,7 +119,7 @@ def _called(words: list[str], keys: Collection[str]) -> list[str]:
     """Return the keys that are also called so, in the singular or the plural."""
     for meant, names in _OTHER_NAMES.items():
         for name in names.split():
-            if sorted(_singular(words)) == sorted(_singular(words_of(name))):
+            if sorted(_singular(words)) == sorted(_singular(split_name(name))):
                 return [key for key in meant.split() if key in keys]
     return []
 
@@ -146,7 +146,7 @@ def _of_subject(words: list[str], keys: Iterable[str]) -> list[str]:
 def _has_word(key: str, word: str) -> bool:
     """Return whether a key has a word, or a form of it: `failed_at` has `fail`."""
     forms = (word, word.removesuffix("s"), f"{word}s", f"{word}ed", f"{word}ure")
-    return any(one in forms for one in words_of(key))
+    return any(one in forms for one in split_name(key))
 
 
 def _is_misspelling(words: list[str], right: list[str]) -> bool:

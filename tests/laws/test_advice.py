@@ -503,7 +503,8 @@ def test_a_refused_command_is_taken_with_what_the_refusal_names(line, said, more
 
 @pytest.mark.lengthy
 def test_the_key_that_is_recommended_for_disjoint_quorums_leads_to_a_disagreement():
-    refused = Command(("fuzz", "duel"), {"acceptors": 5, "quorums": "flexible 2 2"})
+    words = "fuzz", "duel", "--seeds", "100"
+    refused = Command(words, {"acceptors": 5, "quorums": "flexible 2 2"})
     (keys,) = settings_advised(refused.refusal)
     search = refused.with_keys(keys).with_words("--no-shrink", "--check", "agreement")
 

@@ -102,8 +102,8 @@ BAD: list[tuple[str, dict[str, object]]] = [
     ("none without latency_matrix", {"regions": {"*": "A"}}),
     # Faults, and what else befalls a cluster.
     ("a list of faults", {"faults": "1s"}),
-    ("and one of fail, heal, crash", fault()),
-    ("and one of fail, heal, crash", fault(fail="leader-0", heal="leader-0")),
+    ("one of the faults fail, heal, crash", fault()),
+    ("one fault in each table", fault(fail="leader-0", heal="leader-0")),
     ("did you mean 'acceptor-0'", fault(fail="aceptor-0")),
     ("got 'client-0'", fault(fail="client-0")),
     ("two ends of a link", fault(cut=["leader-0"])),

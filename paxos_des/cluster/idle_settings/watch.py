@@ -61,7 +61,11 @@ class SettingsWatch:
             )
         if is_scheduled:
             asked, why = Asked(scenario), "the strategy picks the order of events and crashes"
-            left_out = (Doubt(key, why) for key in _TIMED if key in asked.keys)
+            # With these two keys, the failed nodes are left out too.
+            rests = dict.fromkeys(("failed_at", "failed_for"), " beyond keeping the nodes up")
+            left_out = (
+                Doubt(key, why, rest=rests.get(key, "")) for key in _TIMED if key in asked.keys
+            )
             self.doubts = (*left_out, *doubts_about_keys(scenario, asked))
         self.open = [one for one in self.doubts if one.is_wrong is not True]
         self._unread = set(scenario.params)

@@ -16,6 +16,7 @@ from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.nemesis_config import NemesisConfig
+from paxos_des.search import fuzz
 from paxos_des.search.exploring import explore
 from paxos_des.testing import scenarios
 from paxos_des.testing.property_hooks import property_hooks_of
@@ -165,6 +166,14 @@ def test_the_return_of_failed_nodes_is_told_and_replayed():
     assert run.words.faults[0].endswith(" for 300 ms")
     assert scenario.summary.endswith("3 nodes failed at 0us for 300ms")
     assert simulate(saved, schedule=run.schedule).digest == run.digest
+
+
+@pytest.mark.lengthy
+def test_shrinking_removes_a_return_that_the_bug_does_not_need():
+    keys = {"protocol": "accept-below-promise", "failed_acceptors": 2, "failed_for": "20ms"}
+    failure = fuzz("duel", 20, max_failures=1, jobs=1, **keys).bugs[0].failure
+
+    assert (failure.scenario.failed_names, failure.scenario.failed_for_us) == ((), None)
 
 
 def test_a_bounded_nemesis_may_stop_nodes_again_when_the_failed_ones_have_returned():
