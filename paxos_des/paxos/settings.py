@@ -191,7 +191,9 @@ class PaxosSettings(ProtocolSettings):
     max_slots: Count | Literal["unbounded"] = "unbounded"
     """Leaders propose only in slots below this number."""
     heartbeats: Literal["on", "off"] = "on"
-    """With `on`, the primary sends heartbeats, and another leader takes over if they stop."""
+    """With `on`, the primary sends heartbeats, and another leader takes over if they stop. With
+    `off`, it sends none.
+    """
     heartbeat_interval_us: Duration = 1_000_000
     """Time between two heartbeats."""
     heartbeat_timeout: AnyDelay = Constant(2_000_000)
