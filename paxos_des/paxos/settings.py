@@ -15,9 +15,10 @@ from msgspec import Meta
 
 from paxos_des.names import NodeId, acceptor_name, leader_name
 from paxos_des.paxos.checks.quorum_rule import QuorumRule, quorum_rule
-from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums
+from paxos_des.paxos.quorum import Flexible, Grid, Majority, Quorums, Unsafe
 from paxos_des.scenario import parse
 from paxos_des.scenario.delay_syntax import AnyDelay
+from paxos_des.scenario.key_hints import hint_for, split_name
 from paxos_des.scenario.keys import Count
 from paxos_des.scenario.parse import (
     Duration,
@@ -36,16 +37,18 @@ from paxos_des.sim.delays import Constant
 class QuorumConfig(msgspec.Struct, frozen=True):
     """Which sets of acceptors are quorums."""
 
-    kind: Literal["majority", "flexible", "grid"] = "majority"
+    kind: Literal["majority", "flexible", "unsafe", "grid"] = "majority"
     sizes: tuple[int, ...] = ()  # of quorums of phases 1 and 2; or the numbers of rows and columns
 
     def system(self, acceptors: int) -> Quorums:
-        """Return the quorum system for a number of acceptors, if quorums always overlap there."""
+        """Return the quorum system for a number of acceptors, if the sizes fit that number."""
         if self.kind == "majority":
             return Majority(acceptors)
         first, second = self.sizes
         if self.kind == "flexible":
             return Flexible(acceptors=acceptors, phase1=first, phase2=second)
+        if self.kind == "unsafe":
+            return Unsafe(acceptors=acceptors, phase1=first, phase2=second)
         return Grid(acceptors=acceptors, rows=first, columns=second)
 
     def rule(self, acceptors: int) -> QuorumRule:
@@ -59,7 +62,12 @@ class QuorumConfig(msgspec.Struct, frozen=True):
         return " ".join((self.kind, *map(str, self.sizes)))
 
 
-_SIZES = {"majority": (), "flexible": ("phase1", "phase2"), "grid": ("rows", "columns")}
+_SIZES = {
+    "majority": (),
+    "flexible": ("phase1", "phase2"),
+    "unsafe": ("phase1", "phase2"),
+    "grid": ("rows", "columns"),
+}
 
 
 def quorums(found: object, where: str) -> QuorumConfig:
@@ -70,10 +78,26 @@ def quorums(found: object, where: str) -> QuorumConfig:
         words = [found[key] for key in ("kind", *keys)] if set(found) == {"kind", *keys} else []
     kind, *sizes = words or [""]
     if str(kind) not in _SIZES or len(sizes) != len(_SIZES[kind]):
-        allowed = "'majority', 'flexible PHASE1 PHASE2' or 'grid ROWS COLUMNS', or a table"
+        allowed = (
+            "'majority', 'flexible PHASE1 PHASE2', 'unsafe PHASE1 PHASE2' or 'grid ROWS COLUMNS', "
+            "or a table"
+        )
         parse.reject(where, found, allowed)
     numbers = [int(one) if re.fullmatch("[0-9]{1,9}", str(one)) else one for one in sizes]
     return QuorumConfig(kind, convert(numbers, tuple[Size, ...], where))
+
+
+def _phases_sized_by(name: str) -> tuple[int, ...]:
+    """Return the phases of which a user may think that a key sets the size of the quorums."""
+    text = "".join(split_name(name))
+    rest = re.sub("quorums?", "", text.replace("size", ""))
+    if name == "quorums" or not ("quorum" in text or text in ("q1", "q2")):
+        return ()
+    if rest in ("1", "q1", "p1", "phase1", "prepare", "promise", "read", "election"):
+        return (1,)
+    if rest in ("2", "q2", "p2", "phase2", "accept", "write", "replication"):
+        return (2,)
+    return () if rest else (1, 2)
 
 
 class Change(Table, frozen=True):
@@ -133,7 +157,8 @@ class PaxosSettings(ProtocolSettings):
     acceptors: Annotated[int, Meta(ge=1, le=1000)] = 5
     """Number of acceptors."""
     leaders: Annotated[int, Meta(ge=1, le=100)] = 2
-    """Number of leaders."""
+    """Number of leaders. Each is a proposer and a learner. The one that proposes is the *primary*.
+    """
     standby_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
     """Number of further acceptors, which take part once a reconfiguration adds them."""
     failed_acceptors: Annotated[int, Meta(ge=0, le=1000)] = 0
@@ -143,7 +168,9 @@ class PaxosSettings(ProtocolSettings):
     initial_primaries: Literal["highest", "all", "none"] | tuple[Text, ...] = "highest"
     """Leaders that start as primary: `highest` (the last one), `all`, `none`, or a list."""
     phase1: Literal["per-slot", "stable"] = "stable"
-    """Whether phase 1 runs once for all slots (`stable`), or `per-slot`."""
+    """With `stable`, a primary runs phase 1 (Prepare and Promise) once for all slots of the log.
+    With `per-slot`, it runs phase 1 for each slot.
+    """
     reconfigurations: tuple[Change, ...] = ()
     """List of changes of the acceptors. Each has a time `at`, and `add = "acceptor-5"`,
     `remove = "acceptor-0"` or `replace = ["acceptor-0", "acceptor-5"]`.
@@ -151,17 +178,22 @@ class PaxosSettings(ProtocolSettings):
     reconfiguration_lag: Annotated[int, Meta(ge=1, le=10**6)] | Literal["never"] = "never"
     """Number of slots after which a chosen reconfiguration takes effect."""
     window: Count = 100
-    """Number of slots that a stable leader works on at once."""
+    """Largest number of slots in which the primary proposes at once, with `phase1 = "stable"`."""
     batch_size: Annotated[int, Meta(ge=1, le=10_000)] = 1
     """Largest number of requests in one slot."""
     batch_wait_us: parse.DurationOrZero = 1_000
     """Longest time for which the primary holds a request back to fill a batch."""
     quorums: AnyQuorums = QuorumConfig()
-    """`majority`, `flexible PHASE1 PHASE2` (quorum sizes), or `grid ROWS COLUMNS`."""
+    """Which sets of acceptors are quorums: any `majority`; with `flexible 4 2`, any 4 in phase 1
+    and any 2 in phase 2; with `grid ROWS COLUMNS`, a row in phase 1 and a column in phase 2.
+    `unsafe 2 2` is like `flexible`, but also allows sizes with which quorums need not intersect.
+    """
     max_slots: Count | Literal["unbounded"] = "unbounded"
     """Leaders propose only in slots below this number."""
     heartbeats: Literal["on", "off"] = "on"
-    """With `off`, the primary sends none."""
+    """With `on`, the primary sends heartbeats, and another leader takes over if they stop. With
+    `off`, it sends none.
+    """
     heartbeat_interval_us: Duration = 1_000_000
     """Time between two heartbeats."""
     heartbeat_timeout: AnyDelay = Constant(2_000_000)
@@ -169,25 +201,33 @@ class PaxosSettings(ProtocolSettings):
     drawn anew after each heartbeat.
     """
     elections: Literal["highest-index", "highest-ballot"] = "highest-index"
-    """Which of several primaries the other leaders follow; with `highest-ballot`, the latest."""
+    """Which primary the other leaders follow if there are several: the one with the
+    `highest-index`, or the one with the `highest-ballot`.
+    """
     retransmit_timeout_us: Duration = 500_000
     """Time after which a leader resends an unanswered message."""
     backoff_min_us: Duration = 10_000
-    """Shortest time before a rejected leader tries a higher ballot. It doubles each time."""
+    """Shortest time for which a leader waits after a rejection, before it tries a higher ballot. It
+    doubles with each rejection.
+    """
     backoff_max_us: Duration = 50_000
-    """Longest such time, which doubles too."""
+    """Longest time for which a leader waits after a rejection. It doubles too."""
     gap_timeout_us: Duration = 1_000_000
     """Time after which the primary fills a gap in its log with a no-op."""
     catch_up_interval_us: Duration = 500_000
     """Time between two attempts of a leader to get values that it missed."""
     catch_up_batch: Annotated[int, Meta(ge=1, le=10**6)] = 500
-    """Largest number of values in one answer to such a leader."""
+    """Largest number of missed values that a leader gets in one message."""
     snapshot_interval: Count | Literal["never"] = "never"
     """Number of slots between two snapshots."""
     peer_timeout_us: Duration = 10_000_000
-    """Time without a message after which a leader no longer prevents the deletion of slots."""
+    """Slots are deleted from the log only when all leaders have a snapshot of them. A leader that
+    has been silent for this time does not count.
+    """
     reads: Literal["log", "lease"] = "log"
-    """With `lease`, a primary that holds a lease answers reads without a slot."""
+    """With `log`, a read takes a slot, like a write. With `lease`, a primary that holds a lease
+    answers reads from its own state.
+    """
     lease_duration_us: Duration = 500_000
     """Time for which an acceptor grants a lease."""
     max_clock_drift: Probability = 0.01
@@ -196,6 +236,24 @@ class PaxosSettings(ProtocolSettings):
     """With `on`, a leader becomes and stays primary only if a quorum answers it within
     `heartbeat_timeout`.
     """
+
+    def hint_for_key(self, name: str, given: Mapping[str, object]) -> str:
+        """For a key such as `phase1_quorum`, name the `quorums` that have the given sizes."""
+        acceptors = given.get("acceptors", self.acceptors)
+        if not _phases_sized_by(name) or type(acceptors) is not int:
+            return ""
+        sizes: dict[int, int] = {}
+        for key, size in given.items():
+            if type(size) is int and 1 <= size <= acceptors:
+                sizes |= dict.fromkeys(_phases_sized_by(key), size)
+        if not sizes:
+            return hint_for(["quorums"])
+        # The other size is the smallest one with which quorums intersect.
+        first = sizes.get(1) or acceptors + 1 - sizes[2]
+        second = sizes.get(2) or acceptors + 1 - first
+        if first + second > acceptors:
+            return f': use quorums="flexible {first} {second}"'
+        return f': use quorums="unsafe {first} {second}", as such quorums need not intersect'
 
     @cached_property
     def leader_names(self) -> Names:

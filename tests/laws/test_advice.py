@@ -75,7 +75,7 @@ FOR_SEARCHES = (
     {"nemesis": '{until="200ms",kinds=["crash"],bounded="drawn"}', "liveness_deadline": "500ms"},
     {"faults": '[{at="8s",heal="all"}]'}, {"failed_nodes": 1},
 )  # fmt: skip
-SHOWN_BY_A_RUN = "the run ended before|no node had named a leader|too few slots were chosen"
+SHOWN_BY_A_RUN = "the run ended before|no node had called believes|too few slots were chosen"
 """Only a run shows these reasons, and what lies behind them. So a second warning may follow, whose
 advice has to work."""
 
@@ -502,9 +502,11 @@ def test_a_refused_command_is_taken_with_what_the_refusal_names(line, said, more
 
 
 @pytest.mark.lengthy
-def test_the_search_that_is_recommended_for_disjoint_quorums_finds_a_disagreement():
-    refusal = Command(("run", "duel"), {"acceptors": 5, "quorums": "flexible 2 2"}).refusal
-    search = Command.of_line(re.search("`(.*)`", refusal)[1]).with_words("--no-shrink")
+def test_the_key_that_is_recommended_for_disjoint_quorums_leads_to_a_disagreement():
+    words = "fuzz", "duel", "--seeds", "100"
+    refused = Command(words, {"acceptors": 5, "quorums": "flexible 2 2"})
+    (keys,) = settings_advised(refused.refusal)
+    search = refused.with_keys(keys).with_words("--no-shrink", "--check", "agreement")
 
     assert search.with_words("--max-failures", "1").code == 1
 

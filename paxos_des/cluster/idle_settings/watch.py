@@ -17,8 +17,8 @@ from paxos_des.scenario.scenario import Scenario
 
 SUBJECTS_SHOWN = 4
 _TIMED = (
-    "faults", "nemesis", "random_failures", "failed_at", "clocks", "receive_cost", "send_cost",
-    "pump", "bandwidth",
+    "faults", "nemesis", "random_failures", "failed_at", "failed_for", "clocks", "receive_cost",
+    "send_cost", "pump", "bandwidth",
 )  # fmt: skip
 """Keys that a scheduled run leaves out."""
 RANDOM_KEYS = ("drop", "duplicate", "nemesis", "random_failures", "failure_probability")
@@ -61,7 +61,11 @@ class SettingsWatch:
             )
         if is_scheduled:
             asked, why = Asked(scenario), "the strategy picks the order of events and crashes"
-            left_out = (Doubt(key, why) for key in _TIMED if key in asked.keys)
+            # With these two keys, the failed nodes are left out too.
+            rests = dict.fromkeys(("failed_at", "failed_for"), " beyond keeping the nodes up")
+            left_out = (
+                Doubt(key, why, rest=rests.get(key, "")) for key in _TIMED if key in asked.keys
+            )
             self.doubts = (*left_out, *doubts_about_keys(scenario, asked))
         self.open = [one for one in self.doubts if one.is_wrong is not True]
         self._unread = set(scenario.params)
