@@ -74,6 +74,7 @@ class Overview:
         self._links: defaultdict[str, set[Link]] = defaultdict(set)
         self._open_links: dict[str, Span] = {}
         self._changed_links: set[str] = set()
+        self._begun_links: defaultdict[str, set[Link]] = defaultdict(set)  # in the present instant
         for at_us, simultaneous in groupby(entries, itemgetter("time_us")):
             if at_us > end_us:
                 break
@@ -131,6 +132,8 @@ class Overview:
             links = self._links[state]
             (links.add if is_on else links.discard)((node, peer))
             self._changed_links.add(state)
+            if is_on:
+                self._begun_links[state].add((node, peer))
 
     def _set(self, node: NodeId, state: str, at_us: int, *, is_on: bool) -> None:
         if is_on and (node, state) not in self._open:
@@ -143,6 +146,8 @@ class Overview:
         """Begin one span for all links that are in the same state after an instant."""
         for state in sorted(self._changed_links):
             links = self._links[state]
+            if brief := self._begun_links.pop(state, set()) - links:  # it may have lost messages
+                self.of_links.append(Span(state, describe_links(brief), at_us, at_us))
             span = Span(state, describe_links(links), at_us)
             if state in self._open_links:
                 if self._open_links[state].who == span.who:

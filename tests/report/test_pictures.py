@@ -156,3 +156,10 @@ def test_show_refuses_other_files(tmp_path: Path, run: Run) -> None:
         (tmp_path / "run.jsonl", "invalid trace entry: the line is cut off"),
     ):  # fmt: skip
         assert_refuses(says, in_process("show", str(path)))
+
+
+def test_a_summary_names_a_cut_that_ends_in_the_instant_in_which_it_begins() -> None:
+    cut = {"on": {"sends": "Accept"}, "until": {"sends": "Accept"}, "cut": ["it", "acceptor-0"]}
+    run = simulate(Scenario(acceptors=3, leaders=1, requests=2, delay="1ms", faults=[cut]))
+
+    assert re.search(r"Faults: links leader-0 → acceptor-0 cut at \d", run.explain())
