@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
-from functools import cached_property
+from functools import cache, cached_property
 from importlib import import_module
 from inspect import signature
 from itertools import chain, combinations, islice, product
@@ -183,7 +183,13 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         """Return a preset, or the scenario of a built-in bug or a file."""
         if name not in cls.names():
             return as_scenario(name)
-        return cls.load(SHIPPED / f"{name}.toml").with_given_keys(())
+        return cls._preset(name).with_given_keys(())
+
+    @classmethod
+    @cache
+    def _preset(cls, name: str) -> "Scenario":
+        """Read a preset only once: that takes longer than a short run."""
+        return cls.load(SHIPPED / f"{name}.toml")
 
     @cached_property
     def given_keys(self) -> frozenset[str]:

@@ -21,7 +21,8 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 
 _START = """
-import json, sys
+import gc, json, sys
+gc.set_threshold(50_000)  # as on the command line: imports leave little garbage
 sys.path[:], *protocol = json.loads(sys.argv[1])
 from paxos_des.search.failures.fresh_process import answer_requests
 answer_requests(*protocol)
