@@ -47,17 +47,10 @@ def draw_sweep() -> None:
 
 
 def draw_readme() -> None:
-    """Write the two pictures of the README, with its own acceptor and commands."""
-    text = README.read_text(encoding="utf-8")
-    acceptor = re.findall(r"(?s)```python\n(.*?)```", text)[0]
-    fuzz, sweep_line = re.findall(r"(?m)^\$ paxos-des ((?:fuzz|sweep) .*)", text)
-    with TemporaryDirectory() as folder:
-        Path(folder, "my_acceptor.py").write_text(acceptor, encoding="utf-8")
-        for line in (fuzz, "show found/promises-*.json --svg steps.svg", sweep_line):
-            command = [sys.executable, "-m", "paxos_des", *line.split()]
-            subprocess.run(command, cwd=folder, stdout=subprocess.DEVNULL, check=False)  # noqa: S603
-        for name in ("steps.svg", "failed-acceptors.png"):
-            shutil.copy(Path(folder, name), PICTURE.with_name(name))
+    """Write the figure of the README's sweep, with its own command."""
+    (line,) = re.findall(r"(?m)^\$ paxos-des (sweep .*)", README.read_text(encoding="utf-8"))
+    command = [sys.executable, "-m", "paxos_des", *line.split()]
+    subprocess.run(command, cwd=PICTURE.parent, check=True)  # noqa: S603 - our own page
 
 
 if __name__ == "__main__":
