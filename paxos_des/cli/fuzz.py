@@ -261,7 +261,10 @@ def _results(report: FuzzReport) -> Iterator[Row]:
     yield "took", f"{report.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
     yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
     if report.not_shrunk:
-        left = ", ".join(f"{count:,} of {check}" for check, count in report.not_shrunk.items())
+        counts = report.not_shrunk.items()
+        left = ", ".join(
+            f"{pluralize(count, 'further failure')} of {name}" for name, count in counts
+        )
         end = ", or the search had ended" if report.ended in _ENDS else ""
         yield (
             "not shrunk",

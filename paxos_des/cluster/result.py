@@ -197,6 +197,8 @@ class Summary(NamedTuple):
     """The noun in "the run ended when every … was learned"."""
     sweep_columns: Mapping[str, str] = {}
     """The columns that it adds to a sweep, and what each holds. Reading them needs no pandas."""
+    telling_settings: Callable[[Scenario], dict[str, str]] = lambda *_, **__: {}
+    """Keys and values without which a reader would take correct steps for wrong ones."""
 
 
 PLAIN_SUMMARY = Summary()

@@ -156,7 +156,7 @@ class Node:
 
     def on_restart(self) -> None:
         """Handle a restart after a crash. The node is a new object. By default, it calls
-        `on_start`.
+        `on_start`. That of `Acceptor` and `Leader` does not.
         """
         self.on_start()
 

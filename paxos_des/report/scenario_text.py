@@ -1,6 +1,7 @@
 """The scenario of a failure in one short line. Its file has the rest."""
 
 from paxos_des.cluster.corrected_rules import CORRECTIONS
+from paxos_des.cluster.result import summary_of
 from paxos_des.errors import short_repr
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.sim.delays import Constant, median_us
@@ -19,9 +20,12 @@ def describe_scenario(scenario: Scenario, sent: int | None = None) -> str:
 
 
 def code_settings(scenario: Scenario) -> list[str]:
-    """Return the settings that select other code: `params`, and rules of earlier releases."""
+    """Return the settings that select other code: `params`, rules of earlier releases, and those
+    that the protocol names, such as quorums that are no majorities.
+    """
     old = {one.key: one.old for one in CORRECTIONS if getattr(scenario, one.key) == one.old}
     settings = {"params": dict(scenario.params), **old}
+    settings |= summary_of(scenario).telling_settings(scenario)
     return [f"{key} = {short_repr(value)}" for key, value in settings.items() if value]
 
 

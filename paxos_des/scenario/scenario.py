@@ -499,8 +499,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
             faults = [f"a script of {pluralize(len(self.faults), 'fault')}"]
         how_long = f" for {unparse_duration(self.failed_for_us)}" if self.failed_for_us else ""
         when = f"at {unparse_duration(self.failed_at_us)}{how_long}"
-        if self.has_timed_failures and self.failed_names:
-            faults.append(f"{pluralize(len(self.failed_names), 'node')} failed {when}")
+        if self.failed_names:
+            failed = f"failed {when}" if self.has_timed_failures else "down from the start"
+            faults.append(f"{pluralize(len(self.failed_names), 'node')} {failed}")
         if share := self.failure_probability:
             faults.append(f"nodes fail {when} with a probability of {100 * share:.3g} %")
         if self.random_failures:

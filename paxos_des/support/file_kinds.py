@@ -71,7 +71,7 @@ def files_in(name: str, wanted: str) -> list[str]:
         return [name]
     found = [one for one in _walk(Path(name)) if _may_hold(one, wanted)]
     if not found:
-        reject_file(short_path(Path(name)), f"expected a folder with a {wanted}, got one without")
+        reject_file(short_path(Path(name)), f"this folder contains no {wanted}")
     copies = {one.parent / NOT_SHRUNK for one in found}
     return [str(one) for one in found if one.parent not in copies]
 

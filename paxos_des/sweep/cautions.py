@@ -130,7 +130,9 @@ def _late_fault(point: Point, means: Means) -> str | None:
     per_second = means["throughput"]
     is_finished = means["measured_until_us"] == means["simulated_us"]
     is_waiting = means["availability"] < 1 or at_us < means["measured_until_us"]
-    if scenario.arrivals == "closed" and is_waiting and not is_finished:
+    is_stopped = is_waiting and not is_finished
+    asks_all_at_once = scenario.max_in_flight == "all"  # further requests would arrive no later
+    if scenario.arrivals == "closed" and (is_stopped or asks_all_at_once):
         keys |= open_arrivals(scenario)
     if scenario.arrivals == "open" or "arrivals" in keys:
         mean_gap_us = (scenario.interarrival_min_us + scenario.interarrival_max_us) / 2

@@ -69,6 +69,8 @@ def _time_in_words(table: "pd.DataFrame") -> str:
     if not is_measured(table, *columns) or (times := table[columns].dropna()).empty:
         return f"from {origin['warm_up']} on" if "warm_up" in origin else ""  # an older table
     starts, ends = (times[one] for one in columns)
+    if len(set(starts)) == 1 and len(set(ends)) > 1:
+        return f"from {_times(starts)} on; the end depends on the run, and is {_times(ends)}"
     if len(set(starts)) == 1:
         return f"from {_times(starts)} to {_times(ends)}"
     if len(set(ends - starts)) == 1:

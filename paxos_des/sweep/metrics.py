@@ -54,8 +54,8 @@ COLUMNS = {
     "simulated_us": "simulated time of the whole run",
     "measured_from_us": "end of the warm-up",
     "measured_until_us": "time after which an arriving request no longer counts",
-    "late_fault_us": "time of the first fault after the last request that counts, unless it only "
-    "continues random or repeated ones",
+    "late_fault_us": "time of the first fault after all requests that count are answered, or have "
+    "no answer by their deadline; unless it only continues random or repeated ones",
 }
 """The measured columns of a sweep's table. What does not apply to a run is missing in its row.
 Elections, leaders and quorums are measured from the warm-up to the end."""
@@ -101,8 +101,9 @@ class Meter:
             requests = self._service.requests(run)
             found |= self._service.row(run, requests)
             found["measured_until_us"] = last_us = self._service.last_us(end_us)
-            arrivals_us = (one.arrived_us for one in requests)
-            found["late_fault_us"] = self._faults.first_after(max(arrivals_us, default=last_us))
+            deadline_us = self._window.deadline_us
+            ends_us = (one.end_us(deadline_us) for one in requests)
+            found["late_fault_us"] = self._faults.first_after(max(ends_us, default=last_us))
         found |= self._utilisation_until_idle if self._is_idle else self._utilisation(end_us)
         messages = sum(
             count for kind, count in self._network.sent_by_type.items() if kind not in _OF_CLIENTS

@@ -58,6 +58,10 @@ class MeasuredRequest(NamedTuple):
     is_answered: bool
     client: NodeId = ""
 
+    def end_us(self, deadline_us: int) -> int:
+        """Return the time of its answer. If there is none, return when its deadline has passed."""
+        return self.arrived_us + (self.latency_us if self.is_answered else deadline_us)
+
 
 class ServiceMeter:
     """Follows each request from its arrival to its answer."""

@@ -95,11 +95,11 @@ def test_a_path_that_is_no_regular_file_is_refused(tmp_path: Path) -> None:
 
     for says, command, path in (
         ("Is a directory", "explore", tmp_path),
-        ("expected a folder with a scenario", "run", tmp_path),
+        ("this folder contains no scenario", "run", tmp_path),
         ("not a regular file", "run", tmp_path / "pipe"),
         ("got 100,000,000", "run", tmp_path / "huge"),
         ("No such file", "check", tmp_path / "nowhere"),
-        ("expected a folder with a trace", "check", tmp_path),
+        ("this folder contains no trace", "check", tmp_path),
         ("not a regular file", "check", tmp_path / "pipe"),
         ("(64 MiB), got 100,000,000", "check", tmp_path / "huge"),
         ("null", "check", "a\0b"),

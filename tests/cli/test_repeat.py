@@ -106,7 +106,7 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
         _, printed, _ = in_process("fuzz", *arguments, "--seeds", "0:1")
 
         assert command_after("unshrunk", printed).endswith("--seed 0")
-        assert "give `run`" not in printed
+        assert "to repeat it, use `run`" not in printed
 
 
 @pytest.mark.slow
@@ -153,7 +153,7 @@ def test_a_seed_without_a_verdict_is_explained():
     _, printed, _ = in_process("fuzz", "duel", "--set", "drop=1", "--seeds", "2:3")
 
     assert "first with seed 2" in printed
-    assert "to repeat it, give `run` --seed 2 --strategy coverage-guided --first-seed 2" in printed
+    assert "protocol, and with --seed 2 --strategy coverage-guided --first-seed 2" in printed
 
 
 def test_a_first_seed_without_effect_is_refused():

@@ -377,6 +377,7 @@ def test_advice_says_which_verdicts_it_makes_unknown(monkeypatch):
 def test_advice_brings_a_late_fault_into_the_measured_time(seed):
     pick = Random(seed).choice
     load = [{}, CLOSED, {"arrivals": "poisson", "arrival_rate": 10}, {"clients": 3}]
+    load.append({"arrivals": "closed", "max_in_flight": "all"})
     outage = {"at": "200ms", "fail": "node-*"}
     at_s = pick([2.5, 4, 7])
     scenario = SPARSE.replace(

@@ -152,7 +152,7 @@ def test_show_refuses_other_files(tmp_path: Path, run: Run) -> None:
 
     for path, says in (
         (tmp_path / "it.json", "format: expected"), (tmp_path / "none", "No such file"),
-        (tmp_path, "a folder with a failure"), ("/dev/null", "not a regular file"),
+        (tmp_path, "contains no failure"), ("/dev/null", "not a regular file"),
         (tmp_path / "run.jsonl", "invalid trace entry: the line is cut off"),
     ):  # fmt: skip
         assert_refuses(says, in_process("show", str(path)))

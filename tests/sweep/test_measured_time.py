@@ -108,6 +108,20 @@ def test_so_is_a_fault_of_a_users_process():
     assert "fault at 2.5 s comes after the last request" in said(extend=extend)
 
 
+def test_a_fault_is_not_late_while_requests_that_count_are_waiting():
+    at_once = {"arrivals": "closed", "max_in_flight": "all", "requests": 3, "delay": "100ms"}
+    scenario = Scenario(**at_once, stop_when="horizon", horizon="5s")
+
+    def late_fault(at):
+        faults = [{"at": at, "crash": "primary"}]
+        with warnings.catch_warnings(record=True, action="always") as caught:
+            sweep({"drop": [0]}, scenario.replace(faults=faults), replications=1)
+        return [str(one.message) for one in caught if "after the last request" in str(one.message)]
+
+    assert late_fault("50ms") == []
+    assert "set arrivals=open" in late_fault("2s")[0]
+
+
 def test_clients_that_have_finished_need_more_requests():
     assert "(set requests=40)" in said(requests=3, faults=[{"at": "1s", "fail": "acceptor-0"}])
 

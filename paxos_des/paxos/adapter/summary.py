@@ -53,10 +53,18 @@ def _awaited(scenario: Scenario) -> str:
     return "request" if scarce_slots(scenario) is None else "slot"
 
 
+def _unusual_quorums(scenario: Scenario) -> dict[str, str]:
+    quorums = settings_of(scenario).quorums
+    if quorums.kind == "majority":
+        return {}
+    return {"quorums": " ".join((quorums.kind, *map(str, quorums.sizes)))}
+
+
 PAXOS_SUMMARY = Summary(
     counted_messages=tuple(kind.__name__ for kind in KINDS if kind not in OF_QUORUM_CHECKS),
     leased_reads=_leased_reads,
     summary_rows=lambda scenario, stats: consensus_rows(stats),  # noqa: ARG005 - a hook
     awaited=_awaited,
     sweep_columns=PAXOS_COLUMNS,
+    telling_settings=_unusual_quorums,
 )

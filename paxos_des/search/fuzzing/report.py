@@ -266,7 +266,10 @@ class FuzzReport:
         """Return what to add to a sentence that names a seed, so that nobody runs another one."""
         if self.strategy == "random-delays":
             return ""
-        return f"; to repeat it, give `run` --seed {seed} {' '.join(self.strategy_options)}"
+        return (
+            "; to repeat it, use `run` with the same scenario and protocol, and with "
+            f"--seed {seed} {' '.join(self.strategy_options)}"
+        )
 
     @property
     def verdict(self) -> Verdict:

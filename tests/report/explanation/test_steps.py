@@ -58,6 +58,13 @@ def test_the_words(name, snapshot):
     assert saved(name).explain() == snapshot
 
 
+def test_a_summary_names_quorums_that_are_no_majorities():
+    flexible = simulate(Scenario(acceptors=4, quorums="flexible 3 2", requests=1))
+
+    assert "quorums = 'flexible 3 2'" in flexible.explain()
+    assert "quorums" not in simulate(Scenario(acceptors=4, requests=1)).explain()
+
+
 def test_paxos_says_who_was_counted_in_which_slot():
     assert "promises from acceptor-1 twice" in saved("counts-promises-not-acceptors").explain()
     text = saved("old-quorum-dropped-early").explain()

@@ -262,7 +262,7 @@ def test_refuses_what_is_no_file_or_too_large_without_reading_it(
     for path, says in (
         (file, "expected at most 32,000,000 bytes"),
         (tmp_path / "pipe", "not a regular file"),
-        (tmp_path / "empty", "expected a folder with a failure"),
+        (tmp_path / "empty", "this folder contains no failure"),
         (tmp_path / "none", "No such file"),
         (f"{tmp_path}/a\0b", "embedded null"),
         ("/dev/zero", "not a regular file"),
