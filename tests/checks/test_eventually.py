@@ -487,6 +487,7 @@ def test_a_state_machine_warns_of_a_violation():
     assert any("passes, but never is violated" in str(one.message) for one in caught)
 
 
+@pytest.mark.lengthy
 def test_shrinking_keeps_the_requests_that_a_function_counts():
     def has_five(nodes):
         assert all(len(node.value) == 5 for node in nodes)

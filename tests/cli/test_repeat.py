@@ -90,6 +90,7 @@ def first_found(folder="found"):
 
 
 @pytest.mark.usefixtures("_without_shrinking")
+@pytest.mark.lengthy
 def test_a_seed_that_run_calls_ok_is_explained_and_has_a_command():
     _, printed, told = in_process("fuzz", *DUEL, "--seeds", "3:200", *ONE, "--out", "found")
 

@@ -79,6 +79,7 @@ def assert_counts_of_search(text, found):
 
 
 @draws(4)
+@pytest.mark.lengthy
 def test_the_counts_of_fuzz(number):
     scenario, strategy = draw_scenario(number), STRATEGIES[number % len(STRATEGIES)]
     options = "--strategy", strategy, "--jobs", 1, "--no-shrink", "--seeds", "2:7"

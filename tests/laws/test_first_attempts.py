@@ -31,6 +31,7 @@ def test_keywords_change_a_scenario_as_set_does(seed):
     assert fuzz("duel", 1, shrink=False, **keys).scenario == run.scenario
 
 
+@pytest.mark.lengthy
 def test_every_key_is_a_keyword_of_a_sweep_and_an_option():
     for key in KEYS:
         with pytest.raises(InputError, match=rf"^sweep: {key}\b"):

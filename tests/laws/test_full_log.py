@@ -53,6 +53,7 @@ def test_correct_paxos_is_live_with_any_full_log(number):
 
 
 @pytest.mark.parametrize("stop_when", ["learned", "answered"])
+@pytest.mark.lengthy
 def test_each_run_of_duel_is_decided_by_whether_both_leaders_learn_in_time(stop_when):
     seen = set()
     for protocol in ("multi-paxos", VotesOnce):

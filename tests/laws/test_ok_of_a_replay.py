@@ -102,6 +102,7 @@ def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
         assert f"{CHECKS[flaw]} is " in replayed.reason
 
 
+@pytest.mark.lengthy
 def test_the_command_and_the_regression_test_name_the_exception_of_a_fix(tmp_path):
     changed("disagrees", flaw="raises", odds=0.1).save(file := tmp_path / "bug.json")
 

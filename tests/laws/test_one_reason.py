@@ -51,6 +51,7 @@ def facts_of(run):
     }
 
 
+@pytest.mark.lengthy
 def test_each_unknown_check_has_a_reason_that_is_true_of_the_trace():
     seen = set()
     for number in range(150):
@@ -65,6 +66,7 @@ def test_each_unknown_check_has_a_reason_that_is_true_of_the_trace():
 
 
 @draws(6)
+@pytest.mark.lengthy
 def test_run_prints_the_reasons_that_fuzz_prints(number):
     scenario, strategy = draw_scenario(number), ("--strategy", STRATEGIES[number % len(STRATEGIES)])
 

@@ -197,6 +197,7 @@ def test_each_point_of_a_plan_is_read_and_estimated():
     assert sum(one.runs for one in found.values()) == len(results)
 
 
+@pytest.mark.lengthy
 def test_the_summary_of_a_plan_has_no_formulas(tmp_path):
     (tmp_path / "plan.toml").write_text(
         'replications = 1\nmetrics = ["end"]\nscenario = { values = 1 }\n'

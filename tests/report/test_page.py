@@ -86,6 +86,7 @@ def test_nothing_is_said_to_be_wrong_in_a_run_of_the_correct_protocol(name: str)
 
 
 @pytest.mark.parametrize("mutant", ["accept-below-promise", "nack-as-promise", "volatile-promise"])
+@pytest.mark.lengthy
 def test_without_any_one_of_its_faults_a_failure_does_not_happen(mutant: str) -> None:
     failure = failure_of(mutant)
     failing, *others = data_of(page_of(failure.replay()))["runs"]

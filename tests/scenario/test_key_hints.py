@@ -64,6 +64,7 @@ def test_a_name_that_shares_only_a_generic_word_gets_no_suggestion():
     assert [name for name in UNRELATED.split() if suggested(name)] == []
 
 
+@pytest.mark.lengthy
 def test_one_typo_in_any_key_is_corrected():
     for key in KEYS:
         at = len(key) // 2

@@ -479,6 +479,7 @@ def test_faults_that_end_by_themselves_get_no_warning():
         (with_keys(SHORT, Copies, nemesis=None, failed_nodes=1), None),
     ],
 )
+@pytest.mark.lengthy
 def test_a_search_says_if_no_fault_has_lasted(scenario, said):
     sentences = [one for one in fuzz(scenario, 2).not_tried if "deadline" in one]
 

@@ -204,6 +204,7 @@ def test_a_deadline_does_not_keep_the_run_of_another_check_long():
     assert shrink(failure_of(scenario), runs_max=2).failure.scenario.horizon_us <= 500_000
 
 
+@pytest.mark.lengthy
 def test_faults_of_the_schedule_replace_random_failures():
     outages = [{"node": "node-0", "time_to_failure": "exponential 50ms", "time_to_repair": "5ms"}]
     scenario = COUNTING.replace(
