@@ -1,5 +1,6 @@
 """Settings of all tests: what Hypothesis does, the order of tests, and what fails each one."""
 
+import gc
 import multiprocessing
 import os
 from pathlib import Path
@@ -49,6 +50,16 @@ def few_similar_runs(monkeypatch):
     """At the size of CI, the replay of a fixed failure tries a tenth of its similar runs."""
     events = verdict.SIMILAR_EVENTS // sized(ci=10, full=1)
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", events)
+
+
+@pytest.fixture(scope="module")
+def paused_collector():
+    """For inputs that take a parser to the limit of recursion: a finalizer of another test's
+    garbage would fail there.
+    """
+    gc.disable()
+    yield
+    gc.enable()
 
 
 @pytest.fixture(autouse=True)

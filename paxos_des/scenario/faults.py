@@ -210,7 +210,7 @@ OPTIONS = {
 }
 _Group = Annotated[tuple[Text, ...], Meta(min_length=1)]
 _TARGETS: dict[str, tuple[Any, str]] = {
-    "node": (tuple[Text], "the name of a node"),
+    "node": (tuple[Text], "the name of one node, or a pattern such as 'acceptor-*'"),
     "link": (
         tuple[Text, Text],
         "the two ends of a link: write ['A', 'B']; `duration` ends any fault",

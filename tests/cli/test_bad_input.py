@@ -29,6 +29,8 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import SHIPPED
 from paxos_des.sim.choices import KINDS, Choice
 
+pytestmark = pytest.mark.usefixtures("paused_collector")
+
 BIG = 100_000_000
 ARGUMENTS: list[tuple[str, tuple[str, ...]]] = [
     ("missing command. Try 'paxos-des --help'", ()),

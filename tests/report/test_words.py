@@ -15,6 +15,8 @@ from paxos_des.search.failures import Failure
 from paxos_des.sim.choices import KINDS, NODE_CHOICE_KINDS, Choice, ChoiceKey
 from paxos_des.sim.describe import add_unit_space, describe, format_duration
 
+pytestmark = pytest.mark.usefixtures("paused_collector")
+
 SMALL = replace(
     duel_failure(),
     schedule=duel_failure().schedule[3:6],

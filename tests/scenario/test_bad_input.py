@@ -14,6 +14,8 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from tests.scenario_keys import FIELDS
 
+pytestmark = pytest.mark.usefixtures("paused_collector")
+
 HUGE = 10**400
 CHANGING: dict[str, object] = {"standby_acceptors": 1, "reconfiguration_lag": 9}
 LIVE: dict[str, object] = {"liveness_deadline": "2s"}

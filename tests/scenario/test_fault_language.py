@@ -9,6 +9,8 @@ from paxos_des.paxos.adapter.topology import RoleTopology
 from paxos_des.scenario.faults import Fault, fault
 from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES
 
+pytestmark = pytest.mark.usefixtures("paused_collector")
+
 ROLES = RoleTopology(
     ("leader-0", "leader-1"), tuple(f"acceptor-{place}" for place in range(5)), ("client-0",)
 )

@@ -7,6 +7,8 @@ import pytest
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.latency_matrix import latency_matrix
 
+pytestmark = pytest.mark.usefixtures("paused_collector")
+
 NESTED = {"Rome": {"Rome": None, "ams": 60.5}, "ams": {"Rome": 61, "ams": 0}}
 PAIRS = [["Rome", "ams", 60.5], ["ams", "Rome", 61]]
 GRID = [[0, 60.5], [61, 0]]

@@ -40,17 +40,23 @@ def rounds_table(story: Story) -> list[str]:
     table = story.tables.get(story.focus)
     if story.focus is None or table is None or not table.cells:
         return []
-    voters = sorted({node for _, _, node, _, _ in table.cells}, key=index_of)
     cells = {
         (label, node): format_value(value) if what == "vote" else what
         for _, label, node, what, value in table.cells
     }
+    labels = {label for label, _ in cells}
+    for first_slot, label, node in story.reader.lasting_promises:
+        has_room = label in labels or len(labels) < _ROUNDS_MAX
+        if has_room and isinstance(story.focus, int) and first_slot <= story.focus:
+            cells.setdefault((label, node), "promise")
+            labels.add(label)
+    voters = sorted({node for _, node in cells}, key=index_of)
     chosen = {label for _, label, _ in table.chosen}
     width = min(
         max(map(len, (*voters, *cells.values()))) + 4, (COLUMNS - 2 * _LABEL) // len(voters)
     )
     rows = [(f"slot {story.focus}", *voters, "")]
-    for label in sorted({label for label, _ in cells}, key=round_order)[-_ROUNDS_MAX:]:
+    for label in sorted(labels, key=round_order)[-_ROUNDS_MAX:]:
         row = (cells.get((label, node), "") for node in voters)
         rows.append((label, *row, "chosen" if label in chosen else ""))
     lines = (

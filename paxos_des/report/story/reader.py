@@ -71,6 +71,8 @@ class Reader:
         self.tables: defaultdict[Slot | None, Decisions] = defaultdict(Decisions)
         # By round: the numbers of the rows in which it was prepared for all slots.
         self.elections: defaultdict[str, list[int]] = defaultdict(list)
+        # Promises that hold for all slots from some slot on: that slot, the round and the voter.
+        self.lasting_promises: list[tuple[int, str, NodeId]] = []
         self._entry = -1  # the index of the one that is being read
         self._leaders: dict[NodeId, None] = {}
         self._readers: dict[str, Callable[[int, Entry], object]] = {

@@ -105,7 +105,9 @@ class Untried:
             keys = _keys_in_the_way(situations, self._scenario)
             advice = f". Fuzz without setting {_listed(keys)}" if keys else ""
             return f"your settings allow none{advice}"
-        advice = "this search has none. Fuzz without a scenario, --set and --strategy"
+        advice = (
+            "this search has none. Fuzz again, and leave out the scenario, --set and --strategy"
+        )
         name = "everything" if self._scenario.definition.draws_scenarios else "lasting"
         if _ruled_out(situations, Scenario.named(name), DEFAULT, is_default=False):
             return advice

@@ -65,6 +65,13 @@ def test_a_summary_names_quorums_that_are_no_majorities():
     assert "quorums" not in simulate(Scenario(acceptors=4, requests=1)).explain()
 
 
+def test_the_table_of_a_slot_has_the_promises_for_all_slots():
+    cut = {"on": {"sends": "Accept"}, "cut": ["it", "acceptor-2"]}
+    run = simulate(Scenario(acceptors=3, leaders=1, requests=1, delay="1ms", faults=[cut]))
+
+    assert re.search(r"\n\(1, 0\) +client-0 .* client-0 .* promise +chosen", run.explain())
+
+
 def test_paxos_says_who_was_counted_in_which_slot():
     assert "promises from acceptor-1 twice" in saved("counts-promises-not-acceptors").explain()
     text = saved("old-quorum-dropped-early").explain()

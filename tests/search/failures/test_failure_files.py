@@ -22,6 +22,8 @@ from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice, ChoiceKey
 from paxos_des.support.files import BYTES_MAX
 
+pytestmark = pytest.mark.usefixtures("paused_collector")
+
 Document = dict[str, Any]
 Edit = Callable[[Document], object]
 
