@@ -183,7 +183,7 @@ def breaches_of_run(command):
 def searches_advised(command, sentence):
     """Yield each search that a row `not tried` recommends."""
     default = Command(command.words[: command.words.index("--no-shrink") + 1])
-    if "Fuzz again, and leave out the scenario, --set and --strategy" in sentence:
+    if "Fuzz again without naming a scenario, a setting or a strategy" in sentence:
         yield default
     if preset := re.search(r"fuzz the preset (\w+)", sentence):
         yield default.with_words(preset[1])

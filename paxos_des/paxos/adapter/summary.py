@@ -55,9 +55,7 @@ def _awaited(scenario: Scenario) -> str:
 
 def _unusual_quorums(scenario: Scenario) -> dict[str, str]:
     quorums = settings_of(scenario).quorums
-    if quorums.kind == "majority":
-        return {}
-    return {"quorums": " ".join((quorums.kind, *map(str, quorums.sizes)))}
+    return {} if quorums.kind == "majority" else {"quorums": str(quorums)}
 
 
 PAXOS_SUMMARY = Summary(

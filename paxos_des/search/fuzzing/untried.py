@@ -106,7 +106,7 @@ class Untried:
             advice = f". Fuzz without setting {_listed(keys)}" if keys else ""
             return f"your settings allow none{advice}"
         advice = (
-            "this search has none. Fuzz again, and leave out the scenario, --set and --strategy"
+            "this search has none. Fuzz again without naming a scenario, a setting or a strategy"
         )
         name = "everything" if self._scenario.definition.draws_scenarios else "lasting"
         if _ruled_out(situations, Scenario.named(name), DEFAULT, is_default=False):
