@@ -67,7 +67,7 @@ def test_one_fault_does_not_hide_that_no_node_has_restarted(keys):
 @pytest.mark.parametrize("protocol", ["multi-paxos", Raft])
 def test_the_default_search_has_what_the_advice_promises(protocol):
     calm = fuzz(Scenario(protocol=protocol, requests=2), 2, strategy="random-delays")
-    promised = [one for one in calm.not_tried if "Fuzz without a scenario" in one]
+    promised = [one for one in calm.not_tried if "without naming a scenario" in one]
 
     assert promised[0].startswith("restarts, pauses, partitions, lasting faults under a deadline")
     assert fuzz(protocol=protocol, seeds=40).not_tried == []
