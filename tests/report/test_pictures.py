@@ -163,3 +163,9 @@ def test_a_summary_names_a_cut_that_ends_in_the_instant_in_which_it_begins() -> 
     run = simulate(Scenario(acceptors=3, leaders=1, requests=2, delay="1ms", faults=[cut]))
 
     assert re.search(r"Faults: links leader-0 → acceptor-0 cut at \d", run.explain())
+
+
+def test_a_summary_names_nodes_that_are_down_from_the_start() -> None:
+    run = simulate(Scenario(failed_acceptors=2, requests=1), seed=0)
+
+    assert "2 nodes down from the start" in run.explain()
