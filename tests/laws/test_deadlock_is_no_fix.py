@@ -270,7 +270,6 @@ def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path
     options = "--protocol", f"{__name__}:RepeatsAnyVote", "--max-failures", "1", "--out", "found"
     in_process(*search.split(), *options)
     (file,) = tmp_path.glob("found/*.json")
-    assert Failure.load(file, trust=True).found[PROGRESS]["stuck"] == []
     replay = "replay", str(file), "--protocol"
 
     code, printed, _ = in_process(*replay, f"{__name__}:VotesOnce")

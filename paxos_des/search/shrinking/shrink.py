@@ -43,7 +43,6 @@ from paxos_des.search.failures.failure import DEFAULT_SEARCH, SHRINKING, with_de
 from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.similar_runs import with_current_code
-from paxos_des.search.failures.stuck_seeds import with_progress_noted
 from paxos_des.search.shrinking.causal_core import Core
 from paxos_des.search.shrinking.cuts import COSTLY
 from paxos_des.search.shrinking.oracle import (
@@ -145,8 +144,7 @@ def shrink(
 
 def _with_notes_for_replay(failure: Failure, deadline_s: float) -> Failure:
     """Note how the code with the bug behaves, so that a replay can compare a fix with it."""
-    failure = with_unanswered_noted(failure)
-    return with_progress_noted(failure) if monotonic() < deadline_s else failure  # it takes seconds
+    return with_unanswered_noted(failure) if monotonic() < deadline_s else failure
 
 
 def _result(oracle: Oracle, *, is_finished: bool) -> Failure:
