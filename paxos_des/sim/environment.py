@@ -15,6 +15,7 @@ from collections.abc import Callable
 from functools import partial
 from heapq import heappop, heappush
 from itertools import count
+from math import inf
 from operator import attrgetter, itemgetter
 from typing import Any, cast
 
@@ -25,6 +26,7 @@ from simpy.events import NORMAL, URGENT, Event, EventPriority
 from paxos_des.errors import call_for_user, refuse
 from paxos_des.sim.event_kinds import EnabledEvent, event_of_call
 from paxos_des.sim.node_process import NodeProcess
+from paxos_des.support.time_limit import raise_if_time_is_up, seconds_left
 
 Call = tuple[int, int, Callable[[Any], object], Any]
 """When, in which order among the calls of one instant, what, and with what argument."""
@@ -40,6 +42,8 @@ _PRIORITY = 2**62
 events of SimPy have the normal priority."""
 _STOP = -(2**256)
 """The order of the call that stops a run."""
+_CALLS_PER_LOOK = 8
+"""Under a `time_limit`, the real clock is read once in so many calls."""
 
 
 class DeterministicEnvironment(simpy.Environment):
@@ -150,7 +154,7 @@ class DeterministicEnvironment(simpy.Environment):
         self.call_in_order(at_us, order, self._end_run, self._runs + 1)
         self.run()
 
-    def run(self, until: int | Event | None = None) -> Any:  # type: ignore[override] # noqa: ANN401 - the value of any event
+    def run(self, until: int | Event | None = None) -> Any:  # type: ignore[override] # noqa: ANN401, C901 - the value of any event; a call for each event would cost time
         """Make all calls in order: every one, those before a horizon, or until an event.
 
         Calls at the horizon, in microseconds, are not made; `now` is the horizon afterwards. The
@@ -172,12 +176,14 @@ class DeterministicEnvironment(simpy.Environment):
                 refuse(ValueError(message))
             heappush(self._queue, (until, _STOP, self._end_run, self._runs))
         self._is_running = True
-        queue, pop, calls = self._queue, heappop, 0
+        queue, pop, calls, has_limit = self._queue, heappop, 0, seconds_left() < inf
         try:
             # Not `while queue`: CPython 3.11 does not specialise a loop that ends in a test.
             while True:
                 if not queue:
                     break
+                if has_limit and not calls % _CALLS_PER_LOOK:
+                    raise_if_time_is_up()
                 calls += 1
                 self._now, _, function, argument = pop(queue)
                 function(argument)

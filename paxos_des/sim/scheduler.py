@@ -17,6 +17,7 @@ from paxos_des.errors import InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.sim.environment import Call, DeterministicEnvironment
 from paxos_des.sim.event_kinds import EnabledEvent, EventKind, event_of_call
+from paxos_des.support.time_limit import raise_if_time_is_up
 
 Action = Literal["happen", "lose", "double"]
 """A message may also be lost, or be delivered and stay enabled once more."""
@@ -106,7 +107,7 @@ class ScheduledEnvironment(DeterministicEnvironment):
         """Execute the chosen events until there is none, or the run is stopped or too long."""
         assert type(until) is int, f"expected a horizon in µs, got {until}"
         while self.step_event(until) is not None:
-            pass
+            raise_if_time_is_up()
 
     def step_event(
         self, until_us: int, chosen: tuple[Action, EnabledEvent] | None = None
