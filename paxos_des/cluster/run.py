@@ -15,7 +15,7 @@ from paxos_des.checks.suite import CHECKS, Suite, worst
 from paxos_des.cluster.check_selection import current_checks, names_of_checks
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.corrected_rules import RunInput, older_rules, rules_to_save, unsound_rules
-from paxos_des.cluster.guard.dropped_calls import may_drop_calls
+from paxos_des.cluster.guard.dropped_calls import may_drop_calls, watching_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import WATCH, IdleSettings, SettingsWatch
 from paxos_des.cluster.narrator import Words, narrate
@@ -398,7 +398,8 @@ class Run:
     @cached_property
     def trace(self) -> RunTrace:
         """All events in order."""
-        again = self._repeat("trace")
+        with watching_calls("all" if self._violations else "nothing"):
+            again = self._repeat("trace")
         if self._violations:
             self._violations = again.suite.violations  # with all their evidence
         return self._trace_of(again)

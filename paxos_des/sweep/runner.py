@@ -16,6 +16,7 @@ import msgspec
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.untested import UntestedWarning
@@ -81,6 +82,7 @@ class Task(NamedTuple):
     seeds: range
     window: Window
     functions: UserFunctions
+    is_first: bool = False  # of its protocol; its first run is watched for a forgotten `yield`
 
 
 def sweep(
@@ -167,7 +169,7 @@ def sweep(
     idle.warn(are_runs_over=False)
     done = wanted_runs - sum(len(task.seeds) for _, task in todo)
     violated = 0
-    with _results([task for _, task in todo], jobs, executor) as results:
+    with _results(_with_first_marked([task for _, task in todo]), jobs, executor) as results:
         finished = zip(todo, results, strict=True)
         for key, group in groupby(finished, key=lambda pair: pair[0][0]):
             rows: list[Row] = []
@@ -205,13 +207,22 @@ def _tasks(point: Point, settings: Settings, functions: UserFunctions) -> list[T
     ]
 
 
+def _with_first_marked(tasks: list[Task]) -> list[Task]:
+    marked, protocols = [], set()
+    for task in tasks:
+        marked.append(task._replace(is_first=task.scenario.protocol not in protocols))
+        protocols.add(task.scenario.protocol)
+    return marked
+
+
 def _code_of(points: list[Point], functions: UserFunctions) -> dict[str, Hashes]:
     """Return the hashes of the package and of the user's modules, by protocol."""
     protocols = {point.scenario.protocol: point.scenario for point in points}
     for scenario in protocols.values():
         if homes_of(scenario.protocol):  # handlers may import further modules
             copy = scenario.replace()  # it keeps the objects of the run
-            simulate(copy, seed=0, schedule=(), record="nothing")
+            with watching_calls("nothing"):
+                simulate(copy, seed=0, schedule=(), record="nothing")
     return {
         protocol: hashes_in_memory(protocol, *functions) | hashes_of(protocol)
         for protocol in protocols
@@ -275,8 +286,11 @@ def _run_sent(functions: UserFunctions, fields: dict[str, Any]) -> list[Row]:
 def run_task(task: Task) -> list[Row]:
     """Run a task, and return a row for each run."""
     watch = SettingsWatch(task.scenario)
+    runs: list[_Measured] = []
     with watch.watching():
-        runs = [_run(task, seed) for seed in task.seeds]
+        for seed in task.seeds:
+            with watching_calls("start" if task.is_first and not runs else "nothing"):
+                runs.append(_run(task, seed))
     # Outside of the watch: the trials have other settings than the user's.
     trials = TimeoutTrials(Trial(task.scenario, task.window, task.functions.extend))
     rows = [row | trials.columns(row, down) | own | task.cells for row, own, down in runs]

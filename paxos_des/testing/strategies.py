@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from paxos_des.checks.check import Violation, describe_reasons
 from paxos_des.checks.suite import CHECKS
+from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
@@ -170,7 +171,8 @@ def _shrunk_by_check(
     if failure is None:
         return None
     rest = None, failure.schedule, "digest", (check,), None
-    small = DrawnRun(failure.scenario, *rest)
+    with watching_calls("all"):
+        small = DrawnRun(failure.scenario, *rest)
     small._failure = failure
     if not fails(small):
         return None
@@ -247,7 +249,8 @@ def _run_of(draws: _Draws, tally: Tally) -> "DrawnRun":
     if shown is not None:
         return shown
     example = example_of(*draws)
-    with recognising_loops("same moment" if example.seed is None else "same run"):
+    recognising = recognising_loops("same moment" if example.seed is None else "same run")
+    with recognising, watching_calls("nothing" if tally.idle.watches else "start"):
         return _simulate(*example)
 
 

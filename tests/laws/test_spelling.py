@@ -4,10 +4,12 @@ import json
 import re
 import sys
 import warnings
+from collections import Counter
 from random import Random
 
 import pytest
 import spellings
+from hypothesis import given, settings
 from refactoring import refactored
 from shell import ROOT, in_process
 from sizes import sized
@@ -16,9 +18,11 @@ from paxos_des import UNKNOWN, Node, Request, Scenario, simulate
 from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.cluster.cluster import declares_recovery
+from paxos_des.cluster.guard.dropped_calls import START_ACTIONS, CallWatch
 from paxos_des.scenario.scenario import as_scenario
-from paxos_des.search import Failure, replay_failure
-from paxos_des.testing import UntestedWarning
+from paxos_des.search import Failure, fuzz, replay_failure
+from paxos_des.sweep import sweep
+from paxos_des.testing import UntestedWarning, runs
 
 SPELLINGS = "tests/spellings.py"
 SHORT = ["nemesis.until=500ms", "horizon=3s", "liveness_deadline=2s"]
@@ -378,10 +382,109 @@ def test_a_dropped_wait_is_printed_with_the_exception_that_follows(statement, tm
         ("sweep", "--vary", "drop=0,0.1", "--jobs", "1"),
     ],
 )
-def test_a_call_that_only_some_runs_drop_is_named_once(command, tmp_path):
-    statement = "self.random.random() < 0.2 and table['key']()"
-    (path := tmp_path / "forgets.py").write_text(FORGETS.format(statement))
+def test_a_search_names_a_dropped_call_once(command, tmp_path):
+    (path := tmp_path / "forgets.py").write_text(FORGETS.format("table['key']()"))
 
     _, output, errors = in_process(*command, "--protocol", f"{path}:Forgets")
 
     assert (output + errors).count("`table['key']()` makes a generator that never runs") == 1
+
+
+DROPS_LATE = """
+from paxos_des import Node, Request
+
+class DropsLate(Node):
+    def on_start(self):
+        self.start_process(self.main())
+
+    def on_request(self, request):
+        self.reply(request)
+
+    def check(self):
+        yield self.sleep(0.1)
+
+    def main(self):
+        table = dict(key=self.check)
+        for _ in range({ticks}):
+            yield self.sleep(0.001)
+        {statement}
+"""
+
+
+def drops_late(folder, statement, ticks=START_ACTIONS + 1):
+    (path := folder / "late.py").write_text(DROPS_LATE.format(statement=statement, ticks=ticks))
+    return Scenario(protocol=f"{path}:DropsLate", nodes=1, horizon="2s", stop_when="horizon")
+
+
+@pytest.fixture
+def watched_runs(monkeypatch):
+    """Count the watched actions of each run that has any."""
+    counts, count_action = Counter(), CallWatch.count_action
+
+    def counted(watch):
+        counts[watch] += 1
+        count_action(watch)
+
+    monkeypatch.setattr(CallWatch, "count_action", counted)
+    return counts
+
+
+@pytest.mark.parametrize("statement", ["self.sleep(1)", "self.check()"])
+def test_a_call_that_is_dropped_by_its_name_is_found_late_in_a_run(statement, tmp_path):
+    (sentence,) = run_and_warnings(drops_late(tmp_path, statement))[1]
+
+    assert f"`{statement}`" in sentence
+
+
+def test_of_correct_code_only_the_start_is_watched_in_a_loop_over_seeds(watched_runs, tmp_path):
+    scenario = drops_late(tmp_path, "work = len; work(table)", ticks=START_ACTIONS // 2)
+
+    for seed in range(4):
+        simulate(scenario, seed=seed)
+
+    assert watched_runs.total() == START_ACTIONS
+
+
+def test_a_repeated_failure_names_a_call_that_was_dropped_after_the_start(tmp_path):
+    run, said = run_and_warnings(drops_late(tmp_path, "table['key'](); raise ValueError"))
+    replayed = Failure.of(run.scenario, (), "no-exceptions").replay()
+
+    assert said == []
+    for violation in (replayed.first_violation, run.violations[0]):
+        assert "`table['key']()`" in violation.dropped_calls[0]
+
+
+@pytest.mark.lengthy
+def test_fuzz_warns_of_a_call_that_only_its_failure_drops(tmp_path):
+    scenario = drops_late(tmp_path, "table['key'](); raise ValueError")
+
+    with pytest.warns(UntestedWarning, match="makes a generator that never runs"):
+        fuzz(scenario, seeds=1, jobs=1, shrink=False)
+
+
+def search_with_hypothesis(scenario):
+    @settings(max_examples=6, database=None, deadline=None, derandomize=True)
+    @given(runs(scenario))
+    def test(run):
+        assert run.ok
+
+    test()
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(
+    "search",
+    [
+        lambda scenario: fuzz(scenario, seeds=6, jobs=1),
+        lambda scenario: sweep({"drop": [0, 0.1]}, scenario, replications=3),
+        search_with_hypothesis,
+    ],
+)
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+def test_a_search_watches_one_run_and_warns(search, watched_runs, tmp_path):
+    scenario = drops_late(tmp_path, "self.check()", ticks=1).replace(clients=1, requests=20)
+
+    with pytest.warns(UntestedWarning, match="makes a generator that never runs"):
+        search(scenario)
+
+    assert len(watched_runs) == 1

@@ -1,29 +1,41 @@
 """Finds the calls of a run that have no effect, because their result is dropped: a `sleep` or
 `receive` that nobody waits for, and a generator or coroutine that never runs.
 
-The source tells where a result is dropped. Only the run tells what is called there.
+The source tells where a result is dropped. Only the run tells what is called there. Watching
+makes a run slower, up to four times on Python 3.11. So few runs are watched: see `Extent`.
 """
 
 import builtins
 import linecache
 import sys
 from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass
 from dis import opmap
 from functools import lru_cache, partial
 from inspect import CO_COROUTINE, CO_GENERATOR
+from math import inf
 from os.path import basename
 from types import CodeType, FrameType, FunctionType, MethodType
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.call_sites import CallSite, SourceFile, Use, source_file
 from paxos_des.support.reachable_code import code_of, nested_code
 
 CALL_AT = "the call at "
 """The first words of each finding."""
+START_ACTIONS = 1_000
+"""So many actions of nodes, such as sends and timers, are the start of a scenario's runs. They
+take about 30 ms longer on Python 3.11."""
+Extent = Literal["nothing", "start", "all"]
+"""How much of a run is watched. `start` also covers the whole run if the code is likely to drop a
+call. It is the default, except for quiet runs: those belong to a search, or are repetitions."""
 _WAIT = "nobody waits for `{}` (a process has to yield or await it)"
 _GENERATOR = "`{}` makes a generator that never runs (it needs yield from or start_process)"
 _COROUTINE = "`{}` makes a coroutine that never runs (it needs await or start_process)"
@@ -49,42 +61,108 @@ class DroppedCall(NamedTuple):
         return f"{CALL_AT}{self.file}, line {self.line} has no effect: {self.why}"
 
 
+@dataclass
+class _Suspect:
+    """The code of a class that may drop a call. It `is_likely` to if it names the callee, as in
+    `self.sleep(1)`, or if a run has found such a call.
+    """
+
+    codes: list[CodeType]
+    is_likely: bool
+
+
+@dataclass
+class _Budget:
+    """How many more actions are watched."""
+
+    actions: float
+
+
+_EXTENT: ContextVar[Extent | None] = ContextVar("extent", default=None)
 _FOUND: ContextVar[set[DroppedCall] | None] = ContextVar("dropped_calls", default=None)
 _sites: dict[int, dict[int, CallSite]] = {}
 """The calls that are watched, by the `id` of their code and the offset of the instruction."""
 _watched: list[CodeType] = []  # so that no other code gets the same `id`
+_active: set["CallWatch"] = set()  # of all threads
+
+
+@contextmanager
+def watching_calls(extent: Extent) -> Iterator[None]:
+    """Set how much is watched of each run that begins in this context."""
+    token = _EXTENT.set(extent)
+    try:
+        yield
+    finally:
+        _EXTENT.reset(token)
 
 
 class CallWatch:
     """Notes the dropped calls of one run, between each `open` and `close`."""
 
-    def __init__(self, classes: tuple[type[Node], ...]) -> None:
+    def __init__(self, scenario: Scenario, *, is_quiet: bool) -> None:
         self.found: set[DroppedCall] = set()
-        self._is_needed = may_drop_calls(classes)
+        self.is_active = False
+        extent = _EXTENT.get() or ("nothing" if is_quiet else "start")
+        self._suspects = [] if extent == "nothing" else _suspects(scenario.definition.classes)
+        if not self._suspects:
+            self._budget = _Budget(0)
+        elif extent == "all" or any(one.is_likely for one in self._suspects):
+            self._budget = _Budget(inf)
+        else:
+            self._budget = _budget_of_start(hash(scenario))
 
     def open(self) -> None:
-        if self._is_needed:
-            self._token = _FOUND.set(self.found)
-            if _MONITORING is None and sys.getprofile() is None:
-                sys.setprofile(_on_profile_event)
+        self._token = _FOUND.set(self.found)
+        if self._budget.actions <= 0 and not self.found:
+            return
+        self.is_active = True
+        _active.add(self)
+        if (tool := _monitoring_tool()) is not None:
+            for suspect in self._suspects:
+                for code in suspect.codes:
+                    _MONITORING.set_local_events(tool, code, _MONITORING.events.CALL)
+        elif _MONITORING is None and sys.getprofile() is None:
+            sys.setprofile(_on_profile_event)
+
+    def count_action(self) -> None:
+        """Stop watching if the start is over, and has had no dropped call."""
+        self._budget.actions -= 1
+        if self._budget.actions <= 0 and not self.found:
+            self._stop()
 
     def close(self) -> None:
-        if self._is_needed:
-            if sys.getprofile() is _on_profile_event:
-                sys.setprofile(None)
-            _FOUND.reset(self._token)
+        if self.is_active:
+            self._stop()
+        _FOUND.reset(self._token)
+        for suspect in self._suspects if self.found else ():
+            suspect.is_likely = True
 
-
-def may_drop_calls(classes: tuple[type[Node], ...]) -> bool:
-    """Return whether the runs of these classes have to be watched. If so, prepare their code."""
-    suspects = [kind for kind in classes if _prepare(kind)]  # type: ignore[arg-type] # a class is hashable
-    return bool(suspects)
+    def _stop(self) -> None:
+        self.is_active = False
+        _active.discard(self)
+        if sys.getprofile() is _on_profile_event:
+            sys.setprofile(None)
 
 
 @lru_cache(maxsize=256)
-def _prepare(kind: type) -> bool:
+def _budget_of_start(_scenario_hash: int) -> _Budget:
+    """Return the budget that the runs of a scenario share: a loop over seeds is a search, too."""
+    return _Budget(START_ACTIONS)
+
+
+def may_drop_calls(classes: tuple[type[Node], ...]) -> bool:
+    """Return whether a run of these classes may find a dropped call."""
+    return bool(_suspects(classes))
+
+
+def _suspects(classes: tuple[type[Node], ...]) -> list[_Suspect]:
+    return [suspect for kind in classes if (suspect := _suspect_of(kind))]  # type: ignore[arg-type] # a class is hashable
+
+
+@lru_cache(maxsize=256)
+def _suspect_of(kind: type) -> _Suspect | None:
     if is_of_package(kind) or program_hooks().is_program(kind):
-        return False
+        return None
     reachable = code_of(kind)
     codes = {
         id(code): (code, function)
@@ -93,7 +171,7 @@ def _prepare(kind: type) -> bool:
     }
     may_wait = reachable.may_use("sleep") or reachable.may_use("receive")
     if not (may_wait or any(_is_resumable(code) for code, _ in codes.values())):
-        return False
+        return None
     files: dict[str, SourceFile] = {}
     sites = []
     for code, function in codes.values():
@@ -102,11 +180,14 @@ def _prepare(kind: type) -> bool:
             files[code.co_filename] = source_file("".join(lines))
         sites.append((code, _sites_in(code, files[code.co_filename])))
     variables = set[str]().union(*(file.variable_names() for file in files.values()))
-    if not _has_suspect(sites, variables):
-        return False
+    if not _suspect_sites(sites, {None, *variables}):
+        return None
     for code, by_offset in sites:
-        _watch(code, by_offset)
-    return True
+        if by_offset and id(code) not in _sites:
+            _sites[id(code)] = by_offset
+            _watched.append(code)
+    is_likely = any(map(_names_callee, _suspect_sites(sites, set())))
+    return _Suspect([code for code, by_offset in sites if by_offset], is_likely)
 
 
 def _is_resumable(code: CodeType) -> bool:
@@ -121,32 +202,31 @@ def _sites_in(code: CodeType, file: SourceFile) -> dict[int, CallSite]:
     return sites
 
 
-def _has_suspect(sites: list[tuple[CodeType, dict[int, CallSite]]], variables: set[str]) -> bool:
-    """Return False if each dropped result is that of a plain function, which saves the time for
-    watching. A name that has several meanings only makes this True.
+def _suspect_sites(
+    sites: list[tuple[CodeType, dict[int, CallSite]]], unknown: set[str | None]
+) -> list[CallSite]:
+    """Return the calls that drop a result, and have the name of a wait, a generator, a coroutine,
+    one of the `unknown` callees, or a function that returns the result of any of these.
     """
-    suspects = {None, "sleep", "receive", *variables}
+    suspects = {"sleep", "receive", *unknown}
     suspects.update(code.co_name for code, _ in sites if _is_resumable(code))
-    returned, dropped = set(), set()
+    returned, dropped = set(), []
     for code, by_offset in sites:
         for site in by_offset.values():
             if Use.RETURNED in (site.use, site.use_after_waiting):
                 returned.add((code.co_name, site.name))
-            if site.use < Use.RETURNED:
-                dropped.add(site.name)
-            if site.use is Use.RETURNED and _is_resumable(code):
-                dropped.add(site.name)  # `await` takes it as the result, and does not wait for it
+            # `await` takes a returned value as the result, and does not wait for it.
+            if site.use < Use.RETURNED or (site.use is Use.RETURNED and _is_resumable(code)):
+                dropped.append(site)
     while callers := {caller for caller, callee in returned if callee in suspects} - suspects:
         suspects |= callers
-    return not suspects.isdisjoint(dropped)
+    return [site for site in dropped if site.name in suspects]
 
 
-def _watch(code: CodeType, sites: dict[int, CallSite]) -> None:
-    if sites and id(code) not in _sites:
-        _sites[id(code)] = sites
-        _watched.append(code)
-        if (tool := _monitoring_tool()) is not None:
-            _MONITORING.set_local_events(tool, code, _MONITORING.events.CALL)
+def _names_callee(site: CallSite) -> bool:
+    """Return False for a method of another object: `log.append` need not be the node's `append`."""
+    is_near = site.text.startswith((f"{site.name}(", f"self.{site.name}("))
+    return is_near or site.name in ("sleep", "receive")
 
 
 @lru_cache(maxsize=1)
@@ -161,6 +241,9 @@ def _monitoring_tool() -> int | None:
 
 def _on_call(code: CodeType, offset: int, callee: object, _: object) -> object:
     """Look at a call in watched code. Python reports no more calls at a place after `DISABLE`."""
+    if not _active:
+        _MONITORING.set_local_events(_monitoring_tool(), code, 0)  # until the next `open`
+        return None
     site = _sites[id(code)].get(offset)
     if site is None or site.use is Use.PASSED_ON:
         return _MONITORING.DISABLE

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from paxos_des.checks.check import Verdict
+from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.scheduled_run import scheduled_choices
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.cluster.untested import UntestedWarning, warn_of_unused_classes
@@ -112,7 +113,8 @@ def explore(  # noqa: PLR0913 - each is an option of its own
         message = "crashing has no effect: it needs crashes of 1 or more"
         warnings.warn(message, UntestedWarning, stacklevel=2)
     limits = _Limits(max_seconds, max_memory_mib, lambda: on_progress(len(search.visited)))
-    simulation = Simulation(scope.scenario, scheduled_choices(scope.scenario), Trace("nothing"))
+    with watching_calls("nothing"):
+        simulation = Simulation(scope.scenario, scheduled_choices(scope.scenario), Trace("nothing"))
     needed: set[tuple[int, int, int]] | None = None if full else set()
 
     def result(

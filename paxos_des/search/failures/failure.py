@@ -39,6 +39,7 @@ from paxos_des.cluster.corrected_rules import (
     rules_to_save,
     unsound_rules,
 )
+from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.narrator import Observe, Words, narrate
 from paxos_des.cluster.overrides import check_choice
@@ -168,6 +169,7 @@ class Failure:
         """
         return replace(self, original=None, numbers=(), is_edited=True)
 
+    @watching_calls("all")
     def replay(self, record: Recording = "digest") -> Run:
         """Run the schedule again with the violated check.
 

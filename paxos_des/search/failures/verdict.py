@@ -17,6 +17,7 @@ from paxos_des.cluster.check_selection import (
 from paxos_des.cluster.cluster import declares_recovery, keys_without_nemesis
 from paxos_des.cluster.corrected_rules import unsound_rules
 from paxos_des.cluster.eventually_watch import TOO_FEW_NODES
+from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
 from paxos_des.errors import (
@@ -127,6 +128,7 @@ def is_obsolete(replayed: Replayed) -> bool:
     return reason is not None and reason in (TOO_FEW_NODES, run.no_quorum)
 
 
+@watching_calls("nothing")  # except in `Failure.replay`
 def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool = False) -> Replayed:
     """Replay a failure with the code as it is now.
 

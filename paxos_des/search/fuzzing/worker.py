@@ -14,6 +14,7 @@ import msgspec
 
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.check_selection import with_something_chosen
+from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
@@ -210,7 +211,8 @@ class Worker:
         with quiet_nodes():
             if done := self.place_in_round(seed):
                 self._try(range(seed - done, seed))
-            attempt = self._strategy.attempt(seed)
+            with watching_calls("start"):
+                attempt = self._strategy.attempt(seed)
             return attempt, schedule_to_save(attempt)
 
     def is_run_of_seed(self, failure: Failure, seed: int) -> bool:
@@ -258,7 +260,8 @@ class Worker:
         exceptions = {}
         for seed in self._begin_each(seeds, ends_at):
             try:
-                attempt = self._strategy.attempt(seed)
+                with watching_calls("start" if seed == self._config.first_seed else "nothing"):
+                    attempt = self._strategy.attempt(seed)
             except AssertionError as error:
                 message = " ".join(str(error).split())[:MESSAGE_MAX]
                 findings.append(Finding(seed, error=message))
@@ -364,7 +367,8 @@ class Worker:
             found[BEFORE_VARYING] = keys
         if self._config.is_default:
             found[DEFAULT_SEARCH] = sorted(self._config.scenario.given_keys - {"name", "protocol"})
-        with recognising_loops("same moment" if finding.is_runaway else "same run"):
+        recognising = recognising_loops("same moment" if finding.is_runaway else "same run")
+        with recognising, self.watch.watching(), watching_calls("all"):
             failure = Failure.of(scenario, schedule, finding.check, found)
         if finding.is_runaway:
             return failure or "a handler takes about as long as handler_cpu_limit allows"
