@@ -125,26 +125,26 @@ class Director:
             self._on_step(SendStep(node, item.message, (node,), None, is_early=True))
 
     def _on_step(self, step: SendStep) -> None:
-        node, cause, targets, message, _ = step
+        node, cause, targets, message = step.node, step.cause, step.targets, step.message
         if not targets or self._env._now < self._plan.nemesis.from_us:  # of no use as a rule
             return
         sent = self._sent
         if self._env._now != self._sent_us:
             self._sent_us = self._env._now
             sent.clear()
-        types = type_of_step(step)
         # Messages of one type to several nodes are one step, also if they are sent one by one.
         is_first = not sent or sent[-1].node != node or type(sent[-1].message) is not type(message)
         is_to_several = len(targets) > 1 or (
             not is_first and cause is sent[-1].cause and targets != sent[-1].targets
         )
         if is_to_several and type(cause) is not Timer and targets[0] in self._roles.servers:
-            self.steps[types] = True
+            self.steps[type_of_step(step)] = True
             if cause is None:
                 self.has_recovery |= any(
                     one.kind == "crash" and node in one.nodes for one in self._faults
                 )
         if is_first:
+            types = type_of_step(step)
             self.steps.setdefault(types, False)
             rule = self._plan.rules.get(types)
             if rule is not None and self._applies(rule, node):

@@ -1,5 +1,6 @@
 """The signature of a run, by which fuzzing estimates how many different runs there are."""
 
+from collections import defaultdict
 from hashlib import blake2b
 from typing import Any
 
@@ -22,7 +23,7 @@ class TraceSignature:
     """
 
     def __init__(self) -> None:
-        self._steps: dict[str, list[Any]] = {}
+        self._steps: defaultdict[str, list[Any]] = defaultdict(list)
         self._reached: dict[str, int] = {}
 
     def observe(self, cluster: Cluster) -> None:
@@ -39,7 +40,7 @@ class TraceSignature:
         return int.from_bytes(blake2b(text, digest_size=8).digest(), "little")
 
     def _on_learn(self, entry: LearnEvent) -> None:
-        self._note(entry.node, (entry.slot, sorted(entry.votes)))
+        self._steps[entry.node].append((entry.slot, sorted(entry.votes)))
 
     def _on_note(self, entry: EmitEvent) -> None:
         self._note(entry.node, type(entry.what).__name__)
@@ -48,4 +49,4 @@ class TraceSignature:
         self._note(entry.node, None)
 
     def _note(self, node: str, step: object) -> None:
-        self._steps.setdefault(node, []).append(step)
+        self._steps[node].append(step)

@@ -189,6 +189,10 @@ class Storage(StoredMap):
         super().__init__(node, "", {})
 
     def __setitem__(self, name: str, value: Any) -> None:
+        if type(name) is str and type(value) in SCALARS and type(self.get(name)) in SCALARS:
+            dict.__setitem__(self, name, value)  # a term or a vote needs no copy
+            self._node.host.write(((name, None, value, False),))
+            return
         try:
             new = {name: value}
         except TypeError as error:

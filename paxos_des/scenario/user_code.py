@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import fields
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
@@ -43,8 +43,13 @@ def user_modules(protocol: str) -> dict[str, ModuleType]:
     Empty if the protocol itself is part of this package.
     """
     homes = homes_of(protocol)
+    return dict(_user_modules(homes, tuple(map(id, sys.modules.copy().values())))) if homes else {}
+
+
+@lru_cache(maxsize=1)  # each variant of a scenario asks, and there are a thousand modules
+def _user_modules(homes: frozenset[str], _imported: tuple[int, ...]) -> dict[str, ModuleType]:
     found = {}
-    for name, module in tuple(sys.modules.items()) if homes else ():
+    for name, module in tuple(sys.modules.items()):
         file = getattr(module, "__file__", None) or ""
         if name in homes or (file.endswith(".py") and not is_installed(file)):
             found[file] = module

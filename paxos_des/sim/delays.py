@@ -260,7 +260,8 @@ class Empirical:
 Delay = Constant | Uniform | Exponential | Lognormal | Bimodal | Quantiles | Empirical
 
 
-_32, _SHARE_MAX = np.uint64(32), np.uint64(2**32 - 1)
+_SHARE_END = 2**32
+_32, _SHARE_MAX = np.uint64(32), np.uint64(_SHARE_END - 1)
 
 
 class QuantileFunction:
@@ -275,6 +276,7 @@ class QuantileFunction:
         self._lows = [low[1] for low, _ in used]
         self._spans = [high[1] - low[1] for low, high in used]
         self._units = [max((high[0] - low[0]) >> 32, 1) for low, high in used]
+        self._segments = list(zip(self._starts, self._units, self._lows, self._spans, strict=True))
         self._starts_array = np.array(self._starts, dtype=np.uint64)
         self._lows_array = np.array(self._lows, dtype=np.int64)
         self._spans_array = np.array(self._spans, dtype=np.uint64)
@@ -302,9 +304,11 @@ class QuantileFunction:
 
     def sample(self, bits: int) -> int:
         """Return the delay for 64 bits: the same as `sample_many`."""
-        index = bisect_right(self._starts, bits) - 1
-        share = min((bits - self._starts[index]) // self._units[index], 2**32 - 1)
-        return self._lows[index] + (self._spans[index] * share >> 32)
+        start, unit, low, span = self._segments[bisect_right(self._starts, bits) - 1]
+        if not span:
+            return low
+        share = (bits - start) // unit
+        return low + (span * (share if share < _SHARE_END else _SHARE_END - 1) >> 32)
 
     @cached_property
     def _areas(self) -> list[int]:

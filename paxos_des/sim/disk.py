@@ -47,8 +47,7 @@ class CorruptDisk:
     reason: str
 
 
-@dataclass(slots=True)
-class WriteBatch:
+class WriteBatch(msgspec.Struct):
     """Records that become durable at one stroke, oldest first; a rewrite replaces all others."""
 
     records: list[Write]
@@ -74,8 +73,7 @@ def _size(record: Write) -> int:
         return HEAD_BYTES + len(_encode(to_json(record)))
 
 
-@dataclass(slots=True)
-class _Fsync:
+class _Fsync(msgspec.Struct):
     batch: WriteBatch
     sizes: list[int]  # of the records, in bytes
     back: int  # over which earlier record it writes by mistake, counted from the last; 0: none
@@ -120,6 +118,7 @@ class Disk:
         self._place = (node,)
         self._stream = stream_id("fsync", (node,))
         self._delays, self._default_us = quantile_function(model.fsync), median_us(model.fsync)
+        self._is_constant = isinstance(model.fsync, Constant)
         self._torn_below = probability_threshold(model.torn)
         self._records: list[Write] = []  # what was acknowledged
         self._marked = 0  # how many of them the marker says that there are
@@ -148,10 +147,13 @@ class Disk:
     def append(self, record: Write) -> None:
         """Make `record` durable, after all that was appended before."""
         assert self._is_open, f"{self.node} appends before it has recovered"
-        if not self._waiting or self._waiting[-1].is_rewrite:
-            self._waiting.append(WriteBatch([], is_rewrite=False))
-        self._waiting[-1].records.append(record)
-        self._go_on()
+        waiting = self._waiting
+        if waiting and not waiting[-1].is_rewrite:
+            waiting[-1].records.append(record)
+        else:
+            waiting.append(WriteBatch([record], is_rewrite=False))
+        if self._fsync is None:
+            self._go_on()
 
     def replace_log(self, records: Sequence[Write]) -> None:
         """Replace all that was appended before, in one atomic step."""
@@ -301,7 +303,8 @@ class Disk:
             assert self._fsync is not fsync, f"{self.node} goes on after a failed fsync"
             return
         self._end(fsync)
-        self._go_on()
+        if self._waiting:
+            self._go_on()
 
     def _end(self, fsync: _Fsync) -> None:
         self._fsync = None
@@ -331,8 +334,12 @@ class Disk:
 
     def _choose_delay(self, number: int, batch: WriteBatch) -> int:
         """Choose how long an fsync takes."""
-        choices, place, sample = self._choices, self._place, self._delays.sample
-        delay_us, default_us = choices.draw(sample, self._stream, number, self._default_us)
+        choices, place = self._choices, self._place
+        delay_us = default_us = self._default_us
+        if not self._is_constant:
+            delay_us, default_us = choices.draw(
+                self._delays.sample, self._stream, number, default_us
+            )
         if not choices.has_keys(place):
             return delay_us
         name = choices.name_next(place, batch, batch_name)

@@ -311,16 +311,17 @@ class Network:
 
     def link(self, source: NodeId, target: NodeId) -> Link:
         place = source, target
-        if place not in self.links:
+        link = self.links.get(place)
+        if link is None:
             kind, index = self.plan.links[source][target]
-            self.links[place] = Link(
+            link = self.links[place] = Link(
                 kind,
                 index,
                 self._outcomes[source][target],
                 self._receivers[target],
                 chooses_singly=self.choices.has_keys(place),
             )
-        return self.links[place]
+        return link
 
     def charge_sending(self, source: NodeId, occupy: Callable[[], int]) -> None:
         """Let each message of a node wait for its processor: see `Link.occupy_sender`."""
@@ -425,6 +426,8 @@ class Network:
         if link.faults is not None and link.loses(envelope.message):
             self._drop(link, envelope, "partition")
             return None
+        if name is NO_NAME and not (kind.drop_below or kind.duplicate_below):  # one choice is left
+            return self._schedule(link, envelope, self._draw(link, "delay", number)[0])
         if choices.happens("drop", place, number, kind.drop_below, name):
             if link.wire is not None:  # it is lost on the way
                 link.wire.carry(max(self.env._now, link.ready_us), envelope.size or 0)
@@ -487,7 +490,7 @@ class Network:
             held, state.held = state.held, []
             for envelope, delay_us in held:
                 self._schedule(link, envelope, delay_us, is_late=True)
-        if state == _NO_FAULTS:
+        if not state.is_cut and state == _NO_FAULTS:  # the first test is the quick one
             link.faults = None
 
     def heal(self, source: NodeId, target: NodeId) -> None:

@@ -288,7 +288,8 @@ def _end(node: Node, steps: Any, reason: BaseException) -> None:  # noqa: ANN401
         steps.throw(reason)
         steps.close()
     except (Exception, GeneratorExit) as error:  # noqa: BLE001 - the node has stopped
-        raise_if_from_outside(error)
+        if error is not reason:
+            raise_if_from_outside(error)
 
 
 class _StoppedHost:

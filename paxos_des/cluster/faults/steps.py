@@ -1,7 +1,8 @@
 """The *steps* of a run: what a node has handled, and a message that it sends because of that."""
 
 from collections.abc import Callable, Iterable
-from typing import NamedTuple
+
+import msgspec
 
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.timers import Timer
@@ -9,7 +10,7 @@ from paxos_des.sim.events import DuplicateEvent, SendEvent
 from paxos_des.sim.machine import Machine
 
 
-class SendStep(NamedTuple):
+class SendStep(msgspec.Struct, frozen=True):
     """A message that is about to leave a node.
 
     `cause` is the message or the `Timer` that the node has handled. It is None for anything else,

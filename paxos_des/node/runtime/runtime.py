@@ -273,7 +273,8 @@ class Runtime:
         if self.roster.on_action is not None:
             self.roster.on_action()
         for item, key, value, _ in write:
-            is_constant = type(value) in CONSTANT_STRUCTS or IS_CONSTANT[type(value)](value)
+            kind = type(value)
+            is_constant = kind in CONSTANT_STRUCTS or kind in SIMPLE or IS_CONSTANT[kind](value)
             if self.watched or not (is_constant and type(item) is str and type(key) in SIMPLE):
                 write = self.watched.copy_write(write, self.node.storage)
                 break

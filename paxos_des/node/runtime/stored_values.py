@@ -2,12 +2,13 @@
 
 # ruff: noqa: ANN401 - data of any protocol
 
-from operator import is_
+from collections.abc import Iterable
 from typing import Any
 
 from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node.storage import Storage, StoredLog, StoredMap, Write
 from paxos_des.node.values import copy_of, fields_of, same_value
+from paxos_des.node.values.classes import SCALARS
 
 WATCHED_MAX = 100
 """How many stored values are looked at after each event, to see whether they changed in place."""
@@ -40,6 +41,8 @@ class WatchedValues(dict[tuple[str, Any], Any]):
         for place in [place for place in self if place[0] == item]:
             del self[place]
         value = storage.get(item)
+        if type(value) in SCALARS:
+            return
         parts: list[tuple[Any, Any]] = [(None, value)]
         if isinstance(value, (StoredMap, StoredLog)):
             parts = list(value.items() if isinstance(value, dict) else enumerate(value))
@@ -75,17 +78,23 @@ def _has_same_parts(value: Any, copied: Any) -> bool:
     are equal.
     """
     kind: Any = type(copied)
-    if value is copied or not isinstance(value, kind):
-        return value is copied
+    if not isinstance(value, kind):
+        return False
+    if kind is tuple or kind is list:
+        return len(value) == len(copied) and _are_same(value, copied)
     if isinstance(copied, dict):
-        value, copied = (*value, *value.values()), (*copied, *copied.values())
-    elif isinstance(copied, set):
+        has_same_keys = len(value) == len(copied) and _are_same(value, copied)
+        return has_same_keys and _are_same(value.values(), copied.values())
+    if isinstance(copied, set):
         return set(map(id, value)) == set(map(id, copied))
-    elif kind is not list and kind is not tuple:
-        names, _ = fields_of(kind)
-        if names is None or type(value) is not kind:
+    names, _ = fields_of(kind)
+    if names is None or type(value) is not kind:
+        return value is copied
+    return _are_same(*([getattr(one, name) for name in names] for one in (value, copied)))
+
+
+def _are_same(parts: Iterable[Any], copies: Iterable[Any]) -> bool:
+    for part, copied in zip(parts, copies):  # noqa: B905 - a keyword costs time after each event
+        if part is not copied and not _has_same_parts(part, copied):
             return False
-        value, copied = ([getattr(one, name) for name in names] for one in (value, copied))
-    return len(value) == len(copied) and (
-        all(map(is_, value, copied)) or all(map(_has_same_parts, value, copied))
-    )
+    return True

@@ -6,7 +6,7 @@ from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable
 from copy import copy, deepcopy
 from enum import Enum
-from functools import cached_property
+from functools import cached_property, lru_cache
 from operator import is_
 from typing import Any
 
@@ -26,9 +26,10 @@ CONSTANT_STRUCTS: set[type] = set()
 them that can change."""
 
 _CONSTANTS: dict[int, object] = {}
-"""By `id`, parts of values that cannot change: an entry of a log is sent many times, and examined
-once. They are kept alive here, so that no other object gets the same `id`."""
+"""By `id`, parts of values that cannot change: a ballot or an entry of a log is sent many times,
+and examined once. They are kept alive here, so that no other object gets the same `id`."""
 _CONSTANTS_MAX = 2**12
+_SEQUENCES = frozenset((list, tuple, set, frozenset))
 _LONG = 64
 _LAST_LONG: list[tuple[object, ...]] = [()]
 """The last long tuple that cannot change. The next one is often the same log, with more entries."""
@@ -36,14 +37,20 @@ _LAST_LONG: list[tuple[object, ...]] = [()]
 
 def _are_constant(parts: Iterable[object]) -> bool:
     for part in parts:
-        kind = type(part)
-        if kind not in SCALARS and id(part) not in _CONSTANTS:
-            if not IS_CONSTANT[kind](part):
-                return False
-            if kind is not tuple:  # those are often long, and made for one message
-                if len(_CONSTANTS) >= _CONSTANTS_MAX:
-                    _CONSTANTS.clear()
-                _CONSTANTS[id(part)] = part
+        if type(part) not in SCALARS and id(part) not in _CONSTANTS and not _is_new_constant(part):
+            return False
+    return True
+
+
+def _is_new_constant(part: Any) -> bool:
+    """Examine a part that is not in `_CONSTANTS`, and add it if it cannot change."""
+    if type(part) is tuple and len(part) >= _LONG:  # it is mostly made for one message
+        return _is_long_constant(part)
+    if not (_are_constant(part) if type(part) is tuple else IS_CONSTANT[type(part)](part)):
+        return False
+    if len(_CONSTANTS) >= _CONSTANTS_MAX:
+        _CONSTANTS.clear()
+    _CONSTANTS[id(part)] = part
     return True
 
 
@@ -69,8 +76,7 @@ def _write_test(kind: Any) -> str:
     if not is_frozen or any(isinstance(one, cached_property) for one in attributes):
         return "False"
     tests = [
-        f"(type(part := it.{name}) in scalars or are_constant("
-        f"part if type(part) is tuple and len(part) < {_LONG} else (part,)))"
+        f"(type(part := it.{name}) in scalars or id(part) in constants or is_new_constant(part))"
         for name in names or ()
     ]
     has_only_fields = "__dataclass_fields__" in vars(kind) and not hasattr(kind, "__post_init__")
@@ -80,7 +86,8 @@ def _write_test(kind: Any) -> str:
 
 
 _IN_TESTS = {
-    "scalars": SCALARS, "are_constant": _are_constant, "is_long_constant": _is_long_constant,
+    "scalars": SCALARS, "constants": _CONSTANTS, "are_constant": _are_constant,
+    "is_new_constant": _is_new_constant, "is_long_constant": _is_long_constant,
 }  # fmt: skip
 IS_CONSTANT = FunctionsByClass(_write_test, **_IN_TESTS)
 """For a class: the function that returns whether no part of an object can change."""
@@ -100,30 +107,43 @@ def copy_of(value: Any, where: str = "") -> Any:
     return _copy_of_parts(value, where)
 
 
+@lru_cache(maxsize=1024)
+def _copied_as(kind: type) -> type:
+    return getattr(kind, "COPIED_AS", kind)  # see `StoredMap`
+
+
 def _copy_of_parts(value: Any, where: str) -> Any:
-    kind: Any = getattr(type(value), "COPIED_AS", type(value))  # see `StoredMap`
+    kind: Any = type(value)
+    kind = _copied_as(kind)
     if kind is dict:
+        if _are_constant(value.values()) and _are_constant(value):
+            return dict(value)
         return {copy_of(key, where): copy_of(part, where) for key, part in value.items()}
-    if kind in (list, tuple, set, frozenset):
-        return kind([copy_of(part, where) for part in value])
+    if kind in _SEQUENCES:
+        return kind([part if type(part) in SCALARS else copy_of(part, where) for part in value])
     names, _ = fields_of(kind)
-    copied = _copy_of_container(value, where) if names is None else _copy_of_object(value, where)
-    for name, part in getattr(value, "__dict__", {}).items():
-        if name not in (names or ()):  # no trace shows it, so it need not be data
+    if names is None:
+        copied, names = _copy_of_container(value, where), ()
+    else:
+        copied = _copy_of_object(value, names, where)
+    for name, part in vars(value).items() if kind.__dictoffset__ else ():
+        if name not in names:  # no trace shows it, so it need not be data
             vars(copied)[name] = call_for_user(deepcopy, part, {id(value): copied})
     return copied
 
 
-def _copy_of_object(value: Any, where: str) -> Any:
+def _copy_of_object(value: Any, names: tuple[str, ...], where: str) -> Any:
+    parts = []
+    for name in names:
+        part = getattr(value, name)
+        parts.append(part if type(part) in SCALARS else copy_of(part, f"{where}.{name}"))
     kind: Any = type(value)
-    names = fields_of(kind)[0] or ()
-    parts = {name: copy_of(getattr(value, name), f"{where}.{name}") for name in names}
     if isinstance(value, tuple):
-        return kind._make(parts.values())
+        return kind._make(parts)
     is_struct = isinstance(value, msgspec.Struct)
     copied = copy(value) if is_struct else object.__new__(kind)
     set_field = msgspec.structs.force_setattr if is_struct else object.__setattr__
-    for name, part in parts.items():
+    for name, part in zip(names, parts):  # noqa: B905 - a keyword costs time for each message
         set_field(copied, name, part)
     return copied
 

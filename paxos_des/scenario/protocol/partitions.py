@@ -68,7 +68,11 @@ def _cut_among_peers(shape: str, nodes: Names, primary: NodeId, draw: int) -> Li
 
 def between_groups(groups: Iterable[Iterable[NodeId]], nodes: Names) -> Links:
     """Return the pairs of nodes that share no group; who is in none is in all."""
-    members = [frozenset(group) for group in groups]
+    return _between_groups(tuple(map(frozenset, groups)), nodes)
+
+
+@lru_cache(maxsize=4096)
+def _between_groups(members: tuple[frozenset[NodeId], ...], nodes: Names) -> Links:
     found = {
         name: frozenset(place for place, group in enumerate(members) if name in group)
         for name in nodes

@@ -8,7 +8,7 @@ they may be the only ones that two quorums share.
 Each delay is one that the scenario could have drawn, so a failure is an ordinary schedule.
 """
 
-from functools import partial
+from functools import lru_cache, partial
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -80,19 +80,27 @@ class LateDelays(SeededRandom):
         self._cause = step.cause
         self.types[kind] = len(targets) > 1 or self.types.get(kind, False)
         late = self._draw_late(node, kind) if self._env.now < self._until_us else {}
-        self._halvings = {stream_id("delay", (node, one)): late[one] for one in late}
+        self._halvings.clear()
+        for target, halvings in late.items():
+            self._halvings[stream_id("delay", (node, target))] = halvings
 
     def _draw_late(self, sender: NodeId, kind: str) -> dict[NodeId, int]:
         """Return the nodes that get the message of a step late, each with its halvings."""
         plan, random = self._plan, self._random
-        others = (one for one in self._servers if one != sender)
         if kind == plan.slow_type and self._slow_steps_left and random.chance(plan.slow_one_in):
             self._slow_steps_left -= 1
-            return dict.fromkeys(others, max(HALVINGS))
+            return {one: max(HALVINGS) for one in self._servers if one != sender}
         if not self.types[kind]:
             return {}
-        group = [one for one in others if group_of(one) == group_of(self._first_target)]
+        group = _others_in_group(self._servers, sender, self._first_target)
         return {one: random.choice(HALVINGS) for one in random.shuffled(group)[: len(group) // 2]}
+
+
+@lru_cache(maxsize=1024)
+def _others_in_group(
+    servers: tuple[NodeId, ...], sender: NodeId, target: NodeId
+) -> tuple[NodeId, ...]:
+    return tuple(one for one in servers if one != sender and group_of(one) == group_of(target))
 
 
 def may_be_late(scenario: Scenario) -> bool:

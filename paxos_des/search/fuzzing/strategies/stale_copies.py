@@ -111,11 +111,11 @@ class StaleCopies(Director):
         self._latest.clear()
 
     def _on_step(self, step: SendStep) -> None:
-        node, cause, targets, message, _ = step
+        node, targets = step.node, step.targets
         if targets and targets != (node,) and targets[0] in self._roles.servers:
-            subject = type(message)
+            subject = type(step.message)
             if len(targets) == 1:
-                self._answers.add((type(cause), subject))
+                self._answers.add((type(step.cause), subject))
             if self._subjects.get(node) is not subject:
                 self._subjects[node] = subject
                 self._deliver_due(node, subject)
