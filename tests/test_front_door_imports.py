@@ -14,6 +14,7 @@ EXCEPTIONS = {
     # These measure inner parts of the package.
     "experiments/bench/reading.py",
     "experiments/bench/stock.py",
+    "experiments/own_protocols/search_rate.py",
     "experiments/shrinking/run.py",
     "experiments/strategies/report.py",
     "experiments/strategies/run.py",
