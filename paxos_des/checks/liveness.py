@@ -225,7 +225,7 @@ class Liveness(Check):
     - So it is if the run ends before the deadline of a later request that may be stuck: it has
       waited for half the deadline, or for a tenth and twice as long as any answered one.
 
-    The check reports violations at the end of the run, so it never stops a run early.
+    The check reports violations at the end of the run. Only a search ends a long run early.
     """
 
     name: ClassVar[str] = "liveness"
@@ -303,10 +303,21 @@ class Liveness(Check):
         since = " after the last fault" if self._fault_number >= 0 else ""
         return self._why_open or f"a request was given up, and none was answered{since}"
 
+    def is_missed(self, now_us: int) -> bool:
+        """Return whether a request or a leader has missed its deadline, if no fault follows."""
+        is_due = self._are_faults_over(now_us) and now_us >= self._fault_us + self._deadline_us
+        if self._nemesis == "unbounded" or not is_due:
+            return False
+        able = self._with_quorum()
+        return any(self._is_allowed(one.subject, able) for one in self._missed(now_us))
+
+    def _are_faults_over(self, now_us: int) -> bool:
+        return (self._nemesis is None or self._is_healed) and now_us >= self._lasts_until_us
+
     def finish(self, end_us: int) -> None:
         if self._nemesis == "unbounded":
             return
-        is_over = (self._nemesis is None or self._is_healed) and end_us >= self._lasts_until_us
+        is_over = self._are_faults_over(end_us)
         if not is_over or end_us < self._fault_us + self._deadline_us:
             cause = BEFORE_DEADLINE if is_over else BEFORE_LAST_FAULT
             self._why_open = self._describe_open(cause, has_deadline=is_over)

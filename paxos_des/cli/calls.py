@@ -1,6 +1,7 @@
 """Imports a command and the user's plugins, and calls the command."""
 
 import sys
+import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from importlib import import_module
@@ -13,6 +14,8 @@ from paxos_des.errors import InputError
 WRONG_INPUT, UNKNOWN, INTERRUPTED = 2, 3, 130
 _PRINTABLE = ("trace", "html", "svg", "csv")
 """The options whose file can go to standard output."""
+_IN_REAL_TIME = ("fuzz", "shrink")
+"""Their `--max-seconds` includes the imports, which take seconds on a busy machine."""
 
 
 def takes_scenario(command: str, params: dict[str, Any]) -> bool:
@@ -22,11 +25,16 @@ def takes_scenario(command: str, params: dict[str, Any]) -> bool:
 
 def call_command(command: str, name: str | None, params: dict[str, Any]) -> int:
     """Import the plugins and a command, and call it; with a name, for this scenario or file."""
+    began_s = time.monotonic()
     _import_plugins(params.pop("plugins", ()))
     if name is not None:
         params |= {"scenario": name} if takes_scenario(command, params) else {"file": Path(name)}
     with _output_of(params):
-        code: int = getattr(import_module(f"{__package__}.{command}"), command)(**params)
+        function = getattr(import_module(f"{__package__}.{command}"), command)
+        if command in _IN_REAL_TIME and params["max_seconds"] is not None:
+            left_s = params["max_seconds"] - (time.monotonic() - began_s)
+            params["max_seconds"] = max(left_s, sys.float_info.min)
+        code: int = function(**params)
     return code
 
 

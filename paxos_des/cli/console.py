@@ -261,6 +261,11 @@ class Progress:
             sys.stderr.write(f"{printable(text)}\n")
             sys.stderr.flush()
 
+    @contextmanager
+    def hidden(self) -> Iterator[None]:
+        """Make room for standard output, which may be the same terminal."""
+        yield
+
 
 @contextmanager
 def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
@@ -295,6 +300,13 @@ def progress(unit: str, every_s: float | None = None) -> Iterator[Progress]:
 
         def tell(self, text: str) -> None:
             console.print(printable(text), markup=False, highlight=False)
+
+        @contextmanager
+        def hidden(self) -> Iterator[None]:
+            line.stop()
+            yield
+            line.start()
+            console.show_cursor()
 
     with line:
         console.show_cursor()  # or it would stay hidden if we are killed

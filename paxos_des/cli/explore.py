@@ -1,5 +1,6 @@
 """`paxos-des explore`: try every schedule of a small scope."""
 
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,7 @@ from paxos_des.cli.console import (
     print_table,
     print_text,
 )
-from paxos_des.cli.files import save_with_test, scenario_of
+from paxos_des.cli.files import page_beside, save_with_test, scenario_of
 from paxos_des.search.exploring import explore as search
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.fuzzing.fuzz import with_free_file
@@ -50,6 +51,8 @@ def explore(
         file = out / with_free_file(report, out).file
         save_with_test(failure, file)
     if as_json:
+        if file is not None:
+            page_beside(failure, file)
         names = "verdict", "reason", "complete", "states", "steps"
         document = {name: getattr(found, name) for name in names}
         document |= {"scope": str(found.scope), "not_covered": found.scope.not_covered}
@@ -65,7 +68,9 @@ def explore(
         ]
     )
     if file is not None:
-        print_text(f"To see how it happens, open {file.with_suffix('.html')} in a browser.")
+        sys.stdout.flush()
+        if page := page_beside(failure, file):
+            print_text(f"To see how it happens, open {page} in a browser.")
         print_command("To replay it", replay_as_found(failure, file))
     elif found.failure is not None:
         print_text("To save this failure with a web page that explains it, add --out DIR.")

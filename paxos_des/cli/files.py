@@ -8,13 +8,14 @@ import signal
 import threading
 from _thread import interrupt_main
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from textwrap import shorten
 from typing import Any
 
 from paxos_des.checks.suite import Suite
+from paxos_des.cli.console import print_command
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.errors import FailureError
 from paxos_des.scenario.keys import parse_setting
@@ -28,7 +29,7 @@ from paxos_des.search.failures.saved_scenario import (
     scenario_with_code,
     scenario_without_code,
 )
-from paxos_des.search.failures.shell_commands import path_word, plugin_options
+from paxos_des.search.failures.shell_commands import file_command, path_word, plugin_options
 from paxos_des.search.failures.trust import IMPORTS
 from paxos_des.sim.trace import TraceHeader
 from paxos_des.support.files import short_path, write_text
@@ -160,22 +161,38 @@ def _brief(value: object) -> str:
     return shorten(value if isinstance(value, str) else json.dumps(value), 40, placeholder=" …")
 
 
-def save_with_test(failure: Failure, path: Path, texts: dict[str, str] | None = None) -> Path:
-    """Save a failure, and beside it a page that explains it and a regression test, whose path is
-    returned. For `texts`, see `save_page`.
+def save_with_test(failure: Failure, path: Path) -> Path:
+    """Save a failure, and beside it a regression test, whose path is returned. The page of an
+    earlier failure with this name is removed: see `page_beside`.
 
     A test that exists stays as it is: somebody may have changed it, and it replays the file
     whatever the file holds.
     """
-    from paxos_des.report.page.page import save_page  # noqa: PLC0415 - few commands need it
-
     failure.save(path)
     words = re.sub(r"[^a-z0-9]+", "_", path.stem.lower()).strip("_") or "failure"
     test = path.with_name(f"test_{words}.py")
     if not test.exists():
         write_text(test, regression_test(failure, path.name))
-    save_page(failure, path, texts)  # last, as it may take seconds
+    if (page := path.with_suffix(".html")) != path:
+        with suppress(OSError):  # then no new one can be written, either
+            page.unlink()
     return test
+
+
+def page_beside(failure: Failure, path: Path) -> Path | None:
+    """Return the page of a saved failure, which is written if there is none; None if that fails.
+    It takes a second or more, so commands print their answer first.
+    """
+    from paxos_des.report.page.page import save_page  # noqa: PLC0415 - few commands need it
+
+    page = path.with_suffix(".html")
+    return page if page.is_file() or save_page(failure, path) else None
+
+
+def print_late_page(path: Path, protocol: str) -> None:
+    """Say how to get the page of a saved failure for which `--max-seconds` has left no time."""
+    command = file_command("show", path, protocol, "--html", path_word(path.with_suffix(".html")))
+    print_command("The time was up before its page was written. To write it", command)
 
 
 def regression_test(failure: Failure, file_name: str) -> str:

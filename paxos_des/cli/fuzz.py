@@ -1,8 +1,9 @@
 """`paxos-des fuzz`: try many schedules of a scenario."""
 
+import sys
 import warnings
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from decimal import ROUND_UP, Context
 from functools import partial
 from pathlib import Path
@@ -26,6 +27,8 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import (
     new_folder,
+    page_beside,
+    print_late_page,
     save_with_test,
     scenario_of,
     words_of_scenario,
@@ -49,12 +52,13 @@ from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
 from paxos_des.search.failures.shell_commands import file_command, is_importable, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.default_search import Unnamed
+from paxos_des.search.fuzzing.fuzz import ALL_SEEDS, results_folder
 from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
-from paxos_des.search.fuzzing.fuzz import results_folder
 from paxos_des.search.fuzzing.report import CONFIDENCE, Bug, FuzzProgress, FuzzReport
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.untried import options_for_deadline
 from paxos_des.sim.describe import MOVED_TIMERS
+from paxos_des.support.time_limit import TimeIsUp, seconds_left
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
@@ -97,7 +101,12 @@ def fuzz(  # noqa: PLR0913 - one for each option
         wanted = scenario_of(scenario, settings, protocol)
     out = results_folder(out)
     reports: list[FuzzReport] = []  # one, also after Ctrl-C
-    texts: dict[str, str] = {}
+    words_of = partial(words_of_scenario, scenario, settings, protocol)
+    printer = _BugPrinter(out, words_of, has_tokens=token)
+
+    def write_page(report: FuzzReport) -> None:
+        _page_of(report.bugs[-1], out, report)
+
     warnings.filterwarnings("ignore", NO_CONTACT)  # it has a row
     try:
         with progress("schedules") as line, requested_executor(dask, jobs, line.tell) as executor:
@@ -112,19 +121,21 @@ def fuzz(  # noqa: PLR0913 - one for each option
                 max_seconds=max_seconds,
                 shrink=not no_shrink,
                 folder=out,
-                save=partial(save_with_test, texts=texts),
+                save=save_with_test,
                 on_progress=partial(_show_progress, line, len(seeds) if seeds else None),
                 tell=line.tell,
+                on_bug=write_page if as_json else partial(printer.print_new, line=line),
                 on_interrupt=reports.append,
             )
             reports.append(report)
     finally:
         for one in reports:
-            words = words_of_scenario(scenario, settings, protocol, one.scenario)
+            words = words_of(one.scenario)
             if as_json:
                 print_json(_document(one, out, words))
             else:
-                _write(one, out, words, texts, has_tokens=token)
+                printer.print_new(one)
+                _write(one)
                 _print_next_step(one, out, [*words, *["--no-shrink"] * no_shrink])
     return EXIT_CODES[report.verdict]
 
@@ -134,33 +145,86 @@ def _show_progress(line: Progress, total: int | None, now: FuzzProgress) -> None
     line.show(now.schedules, total, f"{pluralize(now.failures, 'failure')}{shrinking}")
 
 
-def _write(
-    report: FuzzReport,
-    folder: Path | None,
-    words: Sequence[str],
-    texts: dict[str, str],
-    *,
-    has_tokens: bool,
-) -> None:
-    scenario, seeds = report.scenario, f"seeds {report.seeds.start}:{report.seeds.stop}"
-    tried = f"{short_name(scenario.protocol)} · {report.strategy}, {seeds}"
-    searched = "random scenarios" if report.is_drawn else f"scenario {scenario.name}"
-    print_text(f"{searched} · {tried} · {report.outcome}", "")
-    print_table(_counts(report))
-    explained = set[object]()  # further failures of one check often have the same cause
-    for bug in report.bugs:
-        failure = bug.failure
-        kind = failure.check, failure.violation.cause
-        is_short = kind in explained or report.ended == "interrupted"
-        text = "" if is_short else _explanation(failure, folder and folder / bug.report.file, texts)
-        explained.add(kind)
+def _print_title(report: FuzzReport) -> None:
+    start, stop = report.seeds.start, report.seeds.stop
+    seeds = f"seeds from {start}" if report.seeds == ALL_SEEDS else f"seeds {start}:{stop}"
+    tried = f"{short_name(report.scenario.protocol)} · {report.strategy}, {seeds}"
+    searched = "random scenarios" if report.is_drawn else f"scenario {report.scenario.name}"
+    print_text(f"{searched} · {tried} · {report.outcome}")
+
+
+class _BugPrinter:
+    """Prints each bug while the search goes on. `words_of` gives the arguments for a scenario."""
+
+    def __init__(
+        self, folder: Path | None, words_of: Callable[[Scenario], list[str]], *, has_tokens: bool
+    ) -> None:
+        self._folder, self._words_of, self._has_tokens = folder, words_of, has_tokens
+        self._printed: list[Bug] = []
+
+    def print_new(self, report: FuzzReport, line: Progress | None = None) -> None:
+        with nullcontext() if line is None else line.hidden():
+            for bug in report.bugs[len(self._printed) :]:
+                with _printing():
+                    self._print(bug, report)
+                page = _page_of(bug, self._folder, report)
+                with _printing():
+                    self._print_page(bug, page, report)
+
+    def _print(self, bug: Bug, report: FuzzReport) -> None:
+        failure, folder = bug.failure, self._folder
+        # Further failures of one check often have the same cause.
+        is_known = any(_kind_of(one) == _kind_of(bug) for one in self._printed)
+        is_short = is_known or report.ended == "interrupted"
+        text = "" if is_short else _explanation(failure, folder and folder / bug.report.file)
+        rows = [*(() if text else _causes(failure)), *_origin(bug, folder)]
+        if not self._printed:
+            _print_title(report)
+        self._printed.append(bug)
         print_page(f"\n{text or printable(str(failure.violation))}\n")
-        print_table([*(() if text else _causes(failure)), *_origin(bug, folder)])
-        print_page(printable(f"unshrunk  {_command(bug, report, words)}"))
-        if has_tokens:
-            token = token_of(bug.failure, ARGUMENT_MAX)
-            command = token and f"paxos-des replay {token}"
-            print_page(f"token     {command or 'it would be too long: share the file'}")
+        print_table(rows)
+        command = _command(bug, report, self._words_of(report.scenario))
+        print_page(printable(f"unshrunk  {command}"))
+        if self._has_tokens:
+            token = token_of(failure, ARGUMENT_MAX)
+            command = (
+                f"paxos-des replay {token}" if token else "it would be too long: share the file"
+            )
+            print_page(f"token     {command}")
+
+    def _print_page(self, bug: Bug, page: Path | None, report: FuzzReport) -> None:
+        if page is not None:
+            print_page(printable(f"page      {page}"))
+        elif self._folder is not None and seconds_left() <= 0:
+            print_late_page(self._folder / bug.report.file, report.scenario.protocol)
+
+
+@contextmanager
+def _printing() -> Iterator[None]:
+    """Show at once what a block prints. If nobody reads it, the search still saves its results."""
+    with suppress(BrokenPipeError):
+        yield
+        sys.stdout.flush()
+
+
+def _kind_of(bug: Bug) -> tuple[object, ...]:
+    return bug.failure.check, bug.failure.violation.cause
+
+
+def _page_of(bug: Bug, folder: Path | None, report: FuzzReport) -> Path | None:
+    """Write the page of a bug. After Ctrl-C, that is left to the search that continues."""
+    if folder is None or report.ended == "interrupted":
+        return None
+    return page_beside(bug.failure, folder / bug.report.file)
+
+
+def _write(report: FuzzReport) -> None:
+    """Print what is known only at the end. The title stands above the bugs, if there are any."""
+    scenario = report.scenario
+    if not report.bugs:
+        _print_title(report)
+    print_text("")
+    print_table(_counts(report))
     if report.no_contact:
         print_text("", f"This says nothing about a cluster, because {NO_CONTACT}.")
     elif report.verdict == "ok" and not report.stuck:
@@ -260,6 +324,9 @@ def _results(report: FuzzReport) -> Iterator[Row]:
     before = f"; {earlier} done before" if report.before else ""
     yield "took", f"{report.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
     yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
+    for bug in report.bugs:
+        times = pluralize(bug.count, "time")
+        yield "found", f"{times}, first with seed {bug.report.seed}: {bug.failure.check}"
     if report.not_shrunk:
         counts = report.not_shrunk.items()
         left = ", ".join(
@@ -321,7 +388,7 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
 
 
 def _origin(bug: Bug, folder: Path | None) -> Iterator[Row]:
-    """Yield the size of a failure, its files, and how often it occurred."""
+    """Yield the size of a failure, and its file."""
     failure = bug.failure
     is_as_found = bug.report.is_unfinished and failure.original is None
     before = "not shrunk" if is_as_found else f"{bug.report.before:,} before shrinking"
@@ -332,22 +399,16 @@ def _origin(bug: Bug, folder: Path | None) -> Iterator[Row]:
         f"{pluralize(len(failure.schedule), 'override')}, {before} ({_OVERRIDE}){more}",
     )
     if folder is not None:
-        file = folder / bug.report.file
-        yield "saved", str(file)
-        if (page := file.with_suffix(".html")).is_file():
-            yield "page", str(page)
-    yield "found", f"{pluralize(bug.count, 'time')}, first with seed {bug.report.seed}"
+        yield "saved", str(folder / bug.report.file)
 
 
-def _explanation(failure: Failure, file: Path | None, texts: dict[str, str]) -> str:
-    """Return the text of `show`; none if the run has no end, or is another one in this process.
-    A failure without a file gets a temporary one, so that its steps can be opened.
+def _explanation(failure: Failure, file: Path | None) -> str:
+    """Return the text of `show`; none if the run has no end, is another one in this process, or
+    the time is up. A failure without a file gets a temporary one, so that its steps can be opened.
     """
     if failure.violation.runaway:
         return ""
-    if failure.digest in texts:  # its page has it
-        return texts[failure.digest]
-    with suppress(InputError), quiet_nodes():
+    with suppress(InputError, TimeIsUp), quiet_nodes():
         run = failure.replay("trace")
         if not is_same_bug(run.first_violation, failure):
             return ""

@@ -1,5 +1,6 @@
 """`paxos-des shrink`: make a failure smaller."""
 
+import sys
 import time
 from dataclasses import replace
 from math import inf
@@ -16,7 +17,8 @@ from paxos_des.cli.console import (
     print_text,
     progress,
 )
-from paxos_des.cli.files import load_failure, save_with_test
+from paxos_des.cli.files import load_failure, page_beside, print_late_page, save_with_test
+from paxos_des.errors import printable
 from paxos_des.report.failure_text import replay_rows, summary_of_file
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure
@@ -25,10 +27,11 @@ from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.failures.similar_runs import as_searched, with_current_code
 from paxos_des.search.failures.tokens import is_token, token_of
 from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.shrinking.shrink import Shrunk, signature
 from paxos_des.search.shrinking.shrink import shrink as shrink_failure
-from paxos_des.search.shrinking.shrink import signature
 from paxos_des.support.files import reject_os_errors, short_path
 from paxos_des.support.first_release import compat
+from paxos_des.support.time_limit import TimeIsUp, closing_time_s, seconds_left, time_limit
 
 TELL_EVERY_S = 5
 """Between two lines of progress, if standard error is no terminal."""
@@ -36,6 +39,7 @@ SHOW_EVERY_S = 0.1
 """Between two updates of the line at a terminal. An update takes as long as a short run."""
 SEARCH_EVENTS = 2_000_000
 """Events of similar runs that are tried if the schedule no longer fits: some ten seconds."""
+_TOO_LATE = "the time of --max-seconds was up before the failure was repeated"
 
 
 def shrink(
@@ -47,33 +51,52 @@ def shrink(
     max_seconds: float | None = None,
     check: str | None = None,
 ) -> int:
-    deadline_s = inf if max_seconds is None else time.monotonic() + max_seconds
-    failure = load_failure(file, trust=trust)
-    if check is not None:  # an option of version 0.1.0
-        failure = compat("old_functions").judged_by(failure, check)
-    current = _with_current_code(failure)
-    if current is None:
-        return _not_found(file, out, failure, as_json=as_json)
-    if out is None:  # the failures of mutants belong to the package: write beside, not over them
-        name = failure.check if is_token(file) else file.name
-        out = file if _is_saved(file) else Path(f"{name}.json")
-    with reject_os_errors(f"{short_path(out)}: cannot write file"):
-        out.parent.mkdir(parents=True, exist_ok=True)
+    seconds = inf if max_seconds is None else max_seconds
+    deadline_s = time.monotonic() + seconds
+    with time_limit(seconds + closing_time_s(seconds)):
+        failure = load_failure(file, trust=trust)
+        try:
+            if check is not None:  # an option of version 0.1.0
+                failure = compat("old_functions").judged_by(failure, check)
+            current = _with_current_code(failure)
+            if current is None:
+                return _not_found(file, out, failure, as_json=as_json)
+        except TimeIsUp:
+            return _not_shrunk(file, _TOO_LATE, "Nothing was saved.", as_json=as_json)
+        if out is None:  # the failures of mutants belong to the package: write beside them
+            name = failure.check if is_token(file) else file.name
+            out = file if _is_saved(file) else Path(f"{name}.json")
+        with reject_os_errors(f"{short_path(out)}: cannot write file"):
+            out.parent.mkdir(parents=True, exist_ok=True)
+        shrunk = _shrink(current, file, out, deadline_s)
+        return _save_and_print(shrunk, file, out, has_limit=seconds < inf, as_json=as_json)
+
+
+def _shrink(failure: Failure, file: Path, out: Path, deadline_s: float) -> Shrunk:
     with progress("runs", TELL_EVERY_S) as line:
-        draft = _Draft(file, out, line, current)
-        shrunk = shrink_failure(
-            current, deadline_s=deadline_s, on_progress=draft.save, on_run=draft.show
-        )
+        draft = _Draft(file, out, line, failure)
+        try:
+            return shrink_failure(
+                failure, deadline_s=deadline_s, on_progress=draft.save, on_run=draft.show
+            )
+        except TimeIsUp:  # while its last result was repeated
+            return draft.as_result(before=len(failure.schedule))
+
+
+def _save_and_print(
+    shrunk: Shrunk, file: Path, out: Path, *, has_limit: bool, as_json: bool
+) -> int:
     small = _moved(shrunk.failure, file, out)
-    test, page = save_with_test(small, out), out.with_suffix(".html")
+    test = save_with_test(small, out)
     if shrunk.was_interrupted:
         raise KeyboardInterrupt
     if as_json:
+        page = page_beside(small, out)
         print_json(
             {
                 "file": str(out),
                 "test": str(test),
-                "html": str(page) if page.is_file() else None,
+                "html": page and str(page),
                 "command": replay_as_found(small, out),
                 "signature": signature(small),
                 "before": shrunk.before,
@@ -88,21 +111,23 @@ def shrink(
             }
         )
         return 0
-    print_page("\n".join((summary_of_file(small, out), *replay_rows(small, str(out)))))
+    try:
+        print_page("\n".join((summary_of_file(small, out), *replay_rows(small, str(out)))))
+    except TimeIsUp:
+        print_text(str(small.violation))
     replays = out.name in test.read_text(errors="replace")
     about_test = f"and {test}, a regression test" if replays else f"but no test: {test} exists"
     after = pluralize(len(small.schedule), "override")
     result = f"from {shrunk.before:,} to {after}, after trying {pluralize(shrunk.runs, 'run')}"
-    if max_seconds is not None and not shrunk.is_minimal:
+    if has_limit and not shrunk.is_minimal:
         result += "; stopped by --max-seconds, so shrinking it again may make it smaller"
     print_text("")
-    print_table(
-        [
-            ("shrunk", result),
-            ("saved", f"{out}, {about_test}"),
-            *([("page", f"{page}: open it in a browser")] if page.is_file() else []),
-        ]
-    )
+    print_table([("shrunk", result), ("saved", f"{out}, {about_test}")])
+    sys.stdout.flush()
+    if page := page_beside(small, out):
+        print_page(printable(f"page    {page}: open it in a browser"))
+    elif seconds_left() <= 0:
+        print_late_page(out, small.scenario.protocol)
     token = token_of(small)
     if token is not None:
         print_text("")
@@ -128,6 +153,9 @@ class _Draft:
         self._runs = runs
         if time.monotonic() - self._shown_s >= min(SHOW_EVERY_S, TELL_EVERY_S):
             self._update_line()
+
+    def as_result(self, before: int) -> Shrunk:
+        return Shrunk(failure=self._best, runs=self._runs, is_minimal=False, before=before)
 
     def _update_line(self) -> None:
         overrides = pluralize(len(self._best.schedule), "override")
@@ -178,6 +206,10 @@ def _not_found(file: Path, out: Path | None, failure: Failure, *, as_json: bool)
     if out is not None and replay_failure(failure).verdict != "ok":
         _moved(replace(failure, schedule=failure.replay().schedule), file, out).save(out)
         done = f"{out} now has only the overrides that are still used."
+    return _not_shrunk(file, reason, done, as_json=as_json)
+
+
+def _not_shrunk(file: Path, reason: str, done: str, *, as_json: bool) -> int:
     if as_json:
         print_json({"file": str(file), "reason": reason, "version": __version__})
     else:

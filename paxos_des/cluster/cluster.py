@@ -163,6 +163,9 @@ class Cluster:
         The simulated machine of each node, by name. Its `node` is the protocol's object.
     """
 
+    _is_searched = False  # the run has no digest to keep, so it ends at its first violation
+    _early_horizon_us: int | None = None  # where it has ended after a missed deadline
+
     def __init__(
         self,
         scenario: Scenario,

@@ -50,6 +50,7 @@ from paxos_des.sim.fault_kinds import LINK_SWITCHES, RULES
 from paxos_des.sim.link_words import describe_links, join_names
 from paxos_des.sim.storage import RESTART_US, LostWrite
 from paxos_des.sim.trace import observe_all_data
+from paxos_des.support.time_limit import TimeIsUp
 
 _LINKS_MAX = 200
 """Characters in which a sentence lists the links of a partition."""
@@ -84,7 +85,7 @@ def narrate(
         try:
             if repeat(lambda cluster, _: narrator.watch(cluster)):
                 return narrator.words(overrides)
-        except Exception as error:  # noqa: BLE001 - words must not keep a failure from being saved
+        except (Exception, TimeIsUp) as error:  # noqa: BLE001 - words must not keep a failure from being saved
             raise_if_from_outside(error)
     return Narrator(scenario).words(overrides)
 

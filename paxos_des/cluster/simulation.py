@@ -12,6 +12,7 @@ import msgspec
 from paxos_des.checks.agreement import SomethingChosen
 from paxos_des.checks.check import NoErrors
 from paxos_des.checks.eventually import Eventually
+from paxos_des.checks.liveness import Liveness
 from paxos_des.checks.suite import CHECKS
 from paxos_des.cluster.check_selection import (
     current_checks,
@@ -105,10 +106,45 @@ class Simulation:
             with self.guarded():  # once for both: entering it costs as much as ten messages
                 self._start()
                 if not (self.env.has_stopped or (self._guard and self._guard.must_leave)):
-                    self.env.run(self.scenario.horizon_us)
+                    if self.cluster._is_searched:
+                        self._run_to_first_violation()
+                    else:
+                        self.env.run(self.scenario.horizon_us)
             if self.cluster.roster.invariants and not self.env.has_stopped:
                 self.env._now = self.scenario.horizon_us  # a scheduler may run out of steps before
             self.finish()
+
+    def _run_to_first_violation(self) -> None:
+        """Also end the run for the violations that do not stop it: one while the nodes start, and
+        a deadline that is missed long before the horizon.
+        """
+        env = self.env
+        env.has_stopped = self._is_cut_short
+        for liveness in self.suite.checks:
+            if isinstance(liveness, Liveness):
+                self._run_to_missed_deadline(liveness)
+        if not env.has_stopped:
+            env.run(self.scenario.horizon_us)
+
+    def _run_to_missed_deadline(self, liveness: Liveness) -> None:
+        """Look at the deadline whenever the time has doubled. A run that ends there is the run of
+        the scenario with that horizon.
+        """
+        scenario, cluster, env = self.scenario, self.cluster, self.env
+        if scenario.has_script or scenario.random_failures or scenario.has_timed_failures:
+            return  # a fault may come at any time, and deadlines then start again
+        assert scenario.liveness_deadline_us is not None, scenario.name
+        injector = cluster.fault_injector
+        ends_us = [fault.at_us + fault.length_us for fault in scenario.faults]
+        faults_us = max([scenario.nemesis.until_us if scenario.nemesis else 0, *ends_us])
+        until_us = 2 * (faults_us + scenario.liveness_deadline_us)
+        while until_us < scenario.horizon_us and not env.has_stopped:
+            env.run(until_us)
+            is_calm = injector is None or injector.last_due_us < until_us
+            may_end = is_calm and not cluster.roster.has_long_timer
+            if may_end and not env.has_stopped and liveness.is_missed(until_us):
+                env.has_stopped, cluster._early_horizon_us = True, until_us
+            until_us *= 2
 
     def start(self) -> None:
         """Start all nodes."""

@@ -26,6 +26,7 @@ from paxos_des.report.wording import Entry, Wording
 from paxos_des.sim.describe import describe_fault, describe_message, format_duration, format_size
 from paxos_des.sim.events import OUTSIDE_CORE, STALL, STEP
 from paxos_des.sim.link_words import describe_links
+from paxos_des.support.time_limit import raise_if_time_is_up
 
 SENDS = ("send", "duplicate")
 _FAULTS = {
@@ -132,6 +133,7 @@ def timeline(
     """Yield the events of a trace in order; those of heartbeats only with `has_heartbeats`."""
     last: TimelineEvent | None = None
     for entry, has_primary in _with_leadership(with_deliveries(entries)):
+        raise_if_time_is_up()
         event = entry["event"]
         if event == "end" or entry.get("reason") == "end":
             continue

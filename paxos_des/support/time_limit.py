@@ -11,6 +11,8 @@ from math import inf
 from time import monotonic
 
 _ENDS_AT_S = ContextVar("ends_at_s", default=inf)  # on the clock `time.monotonic`
+_CLOSING_SHARE, _CLOSING_S = 0.1, 1.2
+"""`--max-seconds` holds within a tenth and two seconds. The rest is for printing and exiting."""
 
 
 class TimeIsUp(BaseException):
@@ -27,6 +29,11 @@ def time_limit(seconds: float) -> Iterator[None]:
         yield
     finally:
         _ENDS_AT_S.reset(token)
+
+
+def closing_time_s(max_seconds: float) -> float:
+    """Return how long a command may take after `--max-seconds`, to save and explain its result."""
+    return _CLOSING_SHARE * max_seconds + _CLOSING_S
 
 
 def seconds_left() -> float:

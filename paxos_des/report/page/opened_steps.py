@@ -15,6 +15,7 @@ from paxos_des.report.explanation.watching import add_details, attention_for_sum
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.story import Story
+from paxos_des.support.time_limit import raise_if_time_is_up
 
 OPENED_MAX = 300
 """So many steps before the violation can be opened, besides those of the summary and their causes.
@@ -45,6 +46,7 @@ def opened_steps(run: Run, story: Story, told: Explanation | None) -> dict[str, 
     words, lines = StepWords(story), dict[tuple[object, ...], int]()
     opened = {}
     for call in calls:
+        raise_if_time_is_up()
         rows = map(_encoded, Listing(call, words, Detail(has_unused=True)).rows())
         numbers = [lines.setdefault(row, len(lines)) for row in rows]
         opened[call.number] = [story.row_of(call.event), deltas(numbers)]

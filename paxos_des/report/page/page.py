@@ -24,7 +24,7 @@ from paxos_des.names import NodeId
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
-from paxos_des.report.explanation.explain import Explanation, explanation_of
+from paxos_des.report.explanation.explain import explanation_of
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
 from paxos_des.report.page.still import step_buttons, still_of
@@ -37,8 +37,9 @@ from paxos_des.report.value_text import Text, ValueText, as_json, format_value
 from paxos_des.report.view import view_of
 from paxos_des.scenario.protocol.history import FORGOTTEN
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.shell_commands import opener, replay_as_found
+from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.support.files import write_text
+from paxos_des.support.time_limit import TimeIsUp
 
 COMPRESSION = 6
 ALTERNATIVES_MAX = 40
@@ -62,20 +63,17 @@ def write_page(run: Run, path: str | Path, title: str | None = None, command: st
     write_text(Path(path), page_of(run, title, command))
 
 
-def save_page(failure: Failure, file: Path, texts: dict[str, str] | None = None) -> bool:
-    """Write the page of a failure beside its file; return whether that was possible. A page that
-    cannot be made is no reason to lose what was found. `texts` gets its explanation, by digest.
+def save_page(failure: Failure, file: Path) -> bool:
+    """Write the page of a failure beside its file; return whether that was possible, and in time. A
+    page that cannot be made is no reason to lose what was found.
     """
     if failure.violation.runaway == "event_limit":  # drawing a storm takes longer than finding it
         return False
     try:
-        command = replay_as_found(failure, file)
-        run = failure.replay()
-        page, _, told = _page_and_still(run, title_of(run), command)
-        write_text(file.with_suffix(".html"), page)
-        if texts is not None and told and run.digest:
-            texts[run.digest] = told.with_next_step(opener(failure, file))
-    except Exception as error:  # noqa: BLE001 - see above
+        write_page(
+            failure.replay(), file.with_suffix(".html"), None, replay_as_found(failure, file)
+        )
+    except (Exception, TimeIsUp) as error:  # noqa: BLE001 - see above
         raise_if_from_outside(error)
         return False
     return True
@@ -86,7 +84,7 @@ def page_of(run: Run, title: str | None = None, command: str = "") -> str:
     return _page_and_still(run, title_of(run) if title is None else title, command)[0]
 
 
-def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str, Explanation | None]:
+def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str]:
     is_collecting = gc.isenabled()
     gc.disable()  # it would look at a million objects that all stay in use
     try:
@@ -117,7 +115,7 @@ def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str, 
     }
     page = (files(__package__) / "page.html").read_text("utf-8")
     page = re.sub(r"\{\{(\w+)\}\}", lambda found: parts[found[1]], page)
-    return page, still_of(picture, told), told
+    return page, still_of(picture, told)
 
 
 def _code_of(name: str) -> str:
@@ -143,7 +141,7 @@ def frame_of(run: Run) -> str:
             "To follow them, call <code>run.timeline('run.html')</code> and open the file.</p>"
         )
     style = "width: 100%; height: 50rem; border: 1px solid #8888"
-    page, still, _ = _page_and_still(run, title_of(run))
+    page, still = _page_and_still(run, title_of(run))
     return (
         f'<iframe title="A simulated run" style="{style}" srcdoc="{escape(page)}"></iframe>'
         f'<div class="paxos-des-still">{still}</div>'

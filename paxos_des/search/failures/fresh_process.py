@@ -6,6 +6,7 @@ import sys
 from contextlib import suppress
 from contextvars import ContextVar
 from itertools import combinations
+from math import inf
 from pathlib import Path
 from subprocess import DEVNULL, PIPE, Popen
 from typing import Any
@@ -19,6 +20,7 @@ from paxos_des.scenario.own_protocol import folders_searched, search_in
 from paxos_des.scenario.protocols import defining_module, import_plugins, protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
+from paxos_des.support.time_limit import TimeIsUp, seconds_left, time_limit
 
 _START = """
 import gc, json, sys
@@ -38,6 +40,7 @@ class RunRequest(msgspec.Struct, frozen=True):
     schedule: list[dict[str, Any]]
     checks: tuple[str, ...]
     trace: str | None = None
+    seconds: float | None = None  # the other process gives up after so long
 
     @classmethod
     def of(
@@ -94,9 +97,13 @@ class FreshProcess:
         )
 
     def repeat(self, request: RunRequest) -> Repeated | None:
-        """Repeat a run there. None if that is impossible, as the protocol is not in a file."""
+        """Repeat a run there. None if that is impossible, as the protocol is not in a file,
+        or the `time_limit` ends first.
+        """
         if self._process is None:
             self.start()
+        if seconds_left() < inf:
+            request = msgspec.structs.replace(request, seconds=seconds_left())
         process: Any = self._process
         try:
             process.stdin.write(msgspec.json.encode(request) + b"\n")
@@ -139,12 +146,13 @@ def answer_requests(module: str, protocol: str, folders: list[str]) -> None:
     for line in sys.stdin.buffer:
         try:
             request = msgspec.json.decode(line, type=RunRequest)
-            run = request.run()
+            with time_limit(inf if request.seconds is None else request.seconds):
+                run = request.run()
             if request.trace is not None:
                 run.trace.save(request.trace)
             violation = run.first_violation
             found = Repeated(run.digest or "", None if violation is None else violation.check)
-        except Exception:  # noqa: BLE001 - the other process says what to do about it
+        except (Exception, TimeIsUp):  # noqa: BLE001 - the other process says what to do about it
             found = None
         answers.write(msgspec.json.encode(found) + b"\n")
         answers.flush()

@@ -7,7 +7,7 @@ If a strategy learns within rounds of seeds, its workers get whole rounds.
 import time
 from collections import deque
 from collections.abc import Callable, Generator
-from concurrent.futures import Executor, Future
+from concurrent.futures import Executor, Future, wait
 from dataclasses import dataclass
 from math import inf
 from pathlib import Path
@@ -17,6 +17,7 @@ import msgspec
 from paxos_des.scenario.user_code import hash_of, hashes_of
 from paxos_des.search.fuzzing.report import FuzzReport
 from paxos_des.search.fuzzing.worker import Chunk, FuzzConfig, RemoteWorker, Worker
+from paxos_des.support.time_limit import TimeIsUp, seconds_left
 from paxos_des.workers.pool import ALONE_S, forks_workers, worker_pool
 from paxos_des.workers.shipment import OtherRunError, UnsendableError
 
@@ -88,7 +89,7 @@ class Dispatcher:
                         yield from _try_here(self.worker, begun)
                         seeds, begun = seeds[len(begun) :], range(0)
                         continue
-                    chunk = results.popleft().result()
+                    chunk = _result_in_time(results.popleft())
                     size, seeds = _next_size(chunk), range(chunk.stop, seeds.stop)
                     # The worker has run the code of this process, whatever its own files hold.
                     files |= {one: hash_of(Path(one)) for one in chunk.files if Path(one).exists()}
@@ -104,6 +105,13 @@ class Dispatcher:
         if seeds:
             self.report.jobs = 1
             yield from _try_here(self.worker, seeds)
+
+
+def _result_in_time(future: Future[Chunk]) -> Chunk:
+    """Wait for a worker, which may be in the middle of a long run when the time is up."""
+    if seconds_left() < inf and not wait([future], max(0, seconds_left())).done:
+        raise TimeIsUp
+    return future.result()
 
 
 def _try_here(worker: Worker, seeds: range) -> Generator[Chunk]:

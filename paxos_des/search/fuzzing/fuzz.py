@@ -3,6 +3,9 @@
 A failure is repeated, saved and told as soon as it is found; shrinking follows, and saves its best
 result so far. So nothing is lost if the run is interrupted or killed.
 
+After `max_seconds`, no seed is begun, and shrinking ends. What is left to do then has a little more
+time, after which its runs are abandoned.
+
 Results are processed in the order of the seeds. So bugs, counts and behaviours do not depend on the
 number of processes, or on how often the run was interrupted and continued.
 """
@@ -11,9 +14,16 @@ import sys
 import time
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Generator, Iterator
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from concurrent.futures import Executor
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import (
+    AbstractContextManager,
+    ExitStack,
+    closing,
+    contextmanager,
+    nullcontext,
+    suppress,
+)
 from dataclasses import dataclass, field
 from itertools import count
 from math import inf
@@ -50,6 +60,7 @@ from paxos_des.sim.trace import Trace
 from paxos_des.support.file_kinds import NOT_SHRUNK
 from paxos_des.support.files import remove_partial_files
 from paxos_des.support.first_release import compat
+from paxos_des.support.time_limit import TimeIsUp, closing_time_s, raise_if_time_is_up, time_limit
 from paxos_des.workers.pool import usable_cores
 
 KNOWN_IN_A_ROW_MAX = 4
@@ -57,9 +68,10 @@ KNOWN_IN_A_ROW_MAX = 4
 
 GAP_DIVISOR = 2
 """After n failures, n / 2 are skipped. So about 30 of the first 100,000 are shrunk."""
-LAST_SHRINK_S = 1.0
+LAST_SHRINK_S = 0.5
 """A failure that is found just before `max_seconds` is shrunk for so long."""
 ALL_SEEDS = range(sys.maxsize)
+_TOO_LATE = "the time was up before its run could be repeated"
 
 
 def fuzz(  # noqa: PLR0913 - each is an option of its own
@@ -77,6 +89,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     save: Callable[[Failure, Path], object] = Failure.save,
     on_progress: Callable[[FuzzProgress], object] = bool,
     tell: Callable[[str], object] = str,
+    on_bug: Callable[[FuzzReport], object] = bool,
     on_interrupt: Callable[[FuzzReport], object] = bool,
     **keys: object,
 ) -> FuzzReport:
@@ -102,7 +115,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
     max_failures
         Stop after so many distinct failures.
     max_seconds
-        Stop searching and shrinking after so many seconds of real time.
+        Stop searching and shrinking after so many seconds of [real
+        time](fuzzing.md#stop-and-continue).
     shrink
         False: report and save failures as they are found.
     folder
@@ -114,6 +128,8 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         Called with a `FuzzProgress` after each chunk of seeds, and before a failure is shrunk.
     tell
         Called with a sentence when a failure is found or shrunk.
+    on_bug
+        Called with the report as soon as its `bugs` have a new one. Its counts are not set yet.
     on_interrupt
         Called after Ctrl-C with the report so far, before the KeyboardInterrupt is raised.
     **keys
@@ -128,6 +144,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         If a hosted library uses something that is not simulated, before any bug is found.
     """
     stop_import()
+    began_s = time.monotonic()
     strategy = strategy if strategy in STRATEGIES else compat("old_keys").new_strategy(strategy)
     is_default = isinstance(scenario, Unnamed | None) and strategy == DEFAULT
     if scenario is None:
@@ -137,7 +154,7 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         scenario = scenario.scenario(strategy)
     else:
         scenario = with_keywords(scenario, keys, fuzz)
-    began_s, seeds = time.monotonic(), _seeds_to_try(seeds, max_seconds)
+    seeds = _seeds_to_try(seeds, max_seconds)
     starts_alone = jobs is None and executor is None
     jobs = usable_cores() if jobs is None else jobs
     checks, folder = current_checks(scenario, checks), results_folder(folder)
@@ -179,8 +196,9 @@ def fuzz(  # noqa: PLR0913 - each is an option of its own
         )  # fmt: skip
         fuzzer = _Fuzzer(
             worker=worker, dispatcher=dispatcher, journal=journal, save=save,
-            on_progress=on_progress, tell=tell, report=report, shrinks=shrink,
-            max_failures=max_failures, deadline_s=began_s + (max_seconds or inf),
+            on_progress=on_progress, on_bug=on_bug, tell=tell, report=report, shrinks=shrink,
+            max_failures=max_failures, max_seconds=max_seconds or inf,
+            deadline_s=began_s + (max_seconds or inf),
         )  # fmt: skip
         report = fuzzer.run()
     if fuzzer.interrupt is not None:
@@ -214,9 +232,14 @@ def _is_fixed(file: Path) -> bool:
         failure = Failure.load(file)
     except InputError:  # there is none, or it is damaged
         return False
-    with suppress(InputError, NotSimulatedError), quiet_nodes():
+    with suppress(InputError, NotSimulatedError, TimeIsUp), quiet_nodes():
         return failure.replay("nothing").first_violation is None
     return True
+
+
+def _mark_of(report: ShrinkReport) -> str:
+    """Return the part of a bug's name that its failure, its page and its test all have."""
+    return str(report.signature).rpartition("-")[2]
 
 
 def _seeds_to_try(seeds: range | int | None, max_seconds: float | None) -> range:
@@ -276,10 +299,12 @@ class _Fuzzer:
     journal: Journal | None
     save: Callable[[Failure, Path], object]
     on_progress: Callable[[FuzzProgress], object]
+    on_bug: Callable[[FuzzReport], object]
     tell: Callable[[str], object]
     report: FuzzReport
     shrinks: bool
     max_failures: int | None
+    max_seconds: float
     deadline_s: float  # on the clock `time.monotonic`
     bugs: dict[str, Bug] = field(default_factory=dict)
     throttles: defaultdict[tuple[str, ...], ShrinkThrottle] = field(
@@ -287,7 +312,9 @@ class _Fuzzer:
     )
     chunks: list[Chunk] = field(default_factory=list)  # those that count, without schedules
     last_seed: int | None = None  # whose failure or gap has ended the search
-    repeated: Counter[str] = field(default_factory=Counter)  # failures, by check
+    repeated: Counter[str] = field(
+        default_factory=Counter
+    )  # failures that count for a bug, or did not recur
     interrupt: KeyboardInterrupt | None = None
 
     def run(self) -> FuzzReport:
@@ -303,21 +330,53 @@ class _Fuzzer:
             report.never_ran = ()
         if report.seeds == ALL_SEEDS:
             report.seeds = range(report.schedules)
-        report.bugs = tuple(self.bugs.values())
         report.seconds = time.perf_counter() - began_s
         return report
 
     def _search(self) -> None:
-        with closing(self._chunks()) as chunks:
-            for chunk in chunks:
-                self._process(chunk)
-                if self.last_seed is not None:
-                    break
-                self._notify()
+        seeds = self.report.seeds
+        earlier = () if self.journal is None else self.journal.chunks
+        with self._in_time():
+            self._process_all(chunk for chunk in earlier if chunk.start < seeds.stop)
+        if self.last_seed is None and (untried := seeds[self.report.before :]):
+            self._go_on(untried)
         self._notify()
-        if self.report.ended not in ("runaway", "gap"):
-            # The last seed, as by then this process has kept most from earlier runs.
-            self.report.difference = self.worker.why_not_reproducible(self._stop - 1)
+        if self.chunks and self.report.ended not in ("runaway", "gap"):
+            with self._in_time():
+                # The last seed, as by then this process has kept most from earlier runs.
+                self.report.difference = self.worker.why_not_reproducible(self._stop - 1)
+
+    def _go_on(self, seeds: range) -> None:
+        """Try the seeds that no earlier search has tried."""
+        if self._is_late and self.chunks:
+            self.report.ended = "max-seconds"
+            return
+        if self.deadline_s < inf:
+            began_s = time.monotonic()
+            self.worker.catch_up(seeds.start)
+            now_s = time.monotonic()
+            # Otherwise, a short search would never get further than the last one.
+            least_s = min(now_s - began_s, self.max_seconds)
+            self.deadline_s = max(self.deadline_s, now_s + least_s)
+            self.worker.ends_at = time.time() + self.deadline_s - now_s
+        with self._in_time(), closing(self._new_chunks(seeds)) as chunks:
+            self._process_all(chunks)
+
+    @contextmanager
+    def _in_time(self) -> Iterator[None]:
+        """Abandon a block soon after the deadline."""
+        try:
+            with time_limit(self.deadline_s - time.monotonic() + closing_time_s(self.max_seconds)):
+                yield
+        except TimeIsUp:
+            self.report.ended = self.report.ended or "max-seconds"
+
+    def _process_all(self, chunks: Iterable[Chunk]) -> None:
+        for chunk in chunks:
+            self._process(chunk)
+            if self.last_seed is not None:
+                break
+            self._notify()
 
     @property
     def _stop(self) -> int:
@@ -331,27 +390,11 @@ class _Fuzzer:
     def _is_late(self) -> bool:
         return time.monotonic() >= self.deadline_s
 
-    def _chunks(self) -> Generator[Chunk]:
-        """Yield the results of all seeds in their order: first those from the journal."""
-        seeds = self.report.seeds
-        for chunk in () if self.journal is None else self.journal.chunks:
-            if chunk.start < seeds.stop:
-                yield chunk
-        untried = seeds[self.report.before :]
-        if not untried:
-            return
-        if self.deadline_s < inf:
-            began_s = time.monotonic()
-            if not self._is_late:  # or a short search would never get further than the last one
-                self.worker.catch_up(untried.start)
-                self.deadline_s += time.monotonic() - began_s
-            elif self.chunks:
-                self.report.ended = "max-seconds"
-                return
-            self.worker.ends_at = time.time() + self.deadline_s - time.monotonic()
-        with closing(self.dispatcher.try_seeds(untried)) as new:
-            for chunk in new:
-                if self.journal is not None:
+    def _new_chunks(self, seeds: range) -> Generator[Chunk]:
+        """Yield the results of some seeds in their order, until the deadline."""
+        with closing(self.dispatcher.try_seeds(seeds)) as chunks:
+            for chunk in chunks:
+                if self.journal is not None and not chunk.lacks_schedule:
                     self.journal.add(chunk)
                 yield chunk
                 if chunk.stop < seeds.stop and (chunk.is_late or self._is_late):
@@ -371,17 +414,27 @@ class _Fuzzer:
                 self.last_seed, self.report.ended = finding.seed, "gap"
             if finding.check is None:
                 continue
-            throttle = self.throttles[finding.check, *finding.cause]
-            if throttle.is_next() or finding.is_runaway:
-                bugs, repeated = len(self.bugs), self.repeated.total()
-                self._process_failure(finding, finding.check)
-                if self.repeated.total() > repeated:
-                    throttle.on_signature(is_new=len(self.bugs) > bugs)
+            self._count_failure(finding, finding.check)
             if finding.is_runaway:
                 self.last_seed, self.report.ended = finding.seed, "runaway"
                 self.tell(f"seed {finding.seed}: the search ends here: each such run takes seconds")
             elif self.bugs and len(self.bugs) == self.max_failures:
                 self.last_seed, self.report.ended = finding.seed, "max-failures"
+
+    def _count_failure(self, finding: Finding, check: str) -> None:
+        """Count a failure for a known bug. Process it if it may be a new one, and has its turn."""
+        known, throttle = (
+            self._bug_with(check, finding.cause),
+            self.throttles[check, *finding.cause],
+        )
+        if known is not None and not is_named_when_shrunk(known.failure):
+            known.count += 1  # shrinking would give it the same name
+            self.repeated[check] += 1
+        elif throttle.is_next() or finding.is_runaway:
+            bugs, repeated = len(self.bugs), self.repeated.total()
+            self._process_failure(finding, check)
+            if self.repeated.total() > repeated:
+                throttle.on_signature(is_new=len(self.bugs) > bugs)
 
     def _process_failure(self, finding: Finding, check: str) -> None:
         """Add a failure to the bugs. Shrink it, unless an earlier run has done so."""
@@ -391,14 +444,25 @@ class _Fuzzer:
             if failure is not None or not self._is_new(report):
                 self._add(report, failure)
                 return
-        if self._is_late and self._has_bug(check, finding.cause):
+        if self._is_late and self._bug_with(check, finding.cause):
             self.report.ended = "max-seconds"
-        elif (whole := self.worker.with_schedule(finding)).replay is not None:
-            self._repeat(whole, check)
+            return
+        repeated = self.repeated.total()
+        try:
+            if (whole := self.worker.with_schedule(finding)).replay is not None:
+                self._repeat(whole, check)
+            else:
+                raise_if_time_is_up()  # then that is why it has no schedule
+        except TimeIsUp:
+            if self.repeated.total() == repeated:  # not in the journal, so a later run repeats it
+                self._add(ShrinkReport(finding.seed, check, reason=_TOO_LATE), None)
+            raise
 
-    def _has_bug(self, check: str, cause: tuple[str, ...]) -> bool:
-        known = (bug.failure.violation for bug in self.bugs.values())
-        return any((one.check, one.cause) == (check, cause) for one in known)
+    def _bug_with(self, check: str, cause: tuple[str, ...]) -> Bug | None:
+        for bug in self.bugs.values():
+            if (bug.failure.check, bug.failure.violation.cause) == (check, cause):
+                return bug
+        return None
 
     def _note(self, report: ShrinkReport, failure: Failure | None = None) -> None:
         """Do what `_add` does, for a result of this run."""
@@ -416,11 +480,17 @@ class _Fuzzer:
             self.bugs[report.signature].count += 1
         else:
             assert failure is not None, f"the new signature {report.signature} has no failure"
-            bug = self.bugs[report.signature] = Bug(failure, report)
+            self._add_bug(Bug(failure, report))
+
+    def _add_bug(self, bug: Bug) -> None:
+        report = bug.report
+        self.bugs[str(report.signature)] = bug
+        self.report.bugs += (bug,)
+        with suppress(TimeIsUp):  # the command with the strategy repeats it, too
             found = bug.as_found
-            bug.is_run_of_seed = found is not None and self.worker.is_run_of_seed(
-                found, report.seed
-            )
+            bug.is_run_of_seed = bool(found and self.worker.is_run_of_seed(found, report.seed))
+        with self._drafting(report):  # it may write a page
+            self.on_bug(self.report)
 
     def _repeat(self, finding: Finding, check: str) -> None:
         """Repeat a failure, save it, tell it, and shrink it, unless its bug is known."""
@@ -450,9 +520,10 @@ class _Fuzzer:
             self.tell(f"seed {seed}: {check} is violated{at}")
             with self._keeping_best(found) as keep:
                 shrunk = self._shrink(failure, found, keep)
-        except KeyboardInterrupt:
+        except (KeyboardInterrupt, TimeIsUp) as error:
+            self.report.ended = "max-seconds" if isinstance(error, TimeIsUp) else "interrupted"
             if self._is_new(found) and not (
-                needs_shrinking and self._has_bug(check, finding.cause)
+                needs_shrinking and self._bug_with(check, finding.cause)
             ):
                 self._add(self._save(found, failure, Failure.save), failure)
             raise
@@ -489,10 +560,10 @@ class _Fuzzer:
         if not self.shrinks:
             report = found
         elif report.is_unfinished:
-            self.report.ended = "max-seconds"
+            self.report.ended = "interrupted" if shrunk.was_interrupted else "max-seconds"
         # Until they are shrunk, two failures of one bug may have different signatures.
         is_doubtful = self.shrinks and report.is_unfinished and is_named_when_shrunk(failure)
-        if is_doubtful and self._has_bug(report.check, failure.violation.cause):
+        if is_doubtful and self._bug_with(report.check, failure.violation.cause):
             self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
         elif self._is_new(report):
             small = shrunk.failure
@@ -511,20 +582,22 @@ class _Fuzzer:
     def _save(
         self, report: ShrinkReport, failure: Failure, save: Callable[[Failure, Path], object]
     ) -> ShrinkReport:
-        """Save a new bug, as a draft if shrinking was cut short. The result names its file."""
+        """Save a new bug. The result names its file."""
         if (journal := self.journal) is None:
             return report
         report = with_free_file(report, journal.folder)
-        mark = str(report.signature).rpartition("-")[2]  # the page and the test have it, too
-        remove_partial_files(journal.folder, mark)
-        if not (self.shrinks and report.is_unfinished):
+        remove_partial_files(journal.folder, _mark_of(report))
+        with self._drafting(report):
             save(failure, journal.folder / report.file)
-            return report
-        # The failure first: who has pressed Ctrl-C may kill the process while it draws the page.
-        for write in dict.fromkeys((Failure.save, save)):
-            with journal.drafting(report.seed, mark):
-                write(failure, journal.folder / report.file)
         return report
+
+    def _drafting(self, report: ShrinkReport) -> AbstractContextManager[None]:
+        """Return the context in which the files of a bug are written. If shrinking was cut short,
+        they are a draft.
+        """
+        if self.journal is None or not (self.shrinks and report.is_unfinished):
+            return nullcontext()
+        return self.journal.drafting(report.seed, _mark_of(report))
 
     def _is_new(self, report: ShrinkReport) -> bool:
         return report.signature is not None and report.signature not in self.bugs

@@ -60,7 +60,7 @@ class PctGuarantee(NamedTuple):
 @dataclass(slots=True)
 class Bug:
     """Failures of one check that have the same signature once they are shrunk: the first of them,
-    and how many there were among those that were shrunk.
+    and how many there were, apart from those in `not_shrunk`.
     """
 
     failure: Failure
@@ -141,7 +141,7 @@ class FuzzReport:
     steps: int = 0  # number of events in the longest run
     bugs: tuple[Bug, ...] = ()
     """The distinct bugs, in the order in which they were found. Each has its shrunk `failure`, the
-    failure `as_found`, and the `count` of shrunk failures that showed it."""
+    failure `as_found`, and the `count` of failures that showed it."""
     not_shrunk: Counter[str] = field(default_factory=Counter)
     """By check: number of failures that were only counted."""
     not_reproduced: dict[int, str] = field(default_factory=dict)

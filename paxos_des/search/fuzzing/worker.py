@@ -35,13 +35,15 @@ from paxos_des.search.fuzzing.strategies.many_scenarios import DrawnScenarios
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
 from paxos_des.sim.choices import Choice
+from paxos_des.support.time_limit import TimeIsUp
 
 SCHEDULES_SAVED = 64
 """Number of schedules per check and cause that a worker saves.
 
 After the first 64 such failures, one in 64 is saved: the others are most likely the same bug.
 """
-SAVED_IN_LATER_ROUNDS = 4
+SAVED_AT_LEAST = 4
+"""In later rounds, and if the cause names a bug. Further ones count only if these do not recur."""
 FIRST_ROUND = 128
 """Seeds of the first rounds. One process tries a whole round: short searches need short ones."""
 
@@ -130,6 +132,14 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
         if sorted(set(seeds)) != seeds or not set(seeds) <= set(range(self.start, self.stop)):
             message = f"expected findings of seeds {self.start} to {self.stop} in order"
             raise ValueError(message)
+
+    @property
+    def lacks_schedule(self) -> bool:
+        """Whether the time may have been up before the schedule of the last seed was saved."""
+        if not (self.is_late and self.findings):
+            return False
+        last = self.findings[-1]
+        return last.seed == self.stop - 1 and last.check is not None and last.replay is None
 
 
 class ShrinkReport(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", tag="shrunk"):
@@ -267,6 +277,8 @@ class Worker:
                 findings.append(Finding(seed, error=message))
                 behaviours += bytes(BYTES_PER_BEHAVIOUR)
                 continue
+            except TimeIsUp:
+                break
             except NotSimulatedError as error:
                 findings.append(Finding(seed, gap=str(error)))
                 behaviours += bytes(BYTES_PER_BEHAVIOUR)
@@ -275,9 +287,7 @@ class Worker:
             steps = max(steps, attempt.steps)
             if attempt.tolerated or attempt.logged:
                 exceptions[seed] = dict(attempt.tolerated), dict(attempt.logged)
-            for subject, names in self._flags(attempt).items():
-                for name in names:
-                    flags[subject][name].add(seed)
+            _add_flags(flags, self._flags(attempt), seed)
             if attempt.stall is not None:
                 stuck.append(StuckSchedule(seed, attempt.stall.message, attempt.scenario.to_dict()))
             if attempt.verdict != "ok":
@@ -285,6 +295,8 @@ class Worker:
                 if findings[-1].is_runaway:
                     break
         seeds = seeds[: len(behaviours) // BYTES_PER_BEHAVIOUR]
+        if not seeds:  # the first one was abandoned
+            raise TimeIsUp
         return Chunk(
             start=seeds.start,
             stop=seeds.stop,
@@ -333,13 +345,18 @@ class Worker:
         self._failures[check, *cause] += 1
         count = self._failures[check, *cause]
         is_later = self._learner is not None and self._config.first_seed not in self.round_of(seed)
-        saved = SAVED_IN_LATER_ROUNDS if is_later else SCHEDULES_SAVED
+        has_forms = self._config.scenario.definition.is_asynchronous and not self._config.is_default
+        saved = SCHEDULES_SAVED if has_forms and not is_later else SAVED_AT_LEAST
         if count > saved and count % SCHEDULES_SAVED:
             return finding
         return self._with_replay(finding, attempt)
 
     def _with_replay(self, finding: Finding, attempt: Attempt) -> Finding:
-        replay = attempt.scenario.to_dict(), [one.to_dict() for one in schedule_to_save(attempt)]
+        try:
+            schedule = schedule_to_save(attempt)
+        except TimeIsUp:  # the violation still counts
+            return finding
+        replay = attempt.scenario.to_dict(), [one.to_dict() for one in schedule]
         strategy = self._strategy
         drawn = strategy.searched.to_full_dict() if isinstance(strategy, DrawnScenarios) else None
         return msgspec.structs.replace(finding, replay=replay, drawn=drawn)
@@ -387,6 +404,14 @@ class Worker:
 
     def _request(self, seed: int) -> RunRequest:
         return RunRequest.of(self._config.scenario, seed=seed, checks=self._config.checks)
+
+
+def _add_flags(
+    seeds: dict[str, dict[str, set[int]]], flags: dict[str, Iterable[str]], seed: int
+) -> None:
+    for subject, names in flags.items():
+        for name in names:
+            seeds[subject][name].add(seed)
 
 
 def _digits(seeds_by_name: dict[str, set[int]], seeds: range) -> dict[str, str]:

@@ -9,7 +9,6 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import require_simulated, simulate
 from paxos_des.cluster.signature import TraceSignature
 from paxos_des.cluster.situations import Situations
-from paxos_des.node.runtime.roster import Roster
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
@@ -27,12 +26,13 @@ class RandomDelays(Strategy):
     def attempt(self, seed: int, steer: Callable[[Cluster], object] = id) -> Attempt:
         """Run a seed. `steer` may change how the choices of the cluster are drawn."""
         behaviour = TraceSignature()
-        rosters: list[Roster] = []
+        clusters: list[Cluster] = []
         situations: list[Situations] = []
 
         def extend(cluster: Cluster) -> None:
             behaviour.observe(cluster)
-            rosters.append(cluster.roster)
+            cluster._is_searched = True
+            clusters.append(cluster)
             situations.append(Situations(cluster))
             steer(cluster)
 
@@ -45,7 +45,10 @@ class RandomDelays(Strategy):
             extend=extend,
         )
         require_simulated(run)  # other seeds would pass without this part of the library
-        verdicts = run.verdicts
+        scenario, cluster, verdicts = self.scenario, clusters.pop(), run.verdicts
+        if cluster._early_horizon_us is not None:
+            shorter = scenario.replace(horizon_us=cluster._early_horizon_us)
+            scenario = shorter.with_given_keys(scenario.given_keys)
         is_progress_judged = any(
             verdicts.get(check) in ("ok", "violated") for check in deadline_checks(self.scenario)
         )
@@ -54,7 +57,7 @@ class RandomDelays(Strategy):
             run.first_violation,
             behaviour.digest(),
             run.stats.events,
-            self.scenario,
+            scenario,
             run.unverified_schedule,
             run.stats.unanswered,
             verdicts,
@@ -62,7 +65,7 @@ class RandomDelays(Strategy):
             run.reached,
             run.logged,
             run.no_contact,
-            program_hooks().usage(rosters.pop()),
+            program_hooks().usage(cluster.roster),
             run.reasons,
             situations.pop().at_end(is_progress_judged=is_progress_judged),
         )
