@@ -10,7 +10,7 @@ from hypothesis import settings
 from sizes import sized
 
 from paxos_des.errors import SimulatorError
-from paxos_des.search.failures import verdict
+from paxos_des.search.fixes import verdict
 from paxos_des.testing.profiles import PROFILES
 
 # The same examples each time, and no deadline: a busy machine must not fail a test.

@@ -18,7 +18,7 @@ from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.paxos_2009 import program_2009
 from paxos_des.paxos.mutants.paxos_2009.checks import LearnedInTime
 from paxos_des.scenario.protocols import register
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 
 FAILOVER = {

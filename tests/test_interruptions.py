@@ -24,7 +24,7 @@ from paxos_des.paxos.acceptor import Acceptor
 from paxos_des.scenario.user_code import hash_of
 from paxos_des.search.exploring.exploration import explore
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sweep import sweep

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.fuzzing.worker import shrink_within_budget
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle, ShrinkPass
 

@@ -35,7 +35,7 @@ from paxos_des.search.failures.shell_commands import (
     without_subjects,
 )
 from paxos_des.search.failures.similar_runs import as_searched
-from paxos_des.search.failures.verdict import Replayed, is_obsolete, replay_failure
+from paxos_des.search.fixes.verdict import Replayed, is_obsolete, replay_failure
 
 
 def replay(
@@ -109,6 +109,7 @@ def _document(path: Path, replayed: Replayed) -> dict[str, Any]:
         "violated_in_other_run": replayed.similar is not None,
         "stuck_run": stuck and {"seed": stuck.seed, "command": stuck.command},
         "progress": replayed.progress,
+        "progress_judged": replayed.is_progress_judged,
         "verdicts": {} if run is None else run.verdicts,
         "violations": () if run is None else run.violations,
         "digest": None if run is None else run.digest,

@@ -26,7 +26,7 @@ from paxos_des.search.failures.saved_scenario import protocol_for
 from paxos_des.search.failures.shell_commands import replay_as_found
 from paxos_des.search.failures.similar_runs import as_searched, with_current_code
 from paxos_des.search.failures.tokens import is_token, token_of
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.shrinking.shrink import Shrunk, signature
 from paxos_des.search.shrinking.shrink import shrink as shrink_failure
 from paxos_des.support.files import reject_os_errors, short_path

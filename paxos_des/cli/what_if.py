@@ -19,7 +19,12 @@ from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.edits import CODE_KEYS
-from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, PROGRESS
+from paxos_des.search.failures.failure import (
+    BEFORE_VARYING,
+    DEFAULT_SEARCH,
+    PROGRESS,
+    SCHEDULES_BEFORE,
+)
 from paxos_des.search.failures.possible_runs import could_be_drawn
 from paxos_des.search.failures.shell_commands import as_found
 from paxos_des.search.failures.size_limits import check_size
@@ -162,8 +167,11 @@ class WhatIf:
             given = [*given, *sorted(key.removesuffix("_us") for key in set_keys)]
             failure = replace(failure, found=failure.found | {DEFAULT_SEARCH: given})
         is_other_scenario = not set_keys <= {*CODE_KEYS, "horizon", "horizon_us"}
-        if is_other_scenario and isinstance(failure.found.get(PROGRESS), dict):
-            found = {key: note for key, note in failure.found.items() if key != PROGRESS}
+        if is_other_scenario:
+            found = dict(failure.found)
+            for key in (PROGRESS, SCHEDULES_BEFORE):
+                if isinstance(found.get(key), dict):
+                    del found[key]
             failure = replace(failure, found=found)
         return replace(failure, scenario=scenario, schedule=schedule, numbers=numbers), kept
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from paxos_des.search.failures.failure import Failure, is_same_bug
-from paxos_des.search.failures.verdict import Replayed
+from paxos_des.search.fixes.verdict import Replayed
 
 
 def doubt_about_edits(failure: Failure) -> str | None:

@@ -7,7 +7,7 @@ from paxos_des.support.lazy_imports import front_door
 if TYPE_CHECKING:
     from paxos_des.search.exploring import Exploration, explore
     from paxos_des.search.failures import Failure, replay
-    from paxos_des.search.failures.verdict import Replayed, replay_failure
+    from paxos_des.search.fixes.verdict import Replayed, replay_failure
     from paxos_des.search.fuzzing.fuzz import fuzz
     from paxos_des.search.fuzzing.report import FuzzProgress, FuzzReport
     from paxos_des.search.shrinking.shrink import Shrunk, shrink
@@ -29,7 +29,7 @@ __all__ = [
 _HOMES = {
     "search.exploring": "Exploration explore",
     "search.failures": "Failure replay",
-    "search.failures.verdict": "Replayed replay_failure",
+    "search.fixes.verdict": "Replayed replay_failure",
     "search.fuzzing.fuzz": "fuzz",
     "search.fuzzing.report": "FuzzProgress FuzzReport",
     "search.shrinking.shrink": "Shrunk shrink",

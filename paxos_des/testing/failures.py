@@ -11,7 +11,7 @@ from paxos_des.search.failures.failure import OBSOLETE
 from paxos_des.search.failures.lookup import as_failure
 from paxos_des.search.failures.shell_commands import path_word, shell_command
 from paxos_des.search.failures.tokens import is_token
-from paxos_des.search.failures.verdict import is_obsolete, replay_failure
+from paxos_des.search.fixes.verdict import is_obsolete, replay_failure
 from paxos_des.support.file_kinds import files_in
 from paxos_des.support.first_release import old_names
 

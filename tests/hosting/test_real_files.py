@@ -382,7 +382,7 @@ SEARCHES = """
 import multiprocessing, sys
 from hypothesis import given, settings
 from paxos_des import Scenario
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.shrinking.shrink import shrink

@@ -20,9 +20,9 @@ from paxos_des.cluster.contact import NO_CONTACT
 from paxos_des.cluster.idle_settings import idle_faults
 from paxos_des.paxos import MUTANTS
 from paxos_des.search.drawing.fitter import Fitter
-from paxos_des.search.failures import stuck_seeds
+from paxos_des.search.failures import shell_commands
 from paxos_des.search.failures.lookup import as_failure
-from paxos_des.search.failures.stuck_seeds import StuckRun
+from paxos_des.search.fixes.deadlocks import StuckRun
 from paxos_des.search.fuzzing import untried
 from paxos_des.search.fuzzing.report import FuzzReport
 from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario
@@ -546,6 +546,6 @@ def test_a_wrong_key_in_the_advice_of_a_search_is_noticed(monkeypatch):
 
 @pytest.mark.lengthy
 def test_a_command_with_an_idle_key_is_noticed(monkeypatch):
-    monkeypatch.setattr(stuck_seeds, "without_subjects", lambda scenario, _: scenario)
+    monkeypatch.setattr(shell_commands, "without_subjects", lambda scenario, _: scenario)
 
     assert any(one.complaints for one in stuck_commands([0]))

@@ -15,13 +15,15 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import Node, Scenario, simulate
-from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Nack
+from paxos_des.paxos import Accept, Accepted, Acceptor, Leader, Nack, Prepare
 from paxos_des.paxos.mutants.mutant import saved_schedule
-from paxos_des.search.failures import Failure, stuck_seeds, verdict
-from paxos_des.search.failures.answers import with_unanswered_noted
-from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS
-from paxos_des.search.failures.stuck_seeds import judge_progress, with_progress_noted
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search import fuzz
+from paxos_des.search.failures import Failure
+from paxos_des.search.failures.failure import BEFORE_VARYING, PROGRESS, SCHEDULES_BEFORE
+from paxos_des.search.fixes import deadlocks, verdict
+from paxos_des.search.fixes.search_again import Searched
+from paxos_des.search.fixes.verdict import replay_failure
+from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing.failures import assert_fixed
 
 EVENTS = 15_000
@@ -107,15 +109,18 @@ CIRCUMSTANCES = (
 @pytest.fixture(autouse=True)
 def _few_runs(monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", EVENTS)
-    monkeypatch.setattr(stuck_seeds, "NOTED_EVENTS", 2 * EVENTS)
-    monkeypatch.setattr(stuck_seeds, "COUNTED_EVENTS", 500)
-    monkeypatch.setattr(stuck_seeds, "CONFIRMED_EVENTS", 20_000)
+    monkeypatch.setattr(deadlocks, "PATIENCE_EVENTS", 20_000)
 
 
 def failure_of(keys, **params):
     """Return a failure of safety with the notes that shrinking adds."""
     scenario = COPIES.replace(params={"has_bug": True, **params}, **keys)
-    return with_progress_noted(with_unanswered_noted(Failure.of(scenario, (), "never-wrong")))
+    failure = Failure.of(scenario, (), "never-wrong")
+    return replace(failure, found=shrink(failure, runs_max=0).failure.found)
+
+
+def judge_progress(failure):
+    return deadlocks.judge_progress(failure, Searched(), EVENTS // 3)
 
 
 def with_fix(failure, **params):
@@ -167,19 +172,19 @@ def test_a_fix_may_wait_for_ever_in_other_seeds_if_the_old_code_did(number):
     keys, random = drawn_keys(number)
     failure = failure_of(keys, resend=0)
 
-    progress = judge_progress(with_fix(failure, extra=random.randint(1, 9)), EVENTS)
+    progress = judge_progress(with_fix(failure, extra=random.randint(1, 9)))
 
-    assert (progress.stuck, "the code with the bug was stuck" in progress.sentence) == (None, True)
+    assert (progress.stuck, progress.is_judged) == (None, False)
+    assert "with the bug, in " in progress.sentence
 
 
 @pytest.mark.lengthy
 def test_a_fix_may_not_get_stuck_far_more_often_than_the_old_code():
-    failure = failure_of({"requests": 20}, resend=0, acks=1)
+    lossy = [{"from": "node-*", "to": "node-*", "drop": 0.07}]
+    failure = failure_of({"links": lossy}, resend=0, acks=1)
     assert failure.found[PROGRESS]["stuck"]
 
-    stuck = judge_progress(with_fix(failure, acks=2), EVENTS).stuck
-
-    assert stuck.seed not in failure.found[PROGRESS]["stuck"]
+    assert judge_progress(with_fix(failure, acks=2)).stuck is not None
 
 
 @pytest.mark.lengthy
@@ -187,7 +192,7 @@ def test_a_fix_may_not_get_stuck_far_more_often_than_the_old_code():
 def test_a_fix_may_wait_for_a_node_that_is_down_unless_a_deadline_forbids_it(deadline, is_stuck):
     keys = {"liveness_deadline": deadline, "faults": [{"at": "0s", "fail": "node-0"}]}
 
-    progress = judge_progress(with_fix(failure_of(keys, acks=1), acks=2), EVENTS)
+    progress = judge_progress(with_fix(failure_of(keys, acks=1), acks=2))
 
     assert (progress.stuck is not None) == is_stuck, progress
 
@@ -205,18 +210,64 @@ def test_a_deadline_that_only_the_search_has_added_does_not_judge_a_fix():
 
 
 @pytest.mark.parametrize("note", [None, 3, {"seeds": 10**9}, {"stuck": "all"}])
-def test_without_a_readable_note_a_stuck_seed_is_named_but_decides_nothing(note):
+def test_without_a_readable_note_stuck_seeds_are_counted_but_decide_nothing(note):
     failure = with_fix(failure_of({}), resend=0)
 
-    progress = judge_progress(replace(failure, found={PROGRESS: note}), EVENTS)
+    progress = judge_progress(replace(failure, found={PROGRESS: note}))
 
-    assert (progress.stuck, "first in seed" in progress.sentence) == (None, True)
+    assert (progress.stuck, progress.sentence[:25]) == (None, "not judged: requests wait")
 
 
 def test_a_user_can_say_that_progress_is_not_needed():
     failure = with_fix(failure_of({"liveness_deadline": "1s"}), resend=0)
 
-    assert judge_progress(replace(failure, found={PROGRESS: "not needed"}), EVENTS) is None
+    progress = judge_progress(replace(failure, found={PROGRESS: "not needed"}))
+
+    assert (progress.stuck, progress.is_judged) == (None, False)
+
+
+@pytest.mark.parametrize(("stuck", "is_stuck"), [([], True), ([1, 4, 8, 9, 15, 21, 22], False)])
+def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
+    note = {"seeds": 25, "stuck": stuck, "undecided": []}
+    rare = [{"from": "node-*", "to": "node-*", "drop": 0.005}]
+    failure = with_fix(failure_of({"links": rare}), resend=0)
+
+    progress = judge_progress(replace(failure, found={PROGRESS: note}))
+
+    assert (progress.stuck is not None) == is_stuck, progress
+
+
+@pytest.mark.parametrize(("unanswered", "expected"), [(0, "unknown"), (300, "ok")])
+def test_the_schedules_before_a_failure_count_in_place_of_short_runs(unanswered, expected):
+    found = {SCHEDULES_BEFORE: {"all": 1_000, "unanswered": unanswered}}
+
+    replayed = replay_failure(replace(with_fix(failure_of({}), resend=0), found=found))
+
+    assert replayed.verdict == expected, replayed.reason
+
+
+class WrongAfterLoss(Copier):
+    def on_timer(self, timer):
+        self.is_wrong = bool(self.queue) and self.number == 2 and self.random.random() < 0.2
+        super().on_timer(timer)
+
+
+def test_a_failure_notes_the_schedules_before_it():
+    (bug,) = fuzz(COPIES, range(6, 300), protocol=WrongAfterLoss, max_failures=1, shrink=False).bugs
+
+    found = bug.failure.found
+    assert found[SCHEDULES_BEFORE] == {"all": found["seed"] - 6, "unanswered": 0}
+
+
+def test_the_command_says_why_progress_is_not_judged(tmp_path):
+    with_fix(failure_of({}, resend=0), extra=1).save(file := tmp_path / "bug.json")
+
+    code, printed, _ = in_process("replay", str(file), "--trust")
+    document = json.loads(in_process("replay", str(file), "--trust", "--json")[1])
+
+    assert (code, document["progress_judged"]) == (0, False)
+    assert f"progress {document['progress']}" in " ".join(printed.split())
+    assert document["progress"].startswith("not judged: ")
 
 
 @pytest.mark.lengthy
@@ -288,7 +339,25 @@ def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path
 def test_a_failure_without_a_note_is_compared_with_correct_paxos(fix):
     failure = without_note(Failure.load(saved_schedule("ignores-accepted-values")))
 
-    assert "multi-paxos is stuck in none" in replay_failure(fixed(failure, fix)).reason
+    replayed = replay_failure(fixed(failure, fix))
+
+    assert (replayed.stuck is not None, "; multi-paxos " in replayed.reason) == (True, True)
+
+
+class PromisesOnce(Acceptor):
+    def on_message(self, sender, message):
+        is_other = isinstance(message, Prepare) and message.ballot != self.promised_ballot
+        if not (is_other and self.promised_ballot.round > 0):
+            super().on_message(sender, message)
+
+
+@pytest.mark.lengthy
+def test_a_variant_is_judged_even_if_no_deadline_fits_the_scenario_of_its_failure():
+    nemesis = {"kinds": ["crash"], "until": "80ms", "every": "3ms", "bounded": "no"}
+    failure = Failure.load(saved_schedule("ignores-accepted-values"))
+    failure = replace(failure, found={BEFORE_VARYING: {"nemesis": nemesis}})
+
+    assert replay_failure(fixed(failure, PromisesOnce)).stuck is not None
 
 
 class SendsTwice(Acceptor):
@@ -325,6 +394,6 @@ def test_a_correct_variant_of_paxos_is_never_stuck_where_it_rightly_waits(number
         schedule=(), digest="",
     )  # fmt: skip
 
-    progress = judge_progress(failure, EVENTS)
+    progress = judge_progress(failure)
 
-    assert progress is None or progress.stuck is None, progress
+    assert progress.stuck is None, progress

@@ -15,10 +15,12 @@ from shell import in_process
 from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import saved_schedule
-from paxos_des.search.failures import Failure, verdict
+from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import scenario_words
 from paxos_des.search.failures.similar_runs import as_searched
 from paxos_des.search.failures.tokens import token_of
+from paxos_des.search.fixes import verdict
+from paxos_des.search.fuzzing.strategies import random_delays
 from paxos_des.testing.failures import assert_fixed
 
 CHECKS = {"raises": "no-exceptions", "disagrees": "agreement", "breaks": "whole"}
@@ -91,7 +93,12 @@ def test_a_replay_is_ok_exactly_if_each_of_its_runs_is(bug, flaw, odds):
         made.append(real(*arguments, **keywords))
         return made[-1]
 
-    with patch.object(Failure, "simulate", noted):
+    def noted_in_search(*arguments, **keywords):
+        made.append(simulate(*arguments, **keywords))
+        return made[-1]
+
+    in_search = patch.object(random_delays, "simulate", noted_in_search)
+    with patch.object(Failure, "simulate", noted), in_search:
         replayed = verdict.replay_failure(changed(bug, flaw=flaw, odds=odds))
 
     again = [simulate(one.scenario, seed=one.seed, schedule=one.overrides) for one in made]
@@ -115,7 +122,7 @@ def test_the_command_and_the_regression_test_name_the_exception_of_a_fix(tmp_pat
 
 @pytest.mark.lengthy
 def test_a_fix_is_tried_in_the_scenario_that_was_searched(tmp_path, monkeypatch):
-    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", 30_000)
+    monkeypatch.setattr(verdict, "SIMILAR_EVENTS", 60_000)
     monkeypatch.chdir(tmp_path)
     given = Scenario.named("own").replace(protocol=Flawed, clients=1, params={"bug": "breaks"})
     in_process("fuzz", *scenario_words(given), "--seeds", "0:1", "--jobs", "1", "--out", "found")

@@ -14,7 +14,7 @@ from shell import in_process
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.idle_settings.watch import IdleSettings, SettingsWatch
 from paxos_des.search import Failure
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.sim.describe import format_duration
 from paxos_des.testing import UntestedWarning, assert_safe, runs
 

@@ -10,7 +10,7 @@ from drawn_commands import draws
 from shell import in_process
 
 from paxos_des import Failure, Node, Scenario, simulate
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.search.shrinking.scenario_passes import as_schedule_faults

@@ -18,7 +18,7 @@ from paxos_des import Scenario, simulate
 from paxos_des.failure import Failure
 from paxos_des.mutants import mutant_named
 from paxos_des.search.failures.tokens import failure_of
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.sweep.intervals import summarize
 from paxos_des.sweep.provenance import provenance
 

@@ -14,7 +14,7 @@ from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure, fault_of
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.shrinking.choice_passes import simpler_faults
 from paxos_des.search.shrinking.scenario_passes import other_numbers
 from paxos_des.search.shrinking.shrink import shrink

@@ -2,7 +2,7 @@
 
 A correct protocol may wait for ever under the faults of a failure, for example if it never resends.
 So it is only asked for answers in runs without loss, and only for those that it gave with the bug.
-`stuck_seeds` judges runs with losses and faults.
+`fixes.deadlocks` judges runs with losses and faults.
 """
 
 from collections.abc import Iterator

@@ -12,9 +12,12 @@ from functools import partial
 from itertools import pairwise
 from pathlib import Path
 
+from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.idle_keys import Doubt
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
-from paxos_des.errors import InputError
+from paxos_des.cluster.run import simulate
+from paxos_des.errors import InputError, NotSimulatedError
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocols import defining_module, module_to_import
 from paxos_des.scenario.scenario import Scenario
@@ -133,6 +136,29 @@ def scenario_words(scenario: Scenario, kept: Iterable[str] = ()) -> list[str]:
         if value != usual.get(key) or key in kept:
             words += _setting_words(key, value)
     return [*words, *plugin_options(protocol)]
+
+
+def words_of_stall(scenario: Scenario, seed: int) -> list[str]:
+    """Return the arguments for a scenario in which a seed misses its deadline.
+
+    A command would warn of the keys that a search has drawn in vain, as if the user had set them.
+    They are left out if the seed is stuck without them, too.
+    """
+    watch = watch_of_command(scenario)
+    with suppress(InputError, NotSimulatedError):
+        with watch.watching():
+            missed = _missed_deadlines(scenario, seed)
+        plain = without_subjects(scenario, watch.open)
+        if plain != scenario and _missed_deadlines(plain, seed) == missed:
+            return scenario_words(plain)
+    return scenario_words(scenario)
+
+
+def _missed_deadlines(scenario: Scenario, seed: int) -> list[str]:
+    checks = deadline_checks(scenario)
+    with quiet_nodes():
+        run = simulate(scenario, seed=seed, schedule=(), record="nothing", checks=checks)
+    return [check for check in checks if run.verdicts[check] == "violated"]
 
 
 def given_words(scenario: Scenario) -> list[str]:

@@ -14,6 +14,7 @@ from paxos_des.cluster.check_selection import checks_of, deadline_checks, is_fin
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import BEFORE_VARYING, Failure, is_same_bug
 from paxos_des.search.failures.possible_runs import is_possible
 from paxos_des.search.failures.saved_scenario import with_saved_keys
@@ -55,8 +56,6 @@ class OtherBugs:
     """Watches the runs that test a fix. `first` is the first failure that has another cause."""
 
     first: Failure | None = None
-    runs = events = 0  # of `find_again`, so far
-    seeds = 0  # so many of those runs were of `as_searched`
 
     def __init__(self, failure: Failure) -> None:
         scenario = failure.scenario
@@ -75,16 +74,14 @@ class OtherBugs:
             self.first = _failure_of(run, violation.check, failure)
 
 
-def find_again(
-    failure: Failure, events: int, others: OtherBugs | None = None, runs: float = inf
-) -> Failure | None:
+def find_again(failure: Failure, events: int, others: OtherBugs | None = None) -> Failure | None:
     """Search for a failure in similar runs, until they have had so many events; None if none has
     it.
     """
     ends_at_s = time.process_time() + SEARCH_S
     costs: dict[tuple[Schedule, int | None], int] = {}
     for number in count():
-        if events <= 0 or number >= runs or time.process_time() >= ends_at_s:
+        if events <= 0 or time.process_time() >= ends_at_s:
             break
         schedule, seed = _similar_run(failure, number)
         if cost := costs.get((schedule, seed)):  # as for a schedule without times
@@ -100,7 +97,6 @@ def find_again(
         cost = costs[schedule, seed] = run.stats.events + EVENTS_PER_START
         events -= cost
         if others:
-            others.runs, others.events = others.runs + 1, others.events + cost
             others.reached.update(run.reached)
     return None
 
@@ -112,14 +108,22 @@ def similar_failure(run: Run, failure: Failure) -> Failure | None:
 
 
 def _failure_of(run: Run, check: str, failure: Failure) -> Failure | None:
-    """Return the failure of a similar run, unless a correct protocol may fail in it.
+    if _is_left_early(run, failure):
+        return None
+    return failure_of_schedule(run.scenario, run.unverified_schedule(), check, failure)
+
+
+def failure_of_schedule(
+    scenario: Scenario, schedule: Schedule, check: str, failure: Failure
+) -> Failure | None:
+    """Return the failure of a run that tests a fix, unless a correct protocol may fail in it.
 
     Among many runs, a correct protocol may miss a tight deadline by bad luck. So one counts only if
     it also misses twice the deadline.
     """
-    scenario, deadline_us = run.scenario, run.scenario.liveness_deadline_us
-    similar = Failure.of(scenario, run.unverified_schedule(), check, failure.found)
-    if similar is None or not is_possible(similar) or _is_left_early(run, failure):
+    deadline_us = scenario.liveness_deadline_us
+    similar = Failure.of(scenario, schedule, check, failure.found)
+    if similar is None or not is_possible(similar):
         return None
     if check in deadline_checks(scenario) and deadline_us is not None:
         patient = similar.scenario.replace(

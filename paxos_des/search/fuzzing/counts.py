@@ -2,9 +2,11 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 
+from paxos_des.search.failures.failure import SCHEDULES_BEFORE, Failure
 from paxos_des.search.fuzzing.report import FuzzReport, Undecided
 from paxos_des.search.fuzzing.worker import BYTES_PER_BEHAVIOUR, Chunk, Finding
 
@@ -48,6 +50,21 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
     report.behaviours = len(counts_of_each)
     report.once = int(np.count_nonzero(counts_of_each == 1))
     return violated
+
+
+def with_schedules_noted(failure: Failure, chunks: Sequence[Chunk], seed: int) -> Failure:
+    """Note what the schedules before that of a failure have shown. A replay compares a fix of a
+    user's code with them.
+    """
+    schedules = unanswered = 0
+    for chunk in chunks:
+        size = max(0, min(chunk.stop, seed) - chunk.start)
+        schedules += size
+        unanswered += chunk.flags.get("unanswered", {}).get("requests", "").count("1", 0, size)
+    if not (schedules and failure.scenario.has_user_code):
+        return failure
+    note = {"all": schedules, "unanswered": unanswered}
+    return replace(failure, found=failure.found | {SCHEDULES_BEFORE: note})
 
 
 def _count_unknown(report: FuzzReport, finding: Finding) -> None:

@@ -41,7 +41,7 @@ from paxos_des.errors import InputError, NotSimulatedError, describe_input, mism
 from paxos_des.scenario.own_protocol import stop_import
 from paxos_des.scenario.scenario import Scenario, listing_arguments, pluralize, with_keywords
 from paxos_des.search.failures import Failure, check_size
-from paxos_des.search.fuzzing.counts import count_chunks
+from paxos_des.search.fuzzing.counts import count_chunks, with_schedules_noted
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.dispatcher import Dispatcher
 from paxos_des.search.fuzzing.journal import Journal
@@ -500,6 +500,7 @@ class _Fuzzer:
             self.tell(f"seed {seed}: {check} was violated, but not again: {failure}{note}")
             self._note(ShrinkReport(seed, check, reason=failure))
             return
+        failure = with_schedules_noted(failure, self.chunks, seed)
         found = ShrinkReport(
             seed, check, signature(failure, by_cause=True), before=len(failure.schedule),
             is_unfinished=True,

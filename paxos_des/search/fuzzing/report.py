@@ -25,8 +25,8 @@ from paxos_des.search.failures.shell_commands import (
     is_importable,
     scenario_words,
     shell_command,
+    words_of_stall,
 )
-from paxos_des.search.failures.stuck_seeds import words_of_stall
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.strategies import strategy_class, varied_keys
 from paxos_des.search.fuzzing.strategies.many_scenarios import drawn_keys

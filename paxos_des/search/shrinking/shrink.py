@@ -42,6 +42,7 @@ from paxos_des.search.failures.answers import with_unanswered_noted
 from paxos_des.search.failures.failure import DEFAULT_SEARCH, SHRINKING, with_default_seed
 from paxos_des.search.failures.fairness import is_stall
 from paxos_des.search.failures.lookup import as_failure
+from paxos_des.search.failures.short_runs import with_progress_noted
 from paxos_des.search.failures.similar_runs import with_current_code
 from paxos_des.search.shrinking.causal_core import Core
 from paxos_des.search.shrinking.cuts import COSTLY
@@ -144,7 +145,10 @@ def shrink(
 
 def _with_notes_for_replay(failure: Failure, deadline_s: float) -> Failure:
     """Note how the code with the bug behaves, so that a replay can compare a fix with it."""
-    return with_unanswered_noted(failure) if monotonic() < deadline_s else failure
+    for with_note in (with_unanswered_noted, with_progress_noted):
+        if monotonic() < deadline_s:
+            failure = with_note(failure)
+    return failure
 
 
 def _result(oracle: Oracle, *, is_finished: bool) -> Failure:

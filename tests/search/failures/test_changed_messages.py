@@ -181,7 +181,7 @@ def test_a_renamed_message_is_no_fix_but_one_that_is_not_needed_any_more_is(
     replay = replay_after("Handover", {}, *IDLE, "--set", "delay=1ms")
     renamed = {"Hurry(1)": "Copy(1)"}
     monkeypatch.setattr(
-        "paxos_des.search.failures.verdict.SIMILAR_EVENTS", 0
+        "paxos_des.search.fixes.verdict.SIMILAR_EVENTS", 0
     )  # they would find it, too
 
     code, said = replay(renamed)
@@ -189,7 +189,7 @@ def test_a_renamed_message_is_no_fix_but_one_that_is_not_needed_any_more_is(
     assert "messages of other types" in " ".join(said.split())
     assert replay({'if self.name == "node-1":': "if False:"})[0] == 0
 
-    monkeypatch.setattr("paxos_des.search.failures.verdict.RENAMINGS_MAX", 0)
+    monkeypatch.setattr("paxos_des.search.fixes.verdict.RENAMINGS_MAX", 0)
     code, said = replay(renamed)
     assert code == 3
     assert "paxos-des shrink failure.json" in said

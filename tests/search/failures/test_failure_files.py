@@ -17,7 +17,7 @@ import paxos_des.search.failures
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.errors import FailureError, InputError
 from paxos_des.search.failures import Failure
-from paxos_des.search.failures.verdict import SIMILAR_EVENTS
+from paxos_des.search.fixes.verdict import SIMILAR_EVENTS
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.sim.choices import Choice, ChoiceKey
 from paxos_des.support.files import BYTES_MAX
@@ -331,7 +331,7 @@ def test_fuzzed_files_are_refused_or_replayed(
 ) -> None:
     files, entries, events = sized(ci=(70, 5_000, 1_000), full=(10_000, 20_000, SIMILAR_EVENTS))
     monkeypatch.setattr(paxos_des.search.failures.size_limits, "ENTRIES_MAX", entries)
-    monkeypatch.setattr("paxos_des.search.failures.verdict.SIMILAR_EVENTS", events)
+    monkeypatch.setattr("paxos_des.search.fixes.verdict.SIMILAR_EVENTS", events)
     contents = bases()
 
     codes = {

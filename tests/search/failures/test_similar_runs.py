@@ -10,7 +10,7 @@ from paxos_des.cluster.faults.fault_injector import injection
 from paxos_des.scenario.faults import Fault
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import BEFORE_VARYING
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.sim.choices import Choice
 
 FAILS = {
@@ -59,7 +59,7 @@ def changed(failure, **params):
 
 @pytest.fixture(autouse=True)
 def _few_runs(monkeypatch):
-    monkeypatch.setattr("paxos_des.search.failures.verdict.SIMILAR_EVENTS", 15_000)
+    monkeypatch.setattr("paxos_des.search.fixes.verdict.SIMILAR_EVENTS", 15_000)
 
 
 @pytest.mark.parametrize(

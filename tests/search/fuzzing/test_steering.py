@@ -14,7 +14,7 @@ from paxos_des.errors import InputError
 from paxos_des.hosting.program import Program
 from paxos_des.search.exploring import explore
 from paxos_des.search.failures.tokens import token_of
-from paxos_des.search.failures.verdict import replay_failure
+from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.strategies.branching import Branching
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided

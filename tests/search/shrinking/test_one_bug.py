@@ -49,7 +49,7 @@ class TwoBugs(Node):
 @pytest.fixture
 def swapped(tmp_path, monkeypatch):
     """A file whose small failure shows the common bug; the one that was found has both."""
-    monkeypatch.setattr("paxos_des.search.failures.verdict.SIMILAR_EVENTS", 1_000)
+    monkeypatch.setattr("paxos_des.search.fixes.verdict.SIMILAR_EVENTS", 1_000)
     monkeypatch.setattr(TwoBugs, "wrong", (7,))
     found = first_failure(Scenario(protocol=TwoBugs, requests=9, max_in_flight=1))
     monkeypatch.setattr(TwoBugs, "wrong", (0, 7))

@@ -44,19 +44,22 @@ from paxos_des.search.failures.similar_runs import (
     with_current_code,
     with_other_names,
 )
-from paxos_des.search.failures.stuck_seeds import StuckRun, judge_progress
+from paxos_des.search.fixes.deadlocks import StuckRun, judge_progress, not_judged
+from paxos_des.search.fixes.search_again import Searched, search_again
+from paxos_des.search.fixes.stretched_runs import find_stretched
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.first_release import compat
 from paxos_des.support.own_errors import own_error
 from paxos_des.workers.made_with import changes_since
 
 SIMILAR_EVENTS = 60_000
-"""Events of similar runs that are tried on replay: less than a second."""
-SEEDS = 64
-"""So many seeds are tried, within those events. One in 850 samples misses a bug that a tenth of all
-seeds have."""
+"""The unit of the budgets below: about two seconds. They count events, so that a verdict is the
+same on any machine."""
+SEARCH_SHARE, SEEDS_SHARE, SIMILAR_SHARE, STRETCHED_SHARE, PROGRESS_SHARE = 0.5, 0.4, 0.2, 0.15, 0.2
+"""The budgets of the search, of plain seeds, of similar runs, of stretched runs, and of each sample
+that judges progress. Runs similar to the one that was found get half of those of the shrunk one."""
 UNFIT_FACTOR = 4
-"""If an override is not used, so many times as many are tried."""
+"""If an override is not used, so many times as many similar runs are tried."""
 RENAMINGS_MAX = 200
 """If there are more ways in which types of messages may have been renamed, the run is unknown."""
 LONGER_FACTOR, LONGER_EVENTS, LONGER_US = 4, 5_000, 60_000_000
@@ -92,7 +95,8 @@ class Replayed:
     similar: Failure | None = None
     other: Failure | None = None
     stuck: StuckRun | None = None
-    progress: str | None = None  # with "ok": in how many seeds the code gets stuck
+    progress: str | None = None  # with "ok": whether the code gets stuck, or why that is not judged
+    is_progress_judged: bool = False  # with "ok": whether the runs could have shown a deadlock
 
     def __str__(self) -> str:
         return f"{self.verdict}: {self.reason}"
@@ -191,7 +195,10 @@ def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
                 format_duration(later.time_us),
             )
             reason += f". With --set horizon={horizon}, {later.check} is violated at {at}"
-    return Replayed(failure, "ok" if has_passed else "unknown", reason, run)
+    if not has_passed:
+        return Replayed(failure, "unknown", reason, run)
+    progress = not_judged("only this run was replayed")
+    return Replayed(failure, "ok", reason, run, progress=progress.sentence)
 
 
 def _has_deadline(failure: Failure) -> bool:
@@ -215,16 +222,27 @@ def _replay(failure: Failure, *, keeps_horizon: bool) -> Replayed:
     others = OtherBugs(failure)
     for where, similar in _other_failures(failure, run, others):
         if similar is not None and is_possible(similar):
-            reason = f"{failure.check} is violated {where}: {similar.message}"
-            old, new = failure.violation.line, similar.violation.line
-            if old and new and old.file == new.file and old.number != new.number:
-                reason += f". It was line {old.number}: unless that has moved, this is another bug"
-            return Replayed(failure, "violated", reason, run, similar)
-    return _without_the_bug(failure, run, others, keeps_horizon=keeps_horizon)
+            return _violated_elsewhere(failure, run, where, similar)
+    searched = search_again(failure, _budget(SEARCH_SHARE), others)
+    if searched.failure is not None:
+        return _violated_elsewhere(failure, run, "with a seed of its search", searched.failure)
+    return _without_the_bug(failure, run, others, searched, keeps_horizon=keeps_horizon)
+
+
+def _budget(share: float) -> int:
+    return round(share * SIMILAR_EVENTS)
+
+
+def _violated_elsewhere(failure: Failure, run: Run, where: str, similar: Failure) -> Replayed:
+    reason = f"{failure.check} is violated {where}: {similar.message}"
+    old, new = failure.violation.line, similar.violation.line
+    if old and new and old.file == new.file and old.number != new.number:
+        reason += f". It was line {old.number}: unless that has moved, this is another bug"
+    return Replayed(failure, "violated", reason, run, similar)
 
 
 def _without_the_bug(
-    failure: Failure, run: Run, others: OtherBugs, *, keeps_horizon: bool
+    failure: Failure, run: Run, others: OtherBugs, searched: Searched, *, keeps_horizon: bool
 ) -> Replayed:
     """Judge a failure whose bug neither its own run nor a similar one has."""
     if doubt := _other_violation(failure, run):
@@ -241,16 +259,20 @@ def _without_the_bug(
         doubt = f"{failure.check} is no longer violated, but no node ever ends its recovery"
     if doubt is not None:
         return Replayed(failure, "unknown", doubt, run)
-    # The seeds of a failure of `liveness` have been judged by its deadline.
-    progress = None if failure.check == "liveness" else judge_progress(failure, SIMILAR_EVENTS)
-    if progress is not None and progress.stuck is not None:
+    progress = judge_progress(failure, searched, _budget(PROGRESS_SHARE))
+    if progress.stuck is not None:
         reason = f"{failure.check} is no longer violated, but {progress.sentence}"
         return Replayed(failure, "unknown", reason, run, stuck=progress.stuck)
     reason = f"{failure.check} is no longer violated, also in similar runs"
-    reason += f" and {pluralize(others.seeds, 'seed')}, and no other check is violated"
+    reason += f" and {pluralize(searched.schedules, 'seed')}, and no other check is violated"
     if run.unused_overrides:
         reason += f"; the run no longer reaches {_unused(failure, run)}"
-    return Replayed(failure, "ok", reason, run, progress=progress.sentence if progress else None)
+    if type(seed := failure.found.get("seed")) is int and seed >= searched.schedules:
+        reason += f". These seeds prove little: the search found the bug with seed {seed}"
+    return Replayed(
+        failure, "ok", reason, run, progress=progress.sentence,
+        is_progress_judged=progress.is_judged,
+    )  # fmt: skip
 
 
 def _with_all_checks(failure: Failure, short: Run) -> Run:
@@ -290,7 +312,7 @@ def _other_failures(
 ) -> Iterator[tuple[str, Failure | None]]:
     """Yield the failures of the schedule that was found and of similar runs, and where each is."""
     original = failure.original
-    events = SIMILAR_EVENTS * (UNFIT_FACTOR if run.unused_overrides else 1)
+    events = _budget(SIMILAR_SHARE) * (UNFIT_FACTOR if run.unused_overrides else 1)
     if original is not None:
         yield "by the schedule that was found, before shrinking", with_current_code(original, 0)
         again = original.simulate(original.scenario, original.schedule, checks=others.checks())
@@ -299,15 +321,16 @@ def _other_failures(
         again = renamed.replay("nothing")
         yield "if the overrides apply to messages of other types", similar_failure(again, renamed)
         others.note(again, renamed)
-    of_seed = find_again(as_searched(failure), SIMILAR_EVENTS, others, SEEDS)
-    others.seeds = others.runs
-    events -= min(others.events, events * 3 // 5)
     yield "in a similar run", find_again(failure, events, others)
     if original is not None:
         yield (
             "in a run similar to the one that was found",
             find_again(original, events // 2, others),
         )
+    stretched = find_stretched(failure, _budget(STRETCHED_SHARE), others)
+    yield "if delayed messages take longer or are lost, or faults last longer", stretched
+    # The search prefers short runs and other scenarios, so it may miss a bug of a late request.
+    of_seed = find_again(as_searched(failure), _budget(SEEDS_SHARE), others)
     yield "with a seed of its scenario", of_seed
 
 

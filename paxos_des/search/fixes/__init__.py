@@ -1,0 +1,1 @@
+"""Judges a fix: replays its failure, searches with it, and looks for a deadlock."""

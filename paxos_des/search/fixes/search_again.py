@@ -1,0 +1,104 @@
+"""Repeats the search that has found a failure, with the code as it is now."""
+
+import time
+from contextlib import suppress
+from dataclasses import dataclass, field
+from itertools import count
+from typing import NamedTuple
+
+from paxos_des.cluster.attempt import Attempt
+from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.idle_settings.watch import SettingsWatch
+from paxos_des.errors import InputError
+from paxos_des.scenario.scenario import Scenario
+from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, Failure, is_same_bug
+from paxos_des.search.failures.similar_runs import (
+    EVENTS_PER_START,
+    SEARCH_S,
+    OtherBugs,
+    as_searched,
+    failure_of_schedule,
+)
+from paxos_des.search.fuzzing.default_search import default_strategy
+from paxos_des.search.fuzzing.runaways import schedule_to_save
+from paxos_des.search.fuzzing.strategies import make_strategy
+from paxos_des.search.fuzzing.strategies.lasting_share import PATIENCE
+from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
+from paxos_des.search.fuzzing.strategies.strategy import Strategy
+
+
+class SeededRun(NamedTuple):
+    """The arguments of `simulate` for one run."""
+
+    scenario: Scenario
+    seed: int
+
+
+@dataclass
+class Searched:
+    """What a search with a fix has seen."""
+
+    schedules: int = 0
+    failure: Failure | None = None  # with the same bug; it ends the search
+    unanswered: list[SeededRun] = field(default_factory=list)
+    late: list[SeededRun] = field(default_factory=list)  # they violate `liveness`
+    stalls: int = 0  # runs that miss a deadline which the search has added: see `LastingShare`
+
+
+def search_again(failure: Failure, events: int, others: OtherBugs) -> Searched:
+    """Try the first seeds of the search, until they have had so many events."""
+    checks = tuple(dict.fromkeys((*others.checks(failure.check), "liveness")))
+    strategy, searched = _strategy_of(failure, checks), Searched()
+    watch = SettingsWatch(searched_scenario(failure))  # without one, each run gives its warnings
+    ends_at_s = time.process_time() + SEARCH_S
+    for seed in count():
+        if events <= 0 or searched.failure or time.process_time() >= ends_at_s:
+            break
+        with quiet_nodes(), watch.watching():
+            attempt = strategy.attempt(seed)
+        searched.schedules += 1
+        others.reached.update(attempt.reached)
+        events -= EVENTS_PER_START + attempt.steps
+        if attempt.stall is not None:
+            searched.stalls += 1
+            events -= PATIENCE * attempt.steps  # the strategy has repeated it for longer
+        elif attempt.unanswered and attempt.violation is None:
+            searched.unanswered.append(SeededRun(attempt.scenario, seed))
+        if (violation := attempt.violation) is None:
+            continue
+        if is_same_bug(violation, failure):
+            searched.failure = _failure_of(attempt, failure.check, failure)
+        elif violation.check == "liveness":
+            searched.late.append(SeededRun(attempt.scenario, seed))
+        elif others.first is None and not violation.is_at_end:
+            others.first = _failure_of(attempt, violation.check, failure)
+        if violation.runaway:  # each such run takes seconds
+            break
+    return searched
+
+
+def searched_scenario(failure: Failure) -> Scenario:
+    """Return the scenario that was searched, with the keys that a search must not vary.
+
+    Only the default search notes which keys the user has set. Of a named scenario, a key is known
+    to be free only if the search has varied it in the run that failed.
+    """
+    scenario = as_searched(failure).scenario.replace(default_seed=None)
+    if isinstance(given := failure.found.get(DEFAULT_SEARCH), list):
+        return scenario.with_given_keys(("protocol", "params", *map(str, given)))
+    varied = failure.found.get(BEFORE_VARYING)
+    free = varied if isinstance(varied, dict) else {}
+    return scenario.with_given_keys(key for key in scenario.to_full_dict() if key not in free)
+
+
+def _strategy_of(failure: Failure, checks: tuple[str, ...]) -> Strategy:
+    scenario = searched_scenario(failure)
+    with suppress(InputError):  # no strategy has found it, or that one cannot run the fix
+        if isinstance(failure.found.get(DEFAULT_SEARCH), list):
+            return default_strategy(scenario, checks)
+        return make_strategy(str(failure.found.get("strategy")), scenario, checks)
+    return RandomDelays(scenario, checks)
+
+
+def _failure_of(attempt: Attempt, check: str, failure: Failure) -> Failure | None:
+    return failure_of_schedule(attempt.scenario, schedule_to_save(attempt), check, failure)
