@@ -27,7 +27,7 @@ FACTORS = (2, 4, 8, 32, 128, 1024)
 """Small ones keep the order of most events. The largest turns 1 ms into 1 s."""
 _DELAYS = ("delay", "duplicate-delay")
 _SLOWING_FAULTS = ("pause", "cut", "hold", "partition")
-"""These may overlap in a safe protocol. Longer crashes might leave too few nodes with their data."""
+"""These may overlap. Longer crashes might leave too few nodes that have their data."""
 
 
 def find_stretched(failure: Failure, events: int, others: OtherBugs) -> Failure | None:
