@@ -24,10 +24,14 @@ class Diverges(Node):
         self.value = self.name
 
 
+def announce(nodes):
+    nodes[0].value = "announced"
+
+
 class CallsBack(Node):
     """Its `eventually`, `must_reach` and `nodes_needed` are its own."""
 
-    eventually = (converged,)
+    eventually = (announce,)
     must_reach = nodes_needed = ("node-0",)
 
     def on_start(self):

@@ -155,6 +155,10 @@ class Suite:
         self._watermark.on_rise.clear()
         self.votes.break_cycles()
 
+    def note_gap(self, reason: str) -> None:
+        """Note what a finished run has not simulated."""
+        self._errors.gap = reason
+
     @property
     def gap(self) -> str | None:
         """What ended the run because it is not simulated. Then no check is "ok"."""

@@ -315,7 +315,7 @@ def _why_unserved(points: Sequence[Point]) -> Iterator[str]:
         elif definition.groups_asked:
             reason = "requests is 0"
         else:
-            reason = "no client asks, as no node has on_request or was seen to receive a Request"
+            reason = "no client asks, as no node has on_request or receives a Request"
         by_reason.setdefault(reason, []).append(point)
     for reason, (first, *others) in by_reason.items():
         yield (

@@ -117,9 +117,7 @@ def assumptions_of(
 
 @once_per_scenario
 def declares_recovery(scenario: Scenario) -> bool:
-    protocol = scenario.definition
-    groups = tuple(protocol.kinds.items())
-    return any(calls(kind, "begins_recovery", groups) for kind in protocol.classes)
+    return any(calls(kind, "begins_recovery") for kind in scenario.definition.classes)
 
 
 def keys_without_nemesis(scenario: Scenario) -> dict[str, Any]:

@@ -1,4 +1,6 @@
-"""Whether the nodes of a run have reached each other, and what they send if they answer nothing."""
+"""Whether the nodes of a run have reached each other and have clients, and what they
+send if they answer nothing.
+"""
 
 from itertools import permutations
 
@@ -6,6 +8,7 @@ from paxos_des.checks.liveness import RECOVERY_ADVICE
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.node.runtime.messages import Request
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.scheduler import ScheduledEnvironment
 
 NO_CONTACT = "no node ever reached another"
@@ -28,6 +31,21 @@ def why_no_contact(cluster: Cluster) -> str | None:
         return None
     advice = ". If one node is enough, set nodes=1" if len(protocol.kinds) == 1 else ""
     return f"{NO_CONTACT}: none has sent anything to another{advice}"
+
+
+def why_clients_are_missing(cluster: Cluster, wanted: Scenario) -> str | None:
+    """Return a sentence if a process waits for requests, although its code did not show that. The
+    user's own scenario tells whether they `wanted` a run without clients.
+    """
+    node = cluster.roster.awaits_requests
+    if node is None or cluster.scenario.names_asked:
+        return None
+    if "requests" in wanted.given_keys or ("clients" in wanted.given_keys and not wanted.clients):
+        return None
+    return (
+        f"{node} waits for a Request, but no client sends one (set clients and requests, or "
+        "requests=0 to test without them)"
+    )
 
 
 def describe_activity(cluster: Cluster) -> str:

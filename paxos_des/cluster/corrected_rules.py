@@ -7,9 +7,12 @@ Some releases did not state a key yet. Then the run is tried with the rules of e
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from itertools import combinations
 from typing import NamedTuple
 
 from paxos_des.cluster.overrides import fault_of
+from paxos_des.errors import ScenarioError
 from paxos_des.names import is_of_package
 from paxos_des.node.runtime.inbox import is_written
 from paxos_des.scenario.faults import Fault
@@ -96,7 +99,25 @@ def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     """
     old = {one.key: one.old for one in _unstated(run) if one.is_always_saved}
     scenario = run.scenario.replace(**old) if old else run.scenario
-    return [scenario, *(() if has_made_with else older_rules(run._replace(scenario=scenario)))]
+    older = () if has_made_with else older_rules(run._replace(scenario=scenario))
+    return [scenario, *older, *_with_other_groups_asked(scenario)]
+
+
+def _with_other_groups_asked(scenario: Scenario) -> Iterator[Scenario]:
+    """Yield a scenario for each other choice of groups. If clients ask processes, each release had
+    its own rule for that choice. Only the digest tells which one a file has.
+    """
+    kinds = scenario.definition.kinds
+    is_declared = any(is_written(kind.on_request) for kind in kinds.values())
+    if is_declared or scenario.clients_ask != "auto" or not scenario.total_requests:
+        return
+    with_run = tuple(group for group, kind in kinds.items() if hasattr(kind, "run"))
+    others = [one for one in scenario.definition.groups_with_processes if one not in with_run]
+    for size in range(0 if with_run else 1, len(others) + 1):
+        for chosen in combinations(others, size):
+            if {*with_run, *chosen} != set(scenario.groups_asked):
+                with suppress(ScenarioError):  # `first_contact` may name another group
+                    yield scenario.replace(clients_ask=",".join(with_run + chosen))
 
 
 def older_rules(run: RunInput) -> Iterator[Scenario]:

@@ -242,7 +242,8 @@ class Run:
         By check, why its verdict is "unknown".
     gap
         Where a hosted library used something that is not simulated, or the simulator itself failed.
-        The run has ended there, and no check is "ok".
+        The run has ended there. Also set if a process [lacks
+        clients](nodes.md#whom-clients-ask). With a gap, no check is "ok".
     tolerated
         How often a `Program` has tolerated each exception, by its class and line.
     logged

@@ -21,7 +21,7 @@ from paxos_des.cluster.check_selection import (
     names_of_checks,
 )
 from paxos_des.cluster.cluster import Cluster
-from paxos_des.cluster.contact import describe_activity, why_no_contact
+from paxos_des.cluster.contact import describe_activity, why_clients_are_missing, why_no_contact
 from paxos_des.cluster.guard.guard import Guard
 from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.errors import AT_END, InputError, mismatch
@@ -202,6 +202,8 @@ class Simulation:
         for check in self.suite.checks if self._guard is not None else ():
             if isinstance(check, SomethingChosen) and check.verdict == "unknown":
                 check.activity = describe_activity(self.cluster)
+        if (why := why_clients_are_missing(self.cluster, self.scenario)) and self._is_whole:
+            self.suite.note_gap(why)
         if (watch := WATCH.get()) is not None and watch.open:
             watch.look(self.cluster, is_whole=self._is_whole)
         if self._guard is not None and self._guard.calls.found:

@@ -4,12 +4,10 @@ import dis
 from functools import lru_cache
 from inspect import unwrap
 from itertools import pairwise
-from pathlib import Path
 from types import CodeType
 from typing import Any, TypeVar, cast
 
 from paxos_des.support.deferred_code import annotated_names
-from paxos_des.support.reachable_code import nested_code
 
 T = TypeVar("T")
 
@@ -57,36 +55,8 @@ def _sets(kind: type, name: str) -> bool:
 
 def _assigns(code: CodeType, name: str) -> bool:
     """Whether a method assigns a name on its first argument."""
-    return "STORE_ATTR" in _accesses(code, code.co_varnames[:1], name)
-
-
-def place_in(code: CodeType, line: int | None) -> str:
-    return f"{Path(code.co_filename).name}, line {line}"
-
-
-def access_on_self(kind: type, name: str) -> str | None:
-    """Return where a method of another name has `self.NAME`. Base classes do not count."""
-    for method, member in vars(kind).items():
-        function = member.fget if isinstance(member, property) else member
-        code = getattr(unwrap(function), "__code__", None) if callable(function) else None
-        if code is None or method == name or not code.co_argcount:
-            continue
-        owner = code.co_varnames[0]
-        parts = (one for one in nested_code(code) if one is code or owner in one.co_freevars)
-        for part in parts:
-            if lines := _accesses(part, (owner,), name):
-                return place_in(part, next(iter(lines.values())))
-    return None
-
-
-def _accesses(code: CodeType, owner: tuple[str, ...], name: str) -> dict[str, int | None]:
-    """Return the instructions that use an attribute of the variable in `owner`, and their lines."""
-    found: dict[str, int | None] = {}
-    for load, access in pairwise(dis.get_instructions(code) if name in code.co_names else ()):
-        loaded = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)
-        if access.opname.endswith(("_ATTR", "_METHOD")) and (access.argval, loaded) == (
-            name,
-            owner,
-        ):
-            found.setdefault(access.opname, access.positions.lineno if access.positions else None)
-    return found
+    for load, store in pairwise(dis.get_instructions(code) if name in code.co_names else ()):
+        owner = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)
+        if (store.opname, store.argval, owner) == ("STORE_ATTR", name, code.co_varnames[:1]):
+            return True
+    return False

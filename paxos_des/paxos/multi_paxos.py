@@ -225,6 +225,11 @@ class Paxos(ProtocolDefinition):
             *settings.acceptor_names[: settings.failed_acceptors],
         )
 
+    @property
+    def names_leaders(self) -> bool:
+        is_other_class = isinstance(self.leader, type) and not issubclass(self.leader, Leader)
+        return not is_other_class or super().names_leaders
+
     def first_primary(self, scenario: Scenario) -> NodeId | None:
         return max(settings_of(scenario).primary_names, key=index_of, default=None)
 

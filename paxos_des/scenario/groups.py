@@ -28,7 +28,7 @@ def fit_groups(
     names = (f"{group}-{index}" for group in groups for index in range(counts[group]))
     if "first_contact" not in given and values["first_contact"] not in ("spread", "own", *names):
         values["first_contact"] = "highest"
-    if not protocol.groups_asked:
+    if values["clients_ask"] == "auto" and not protocol.groups_asked:
         is_wanted = values["requests"] and ("requests" in given or "protocol" not in given)
         if is_wanted and protocol.groups_with_processes:  # they may wait for requests only rarely
             return

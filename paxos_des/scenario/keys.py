@@ -167,6 +167,10 @@ class CommonKeys:
     leader i for client i (`own`), or the one with this name. With your own protocol, the default
     also asks each node in turn.
     """
+    clients_ask: Text = "auto"
+    """Groups of your own protocol that clients ask, such as `front` or `front,cache`. With `auto`,
+    [the code of the classes](nodes.md#whom-clients-ask) decides.
+    """
     client_retries: Literal["on", "off"] = "on"
     """With `off`, a client sends a request once, and gives it up after `request_timeout`."""
     timed_out: Literal["pending", "ended"] = "pending"

@@ -82,6 +82,7 @@ _WRITTEN_IF_SET = (
     "mutant_rules",
     "inbox_rules",
     "timed_out",
+    "clients_ask",
 )
 """Keys that earlier versions cannot read."""
 KeyChanges = tuple[str, Mapping[str, object]]
@@ -333,11 +334,15 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         return self.roles.leaders
 
     @cached_property
-    def names_asked(self) -> Names:
+    def groups_asked(self) -> tuple[str, ...]:
+        if self.clients_ask != "auto":
+            return tuple(group for group in self.groups if group in self.clients_ask.split(","))
         groups = self.definition.groups_asked
-        if self.requests and not groups:
-            groups = self.definition.groups_with_processes
-        return tuple(name for group in groups for name in self.groups[group])
+        return self.definition.groups_with_processes if self.requests and not groups else groups
+
+    @cached_property
+    def names_asked(self) -> Names:
+        return tuple(name for group in self.groups_asked for name in self.groups[group])
 
     @cached_property
     def acceptor_names(self) -> Names:

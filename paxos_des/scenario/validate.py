@@ -144,6 +144,8 @@ _OPERATIONS = {
 def _check_names(it: "Scenario") -> None:
     contacts = ("highest", "spread", "own", *it.leader_names)
     require_known("first_contact", it.first_contact, contacts)
+    for group in it.clients_ask.split(",") if it.clients_ask != "auto" else ():
+        require_known("clients_ask", group, tuple(it.definition.kinds) or ("auto",))
     patterns = {
         "links": [name for rule in it.links for name in (rule.source, rule.target)],
         "receive_cost": patterns_of(it.receive_cost),

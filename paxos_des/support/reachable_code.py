@@ -1,13 +1,17 @@
 """The user's code that a class or a function can call, in any function, helper object or module.
 
-A name in that code shows only what may happen. What does happen is for a run to show.
+A name in that code shows only what may happen. None of the code is run.
 """
 
 import dis
 import gc
 import sys
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Hashable, Iterator
+from contextlib import suppress
 from functools import cached_property, lru_cache, partial, partialmethod
+from importlib.machinery import ModuleSpec, PathFinder
+from importlib.util import find_spec, resolve_name
+from pathlib import Path
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
 
 from paxos_des.errors import INSTALLED
@@ -29,15 +33,23 @@ class ReachableCode:
         The functions, classes and values, by their `id`. Those of Python's modules are left out.
     functions, classes
         Those that the user has written.
+    late_code
+        The code that is named in those modules of the user that a function imports, and that are
+        not loaded yet.
     """
 
-    def __init__(self, root: object, *, follows_classes: bool = True) -> None:
+    def __init__(
+        self, root: object, *, follows_classes: bool = True, follows_siblings: bool = True
+    ) -> None:
+        """Without `follows_siblings`, another class of nodes counts only for its named members."""
         self._follows_classes = follows_classes
         homes = root.__mro__ if isinstance(root, type) else (root,)
+        self._homes = homes
+        self._bases = set() if follows_siblings else set(filter(is_of_package, homes))
         self._packages = {_package_of(getattr(one, "__module__", None)) for one in homes}
         self._packages -= {"paxos_des", *sys.stdlib_module_names}
         self._names: set[str] = set()
-        self._imports_late = False  # a function imports a user's module, which may not be loaded
+        self._unloaded: list[str] = []
         self.objects: dict[int, object] = {}
         self.functions: list[FunctionType] = []
         self.classes: list[type] = []
@@ -49,33 +61,41 @@ class ReachableCode:
                 waiting += self._parts_of(one)
         # Each new reference to a function such as `open` makes a `Program` search all objects.
         self.objects = {key: one for key, one in self.objects.items() if not _is_of_python(one)}
-        if isinstance(root, type) and program_hooks().is_program(root):
-            self._imports_late = False  # it imports the library that it hosts
+        self.late_code: list[CodeType] = []
+        if not (isinstance(root, type) and program_hooks().is_program(root)):  # it hosts them
+            self._add_late_code()
 
     def may_use(self, name: str) -> bool:
         """Return whether the code has this name anywhere, even for something else."""
-        return self._imports_late or name in self._names
+        return name in self._names
 
-    def loads(self, target: Callable[..., object]) -> bool:
-        """Return whether the code loads a function or class of a module, under any name."""
-        if id(target) not in self.objects and target.__name__ not in self._names:
+    def _add_late_code(self) -> None:
+        definitions: list[CodeType] = []
+        for name in self._unloaded:  # it grows by the modules that these import
+            if (module := _read_module(name)) is not None:
+                definitions += (one for one in module.co_consts if isinstance(one, CodeType))
+                package = name if module.co_filename.endswith("__init__.py") else _parent_of(name)
+                self._note_imports(module, package)
+        while named := [one for one in definitions if one.co_name in self._names]:
+            for code in named:
+                definitions.remove(code)
+                self.late_code += nested_code(code)
+                self._names.update(names_used_by(code))
+
+    def _note_imports(self, code: CodeType, package: str | None) -> list[ModuleType]:
+        """Return the loaded modules that some code imports, and note the user's other ones."""
+        loaded = []
+        for name in _imported_by(code, package):
+            if module := sys.modules.get(name):
+                loaded.append(module)
+            elif self._is_users(name) and name not in self._unloaded:
+                self._unloaded.append(name)
+        return loaded
+
+    def _is_sibling(self, one: object) -> bool:
+        if not (self._bases and issubclass(type(one), type) and isinstance(one, type)):
             return False
-        for function in self.functions:
-            value = None
-            for step in _instructions_of(function.__code__):
-                if step.opname == "LOAD_GLOBAL":
-                    value = function.__globals__.get(step.argval)
-                elif step.opname == "LOAD_DEREF":
-                    value = outer_value(function, step.argval)
-                elif step.opname == "IMPORT_FROM" and step.argval == target.__name__:
-                    return True
-                elif step.opname in ("LOAD_ATTR", "LOAD_METHOD") and type(value) is ModuleType:
-                    value = getattr(value, step.argval, None)
-                else:
-                    value = None
-                if value is target:
-                    return True
-        return False
+        return one not in self._homes and not self._bases.isdisjoint(one.__mro__)
 
     def _is_users(self, module: object) -> bool:
         package = _package_of(module)
@@ -89,7 +109,8 @@ class ReachableCode:
         if type(one) is FunctionType:
             return self._parts_of_function(one)
         if issubclass(type(one), type) and isinstance(one, type):  # a proxy may fake `__class__`
-            if not (self._follows_classes and self._is_users(one.__module__)):
+            is_followed = self._follows_classes and not self._is_sibling(one)
+            if not (is_followed and self._is_users(one.__module__)):
                 return []
             self.classes.append(one)
             return [*one.__bases__, *vars(one).values()]
@@ -105,26 +126,17 @@ class ReachableCode:
         self.functions.append(function)
         names = names_used_by(function.__code__)
         self._names.update(names)
-        modules = self._imported_by(function)
+        package = function.__globals__.get("__package__")
+        modules: list[object] = [*self._note_imports(function.__code__, package)]
         tables = [function.__globals__, *(vars(one) for one in modules)]
         for table in tables:  # it grows by the modules that the function names
             for value in (table[name] for name in names if name in table):
-                if type(value) is not ModuleType:
+                if type(value) is not ModuleType and not self._is_sibling(value):
                     parts.append(value)
-                elif value not in modules:
+                elif not any(value is one for one in modules):
                     modules.append(value)
                     tables.append(vars(value))
         return [*parts, function.__defaults__, function.__kwdefaults__]
-
-    def _imported_by(self, function: FunctionType) -> list[ModuleType]:
-        """Return the loaded modules that a function imports in its body."""
-        operations = b"".join(code.co_code[::2] for code in nested_code(function.__code__))
-        if dis.opmap["IMPORT_NAME"] not in operations:  # `dis` is slow
-            return []
-        steps = _instructions_of(function.__code__)
-        names = [step.argval for step in steps if step.opname == "IMPORT_NAME"]
-        self._imports_late |= any(map(self._is_users, names))
-        return [sys.modules[name] for name in names if sys.modules.get(name)]
 
 
 _remembered = lru_cache(maxsize=256)(ReachableCode)
@@ -134,20 +146,47 @@ def code_of(root: object) -> ReachableCode:
     return _remembered(root) if isinstance(root, Hashable) else ReachableCode(root)
 
 
-def outer_value(function: FunctionType, name: str) -> object:
-    """Return the value of a variable that a function shares with an outer one, or None."""
-    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
-    return next(iter(gc.get_referents(cells.get(name))), None)  # a cell may be empty
+def _imported_by(code: CodeType, package: str | None) -> list[str]:
+    """Return the full names of all that some code imports. Not all of them are modules."""
+    names: list[str] = []
+    for one in nested_code(code):
+        if dis.opmap["IMPORT_NAME"] not in one.co_code[::2]:  # `dis` is slow
+            continue
+        steps = [step for step in dis.get_instructions(one) if step.opname != "EXTENDED_ARG"]
+        for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
+            if step.opname == "IMPORT_NAME":
+                with suppress(ImportError):  # a relative import outside of a package
+                    module = resolve_name("." * level.argval + step.argval, package)
+                    names += (module, *(f"{module}.{name}" for name in members.argval or ()))
+    return names
+
+
+def _read_module(name: str) -> CodeType | None:
+    """Compile a module without importing it or its packages. Return None for an installed one."""
+    with suppress(ImportError, OSError, SyntaxError, ValueError):  # the run reports it
+        spec = _spec_of(name)
+        file = (spec and spec.origin) or ""
+        if file.endswith(".py") and not INSTALLED.search(file):
+            return compile(Path(file).read_bytes(), file, "exec", dont_inherit=True)
+    return None
+
+
+def _spec_of(name: str) -> ModuleSpec | None:
+    if "." not in name:
+        return find_spec(name)
+    parent = _spec_of(_parent_of(name))
+    folders = parent and parent.submodule_search_locations
+    # With the full name, Python would look for the loaded parent of a package without a file.
+    return PathFinder.find_spec(name.rpartition(".")[2], list(folders)) if folders else None
+
+
+def _parent_of(module: str) -> str:
+    return module.rpartition(".")[0]
 
 
 def names_used_by(code: CodeType) -> list[str]:
     """Return the attributes and global names in a function, and in those that it defines."""
     return [name for one in nested_code(code) for name in one.co_names]
-
-
-def _instructions_of(code: CodeType) -> Iterator[dis.Instruction]:
-    for one in nested_code(code):
-        yield from (step for step in dis.get_instructions(one) if step.opname != "EXTENDED_ARG")
 
 
 def nested_code(code: CodeType) -> Iterator[CodeType]:

@@ -5,17 +5,11 @@ from typing import Any
 
 import numpy as np
 
-from paxos_des.cluster.cluster import Cluster, once_per_scenario
-from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.cluster.idle_settings.watch import SettingsWatch
-from paxos_des.cluster.run import Run
-from paxos_des.errors import InputError
+from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
-from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.events import (
     CONTINUES,
     STOPS,
-    CompleteEvent,
     PrimaryEvent,
     RecoveredEvent,
     RecoverEvent,
@@ -24,12 +18,6 @@ from paxos_des.sim.events import (
 )
 
 _UNDOES = {"heal": "fail", "resume": "pause", "restart": "crash", "recovered": "recovering"}
-_NO_FAULTS: dict[str, Any] = {
-    "failed_nodes": 0, "failed_acceptors": 0, "failed_leaders": 0, "failure_probability": 0,
-    "drop": 0, "links": [], "faults": [], "random_failures": [], "nemesis": "none",
-}  # fmt: skip
-ELECTION_US = 10_000_000
-"""Without faults, the first election takes less time than this."""
 
 
 class Nodes:
@@ -147,34 +135,3 @@ class Nodes:
             "false_elections": sum(elections),
             "leaderless_us": np.array([one for one in lengths_us if one > 0], dtype=np.int64),
         }
-
-
-@once_per_scenario
-def names_leaders(scenario: Scenario) -> bool:
-    """Return whether a protocol says who leads. A run in which no node leads or answers cannot tell
-    that. So this runs the scenario without faults, until a node does one or the other.
-    """
-    named: list[PrimaryEvent] = []
-
-    def observe(cluster: Cluster, _: object) -> None:
-        def on_primary(entry: PrimaryEvent) -> None:
-            named.append(entry)
-            cluster.env.stop()
-
-        def on_complete(entry: CompleteEvent) -> None:
-            if entry.outcome == "ok":
-                cluster.env.stop()
-
-        cluster.trace.observe(PrimaryEvent, on_primary)
-        cluster.trace.observe(CompleteEvent, on_complete)
-
-    known = scenario.to_full_dict()
-    keys = {key: value for key, value in _NO_FAULTS.items() if known.get(key)}
-    try:
-        healthy = scenario.replace(**keys, horizon_us=ELECTION_US, stop_when="horizon")
-        # With a watch of its own: this run says nothing about the user's settings.
-        with quiet_nodes(), SettingsWatch(healthy).watching():
-            Run(healthy, 0, (), "nothing", (), None, observe)
-    except InputError:
-        return False
-    return bool(named)

@@ -9,7 +9,7 @@ from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.support.lazy_imports import lazy_getattr
 from paxos_des.sweep.late_faults import FaultTimes
-from paxos_des.sweep.leadership import Nodes, names_leaders
+from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.quorum_time import QuorumTime
 from paxos_des.sweep.service import ServiceMeter, Window
 from paxos_des.sweep.sweep_hooks import FurtherColumns, Row, SweepHooks
@@ -94,7 +94,8 @@ class Meter:
         found: Row = {"simulated_us": end_us, "measured_until_us": end_us}
         found["measured_from_us"] = self._window.warm_up_us
         # A cluster that answers although no node says that it leads needs no leader.
-        if self._nodes.elections or (not run.stats.answered and names_leaders(run.scenario)):
+        may_lead = not run.stats.answered and run.scenario.definition.names_leaders
+        if self._nodes.elections or may_lead:
             found |= self._nodes.row(self._window.warm_up_us, end_us)
         requests = None
         if self._service is not None:

@@ -10,7 +10,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.messages import Redirect, Reply, Request
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, NemesisEvent, SendEvent
-from paxos_des.sweep.leadership import Nodes, names_leaders
+from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.service import RequestId, Window, request_id
 
 
@@ -77,7 +77,8 @@ class QuorumTime:
         if not (period.down and period.stuck) or period.has_served or period.has_link_fault:
             return True
         all_are_stuck = (period.stuck | period.down).issuperset(self._scenario.names_asked)
-        return not all_are_stuck or bool(self._nodes.elections) or names_leaders(self._scenario)
+        has_leaders = bool(self._nodes.elections) or self._scenario.definition.names_leaders
+        return not all_are_stuck or has_leaders
 
     def _note_stuck(self, kept_since_us: dict[NodeId, int], until_us: int) -> None:
         """Note those of some nodes that have kept a request for a whole deadline, and were up."""

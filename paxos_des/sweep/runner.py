@@ -158,6 +158,7 @@ def sweep(
         some = "; ".join(left_out[:LISTED]) + ("; …" if len(left_out) > LISTED else "")
         text = f"left out {pluralize(len(left_out), 'impossible combination')}: {some}"
         warnings.warn(text, stacklevel=2)
+    _import_late_modules([] if out is None else points, wanted.seed)
     code = _code_of(points, functions)
     store = ResultStore(None if out is None else Path(out))
     tasks = {_key(point, wanted, code): _tasks(point, wanted, functions) for point in points}
@@ -215,14 +216,20 @@ def _with_first_marked(tasks: list[Task]) -> list[Task]:
     return marked
 
 
-def _code_of(points: list[Point], functions: UserFunctions) -> dict[str, Hashes]:
-    """Return the hashes of the package and of the user's modules, by protocol."""
-    protocols = {point.scenario.protocol: point.scenario for point in points}
-    for scenario in protocols.values():
-        if homes_of(scenario.protocol):  # handlers may import further modules
+def _import_late_modules(points: list[Point], seed: int) -> None:
+    """Make one of the runs of each protocol in advance. Its handlers may import further modules, on
+    which the saved rows depend.
+    """
+    for scenario in {point.scenario.protocol: point.scenario for point in points}.values():
+        if homes_of(scenario.protocol):
             copy = scenario.replace()  # it keeps the objects of the run
             with watching_calls("nothing"):
-                simulate(copy, seed=0, schedule=(), record="nothing")
+                simulate(copy, seed=seed, schedule=(), record="nothing")
+
+
+def _code_of(points: list[Point], functions: UserFunctions) -> dict[str, Hashes]:
+    """Return the hashes of the package and of the user's modules, by protocol."""
+    protocols = dict.fromkeys(point.scenario.protocol for point in points)
     return {
         protocol: hashes_in_memory(protocol, *functions) | hashes_of(protocol)
         for protocol in protocols

@@ -20,10 +20,10 @@ from typing import Any, ClassVar, TypeVar
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from paxos_des.cluster.contact import why_no_contact
+from paxos_des.cluster.contact import why_clients_are_missing, why_no_contact
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.untested import unused_classes
-from paxos_des.errors import ScenarioError
+from paxos_des.errors import NotSimulatedError, ScenarioError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.testing.assertions import assert_safe
@@ -131,6 +131,8 @@ class ClusterMachine(RuleBasedStateMachine):
         if violations := self.cluster.judge():
             assert_safe(self.cluster.to_run())
             current_tally().add_ignored(violations[0])  # it is one of progress
+        if why := why_clients_are_missing(self.cluster.cluster, self.scenario):
+            raise NotSimulatedError(why)
         has_learned = any(self.cluster._learned.values())
         verdicts = self.cluster._suite.verdicts
         reached = self.cluster.cluster.roster.reached

@@ -19,10 +19,12 @@ from paxos_des.checks.linearizability.checker import check_linearizability
 from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.cluster.cluster import declares_recovery
 from paxos_des.cluster.guard.dropped_calls import START_ACTIONS, CallWatch
+from paxos_des.errors import NotSimulatedError
+from paxos_des.paxos import Acceptor
 from paxos_des.scenario.scenario import as_scenario
 from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.sweep import sweep
-from paxos_des.testing import UntestedWarning, runs
+from paxos_des.testing import UntestedWarning, runs, scenarios
 
 SPELLINGS = "tests/spellings.py"
 SHORT = ["nemesis.until=500ms", "horizon=3s", "liveness_deadline=2s"]
@@ -128,10 +130,10 @@ def test_a_list_that_the_nodes_use_is_said_to_be_not_checked():
 
     run, said = run_and_warnings(short(spellings.CallsBack))
 
-    assert (run.verdict, run.verdicts["converged"]) == ("ok", "not checked")
+    assert (run.verdict, run.verdicts["announce"]) == ("ok", "not checked")
     assert any(one.startswith("CallsBack.must_reach has no effect") for one in said)
     for command in (("run",), ("fuzz", "--seeds", "1", "--jobs", "1")):
-        reason = r"converged.*: the code at spellings.py, line \d+ uses `eventually`"
+        reason = r"announce.*: the code at spellings.py, line \d+ uses `eventually`"
         assert re.search(reason, in_process(*command, *arguments)[1])
 
 
@@ -200,31 +202,113 @@ def test_of_several_groups_only_that_is_asked_whose_processes_take_requests():
     assert short(groups).names_asked == ("node-0", "node-1", "node-2")
 
 
-class ServesOnFifthNode(Node):
-    def on_start(self):
-        if self.name == "node-4":
-            self.start_process(self.serve())
+def process_class(folder, statement, rest=""):
+    """Return a class whose only process repeats a statement."""
+    source = "\n".join((
+        "import paxos_des, spellings", "from paxos_des import Node, Request",
+        "from spellings import Hello", rest, "class Serves(spellings.Greets):",
+        "    wanted = (Hello, Request)",
+        "    def greet(self):", f"        while True: {statement}",
+    ))  # fmt: skip
+    (path := folder / "serves.py").write_text(source)
+    return f"{path}:Serves"
 
-    def serve(self):
+
+@pytest.mark.parametrize(
+    ("statement", "rest", "is_asked"),
+    [
+        ("yield self.receive(Hello, paxos_des.Request, timeout=max(1, 2))", "", True),
+        ("yield self.receive(Hello | Asked)", "from paxos_des import Request as Asked", True),
+        ("yield self.receive(*self.wanted)", "", True),
+        ("yield self.receive(*TABLE)", "TABLE = {Request: print}", True),
+        ("from paxos_des import Request as Asked; yield self.receive(Asked)", "", True),
+        ("yield take(self)", "def take(n, kind=Request): return n.receive(kind)", True),
+        ("self.reply((yield self.receive())[1])", "", True),
+        ("self.reply((yield self.receive(Hello))[1].request)", "", False),
+        ("isinstance((yield self.receive(Hello, timeout=1))[1], Request)", "", False),
+        ("yield self.receive(Request)", "class Request: pass", False),
+        ("yield self.receive(tuple)", "", False),
+        ("(yield self.receive())[1].reply, Answer", "class Answer: reply = None", False),
+        ("yield self.receive(); import not_installed", "", False),
+        ("yield self.receive(); spellings.ServesWhenGreeted", "", False),
+    ],
+)
+def test_the_code_of_a_process_tells_whether_clients_ask(statement, rest, is_asked, tmp_path):
+    scenario = as_scenario("own", protocol=process_class(tmp_path, statement, rest))
+
+    assert bool(scenario.requests) == is_asked
+    assert is_asked or simulate(scenario, schedule=()).gap is None
+
+
+HIDES_REQUESTS = "yield self.receive(vars(paxos_des)['Request'])"
+
+
+@pytest.mark.lengthy
+def test_no_verdict_is_ok_if_a_process_waits_for_clients_that_were_left_out(tmp_path):
+    protocol = process_class(tmp_path, HIDES_REQUESTS)
+    scenario = as_scenario("own", protocol=protocol)
+    reason = "waits for a Request, but no client sends one"
+
+    assert simulate(scenario).verdict == simulate(scenario, clients=2).verdict == "unknown"
+    search = ["fuzz", "--seeds", "1", "--jobs", "1"]
+    for command in (["run"], search, [*search, "own", "--strategy", "pct"]):
+        status, output, errors = in_process(*command, "--protocol", protocol)
+        assert status
+        assert reason in " ".join((output + errors).split())
+    for drawn in (scenario, scenarios(protocol=protocol)):
+        with pytest.raises(NotSimulatedError, match=reason):
+            search_with_hypothesis(drawn)
+
+
+def test_hypothesis_draws_no_requests_for_processes_that_take_none():
+    @settings(max_examples=5, database=None, deadline=None, derandomize=True)
+    @given(scenarios(protocol=spellings.TakesNoRequests))
+    def test(scenario):
+        assert not scenario.requests
+
+    test()
+
+
+@pytest.mark.parametrize("keys", [["requests=0"], ["clients=1", "requests=2"]])
+def test_the_advice_for_a_process_without_clients_works(keys, tmp_path):
+    protocol = process_class(tmp_path, f"vars(Node)['reply'](self, ({HIDES_REQUESTS})[1])")
+
+    assert simulate(as_scenario("own", protocol=protocol, settings=keys)).ok
+
+
+class RunsBesideLibrary(Acceptor):
+    def run(self):
+        yield self.sleep(0.001)
+        raise ValueError
+
+    def flush(self, pool):
+        pool.run()
+
+
+def test_a_run_that_waits_is_the_handler_of_a_role_beside_another_run():
+    assert simulate("duel", protocol=RunsBesideLibrary).first_violation.exception == "ValueError"
+
+
+class Front(Node):
+    def run(self):
         while True:
-            _, request = yield self.receive(Request)
-            self.reply(request)
-
-    def on_message(self, sender, message):
-        pass
+            self.reply((yield self.receive(Request))[1])
 
 
-def test_a_process_that_waits_for_requests_in_vain_gets_advice_that_works():
-    keys = ["nodes=5", "nemesis=none"]
+class Back(Node):
+    def run(self):
+        yield self.receive(spellings.Hello)
 
-    _, said = run_and_warnings(as_scenario("own", protocol=ServesOnFifthNode, settings=keys))
-    keys += ["clients=1", "requests=2", "first_contact=node-4"]
-    asked = as_scenario("own", protocol=ServesOnFifthNode, settings=keys).replace(drop=0)
 
-    assert said == [
-        "receive(Request) has no effect: no client sends a request (set clients and requests)"
-    ]
-    assert simulate(asked).stats.answered == 2
+def test_a_group_that_is_asked_in_vain_gets_advice_that_works():
+    scenario = Scenario(protocol={"front": Front, "back": Back}, requests=6)
+
+    (sentence,) = run_and_warnings(scenario)[1]
+    run, said = run_and_warnings(scenario.replace(clients_ask="front"))
+
+    assert sentence.endswith("(set clients_ask=front)")
+    assert (run.ok, said) == (True, [])
+    assert run.scenario.names_asked == ("front-0", "front-1", "front-2")
 
 
 def test_a_message_that_no_process_receives_is_named():

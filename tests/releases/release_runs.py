@@ -3,6 +3,7 @@
 import io
 import warnings
 from contextlib import redirect_stdout
+from importlib import import_module
 
 from paxos_des import Scenario, simulate
 from paxos_des.cli.main import main
@@ -24,6 +25,19 @@ def outcome(run):
 
 def run_seeds(cases):
     return [outcome(simulate(scenario_of(case), seed=case["seed"])) for case in cases]
+
+
+def run_programs(cases):
+    """Return the outcome of each case, and how often `outside_state.py` has counted a call."""
+    found = []
+    for case in cases:
+        module = import_module("outside_state")
+        module.CALLS.clear()
+        protocol = module.PROTOCOLS[case["name"]]
+        scenario = Scenario.named(case["preset"]).replace(protocol=protocol, **case["keys"])
+        run = simulate(scenario, seed=case["seed"])
+        found.append(outcome(run) | {"verdict": run.verdict, "calls": len(module.CALLS)})
+    return found
 
 
 def save_failures(cases):

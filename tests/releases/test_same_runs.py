@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 from random import Random
 
+import outside_state
 import pytest
 from checkouts import COMPARED, SEED, call_in, checkout
 
@@ -165,3 +166,42 @@ def test_a_scenario_and_a_seed_give_the_run_of_a_release(project, release, kind,
     old = call_in(release, SCRIPT, "run_seeds", cases, cwd=project)
 
     assert call_in(None, SCRIPT, "run_seeds", with_rules, cwd=project) == old
+
+
+@pytest.mark.parametrize("release", ["f271d9bb", "72a71c61"])
+def test_a_program_with_state_outside_its_nodes_gives_the_result_of_a_release(release, tmp_path):
+    shutil.copy(outside_state.__file__, tmp_path)
+    cases = []
+    for name in sorted(outside_state.PROTOCOLS.keys() - outside_state.WRONG_IN[release]):
+        preset, keys = outside_state.scenario_of(name)
+        cases += [{"name": name, "preset": preset, "keys": keys, "seed": SEED}] * 2
+
+    old = call_in(release, SCRIPT, "run_programs", cases, cwd=tmp_path)
+    new = call_in(None, SCRIPT, "run_programs", cases, cwd=tmp_path)
+
+    # The first run of a class in 72a71c61 had further runs before it, which were counted too.
+    compared = slice(1, None, 2) if release == "72a71c61" else slice(None)
+    for case, before, now in list(zip(cases, old, new, strict=True))[compared]:
+        assert now == before, case["name"]
+
+
+@pytest.mark.parametrize("release", ["f271d9bb", "72a71c61"])
+def test_a_failure_of_several_groups_keeps_the_groups_that_clients_asked(release, tmp_path):
+    shutil.copy(outside_state.__file__, tmp_path)
+    cases = []
+    for back in ("SharesBase", "NamesRequest"):
+        protocol = f"front=outside_state.py:FailsLate,back=outside_state.py:{back}"
+        keys = {
+            "protocol": protocol,
+            "nemesis": "none",
+            "clients": 4,
+            "nodes": {"front": 1, "back": 1},
+        }
+        cases.append({"preset": "own", "keys": keys, "seed": SEED})
+    saved = call_in(release, SCRIPT, "save_failures", cases, cwd=tmp_path)
+    saved = [one for one in saved if one["form"] != "example"]  # code has no digest
+
+    repeated = call_in(None, SCRIPT, "repeat_all", saved, {}, cwd=tmp_path)
+
+    for old, new in zip(saved, repeated, strict=True):
+        assert (new["check"], new["digest"]) == (old["check"], old["digest"]), old

@@ -193,7 +193,7 @@ class ElectedByFunction(Silent):
         (Elected, 1, [3_000_000]),
         (ElectedByFunction, 3, [3_000_000]),
         (Silent, 1, []),
-        (NeedsNoLeader, 1, []),
+        (NeedsNoLeader, 0, []),
     ],
 )
 def test_only_a_protocol_with_leaders_is_without_one(protocol, failed, lengths_us):

@@ -8,13 +8,14 @@ from typing import Any, NamedTuple
 
 from paxos_des.cluster.cluster import Cluster, declares_recovery
 from paxos_des.cluster.untested import why_unclear
-from paxos_des.names import NodeId, client_name, is_of_package
-from paxos_des.node import Node, Request
+from paxos_des.names import NodeId, is_of_package
+from paxos_des.node import Node
 from paxos_des.node.params import UNREAD_PARAMS
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.inbox import is_written
 from paxos_des.node.runtime.own_methods import (
     eventually_of,
+    ignores_requests,
     is_list_of_names,
     must_reach_of,
     place_of_use,
@@ -33,6 +34,7 @@ _OF_CLIENTS = (
     "state_machine", "operations", "key_count", "max_in_flight", "arrivals",
     "arrival_rate", "think_min", "think_max", "interarrival_min", "interarrival_max",
     "first_contact", "client_retries", "request_timeout", "request_timeout_max", "retry_jitter",
+    "clients_ask",
 )  # fmt: skip
 _OF_MESSAGES = (
     "delay", "latency_matrix", "drop", "duplicate", "transport", "receive_cost", "send_cost",
@@ -161,7 +163,7 @@ def _doubts_about_declarations(it: Scenario) -> Iterator[Doubt]:
             yield Doubt(subject, "it needs a list of names, not a text")
         elif is_list_of_names(marks) and marks and not must_reach_of(kind):
             place = place_of_use(kind, "must_reach")
-            why = f"the code at {place} uses it, and the nodes are not seen to call reached"
+            why = f"the code at {place} uses it, and no code calls reached"
             yield Doubt(subject, why, rest=" on searches")
     if it.definition.declared.unclear_names:
         yield Doubt("eventually", why_unclear(it), rest=" on checks")
@@ -172,7 +174,7 @@ def _doubts_about_models(it: Scenario) -> Iterator[Doubt]:
     if any(callable(kind.model) for kind in it.definition.classes):
         why = "no client sends a request, so linearizability has nothing to judge"
         if not it.names_asked:
-            why += " (no node has on_request or run, and no process was seen to wait for a Request)"
+            why += " (no node has on_request or run, and no process receives a Request)"
         yield Doubt("model", why, bool(it.total_requests) or _has_asked)
 
 
@@ -184,9 +186,12 @@ def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
         if not is_written(kind.on_message) and code_of(kind).may_use("start_process"):
             why = "it has no on_message, and none of its processes has called receive"
             yield Doubt(f"a message to {kind.__name__}", why, partial(_reads_its_inbox, kind))
-    if it.definition.kinds and not it.names_asked:
-        why = "no client sends a request (set clients and requests)"
-        yield Doubt("receive(Request)", why, _awaits_no_request)
+    kinds = it.definition.kinds
+    deaf = [one for one in it.groups_asked if one in kinds and ignores_requests(kinds[one])]
+    others = ",".join(group for group in it.groups_asked if group not in deaf)
+    for group in deaf if others and it.requests else ():
+        why = f"it receives only other messages (set clients_ask={others})"
+        yield Doubt(f"a request to {group}", why)
 
 
 def _doubts_about_costs(it: Scenario, asked: Asked) -> Iterator[Doubt]:
@@ -388,12 +393,6 @@ def _reads_its_inbox(kind: type, cluster: Cluster) -> bool:
     inboxes = [one.runtime.inbox for one in machines if one.runtime.inbox is not None]
     is_used = any(one.is_used or one.run is not None for one in inboxes)
     return is_used or all(one.is_empty for one in inboxes)
-
-
-def _awaits_no_request(cluster: Cluster) -> bool:
-    inboxes = (one.runtime.inbox for one in cluster.machines.values())
-    request = Request(client_name(0), 0, None)
-    return not any(one and one.is_awaited(request, by_class=True) for one in inboxes)
 
 
 def _has_sent(cluster: Cluster) -> bool:

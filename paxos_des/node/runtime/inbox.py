@@ -7,8 +7,9 @@ from types import CoroutineType, GeneratorType
 from typing import Any
 
 from paxos_des.names import NodeId
-from paxos_des.node import Node, Receive, Sleep
+from paxos_des.node import Node, Receive, Request, Sleep
 from paxos_des.node.runtime.mistakes import refuse_argument
+from paxos_des.node.runtime.roster import Roster
 from paxos_des.node.runtime.timers import Timer
 
 TIMEOUT = Timer("receive")
@@ -17,6 +18,7 @@ KEPT_MAX = 10_000
 
 Received = tuple[Any, Any]
 """A sender and its message; after a timeout, both are None."""
+_REQUEST = Request("", 0, None)
 _NO_HANDLERS = (Node.on_message, Node.on_request)
 
 
@@ -30,8 +32,8 @@ class Inbox:
     known by its timer.
     """
 
-    def __init__(self, node: Node) -> None:
-        self._node = node
+    def __init__(self, node: Node, roster: Roster) -> None:
+        self._node, self._roster = node, roster
         self.run: Any = None  # the generator or coroutine, if the node has `run`
         self.waiting: dict[Timer, tuple[Receive, Callable[[Received], None]]] = {}  # longest first
         self._kept: dict[type, deque[tuple[int, NodeId, Any]]] = {}  # no queue is empty
@@ -41,15 +43,6 @@ class Inbox:
     @property
     def is_empty(self) -> bool:
         return not self._kept
-
-    def is_awaited(self, message: object, *, by_class: bool = False) -> bool:
-        """Return whether a process waits for this message. With `by_class`, one that waits for
-        any message does not count.
-        """
-        return any(
-            isinstance(message, wanted.types) if wanted.types else not by_class
-            for wanted, _ in self.waiting.values()
-        )
 
     def put(self, sender: NodeId, message: object, handler: object) -> bool:
         """Resume the process that has waited longest for such a message, or else keep it. Return
@@ -77,7 +70,8 @@ class Inbox:
     ) -> Received | None:
         """Take out the oldest message that a process wants. If there is none, let it wait."""
         try:
-            isinstance(None, wanted.types)
+            if isinstance(_REQUEST, wanted.types) and not isinstance((), wanted.types):
+                self._roster.awaits_requests = self._node.name
         except TypeError:
             refuse_argument("receive", "classes of messages", wanted.types)
         self.is_used = True

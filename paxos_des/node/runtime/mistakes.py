@@ -7,7 +7,7 @@ from typing import NoReturn
 
 from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
 from paxos_des.node import Node, Request
-from paxos_des.node.runtime.own_methods import listed_in_eventually, must_reach_of, uses_member
+from paxos_des.node.runtime.own_methods import listed_in_eventually, must_reach_of, uses_in_method
 
 SHORT_US = 10_000_000
 """A timer that is shorter may be longer than the run; a longer one is a mistake then."""
@@ -58,9 +58,9 @@ def _is_setting(kind: type[Node], name: str, value: object) -> bool:
     if name == "params":
         return isinstance(value, dict)
     if name == "eventually":
-        return bool(listed_in_eventually(kind)) or not uses_member(kind, name)
+        return bool(listed_in_eventually(kind)) or not uses_in_method(kind, name)
     if name == "must_reach":
-        return bool(must_reach_of(kind)) or not uses_member(kind, name)
+        return bool(must_reach_of(kind)) or not uses_in_method(kind, name)
     return name.startswith("__") or name in ("invariants", "operations", "timer_loops")
 
 

@@ -2,28 +2,22 @@
 
 A subclass of a role of Paxos may have a helper that is named `run` or `on_request`. An old class
 may have data that is named `eventually`. Such a member is the class's own if its nodes use it.
+Only the code tells that. Where it leaves a doubt, the answer is the one that tests more.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from collections.abc import Set as AbstractSet
-from contextvars import ContextVar
+from dis import opmap
 from functools import lru_cache
-from inspect import isfunction
-from pkgutil import resolve_name
+from inspect import iscoroutinefunction, isfunction, isgeneratorfunction
 from typing import NamedTuple, cast
 
 from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request, wake_loop
-from paxos_des.node.newer_members import access_on_self
+from paxos_des.node.runtime.events import PrimaryEvent
+from paxos_des.node.runtime.node_code import Use, node_code
 from paxos_des.support.deferred_code import signature_of
-from paxos_des.support.reachable_code import code_of
-
-Groups = tuple[tuple[str, type[Node]], ...]
-"""The name and the class of each group of nodes."""
-
-IS_TRIAL = ContextVar("is_trial", default=False)
-"""Whether a trial run is going on. It leaves all members in question to the nodes."""
-_TRIALS = "paxos_des.cluster.trial_runs"  # a higher layer, which few classes need
+from paxos_des.support.reachable_code import code_of, nested_code
 
 
 class OwnMethods(NamedTuple):
@@ -33,14 +27,22 @@ class OwnMethods(NamedTuple):
     has_on_request: bool
 
 
+@lru_cache(maxsize=256)
 def own_methods(kind: type) -> OwnMethods:
     return OwnMethods(
-        has_run=_has_method(kind, "run", 0) and not uses_member(kind, "run"),
+        has_run=_has_method(kind, "run", 0) and not _is_run_a_helper(kind),
         has_on_request=_has_method(kind, "on_request", 1) and not uses_member(kind, "on_request"),
     )
 
 
-@lru_cache(maxsize=256)
+def _is_run_a_helper(kind: type) -> bool:
+    """Take a `run` that can wait for the handler in doubt: libraries have that name, too."""
+    run = getattr(kind, "run", None)
+    if isgeneratorfunction(run) or iscoroutinefunction(run):
+        return any(use.is_sure for use in _uses(kind, "run"))
+    return uses_member(kind, "run")
+
+
 def _has_method(kind: type, name: str, arguments: int) -> bool:
     if not any(name in vars(one) for one in kind.__mro__ if not is_of_package(one)):
         return False
@@ -51,61 +53,90 @@ def _has_method(kind: type, name: str, arguments: int) -> bool:
     return True
 
 
-@lru_cache(maxsize=256)
 def wakes_loops(kind: type) -> bool:
     """Return whether a class calls `wake_loop`, so that `on_timer` expects the timers of loops."""
-    return code_of(kind).loads(wake_loop)
-
-
-def uses_member(kind: type, name: str, groups: Groups = ()) -> bool:
-    """Return whether the nodes of a class use a member. `groups` are those of its protocol.
-
-    A method that says `self.NAME` proves that they do, even on a rare path. If the name is anywhere
-    else in their code, only a trial run can tell what it means.
-    """
-    return IS_TRIAL.get() or place_of_use(kind, name, groups) is not None
-
-
-def place_of_use(kind: type, name: str, groups: Groups = ()) -> str | None:
-    """Return the file and the line by which `uses_member` is true."""
-    return _place_of_use(kind, name, groups)  # type: ignore[arg-type] # a class is hashable
+    return _refers_to(kind, wake_loop)
 
 
 @lru_cache(maxsize=1024)
-def _place_of_use(kind: type, name: str, groups: Groups) -> str | None:
-    for one in kind.__mro__:
-        if not is_of_package(one) and (place := access_on_self(one, name)):
-            return place
-    if not code_of(kind).may_use(name):
-        return None
-    return cast("str | None", resolve_name(f"{_TRIALS}:first_read_of_member")(kind, name, groups))
+def _refers_to(kind: type, target: Callable[..., object]) -> bool:
+    """Return whether the code of a class names a class or a function."""
+    return node_code(kind).names(target)
 
 
-def calls(kind: type, name: str, groups: Groups = ()) -> bool:
-    """Return whether the nodes of a class call a method of `Node`."""
-    return getattr(kind, name, None) is getattr(Node, name) and uses_member(kind, name, groups)
+@lru_cache(maxsize=1024)
+def _uses(kind: type, name: str) -> list[Use]:
+    return node_code(kind).uses(name)
 
 
-def groups_receiving_requests(groups: Groups) -> tuple[str, ...]:
-    """Return the groups that have `run`, or a process that waits for requests."""
-    found = {group for group, kind in groups if hasattr(kind, "run")}
-    others = (kind for group, kind in groups if group not in found)
-    if not IS_TRIAL.get() and any(map(_may_receive_requests, others)):
-        found.update(resolve_name(f"{_TRIALS}:groups_waiting_for_requests")(groups))
-    return tuple(group for group, _ in groups if group in found)
+def uses_member(kind: type, name: str) -> bool:
+    """Return whether the nodes of a class are likely to use a member."""
+    return place_of_use(kind, name) is not None
 
 
-def groups_with_processes(groups: Groups) -> tuple[str, ...]:
-    return tuple(group for group, kind in groups if calls(kind, "start_process", groups))
+def place_of_use(kind: type, name: str) -> str | None:
+    """Return the file and the line by which `uses_member` is true."""
+    likely = (use for use in _uses(kind, name) if use.is_likely)
+    first = max(likely, key=lambda use: use.is_in_method, default=None)
+    return first and first.place
+
+
+def uses_in_method(kind: type, name: str) -> bool:
+    """Return whether a method of the class uses a member, and not only a helper or an invariant."""
+    return any(use.is_likely and use.is_in_method for use in _uses(kind, name))
+
+
+def calls(kind: type, name: str) -> bool:
+    """Return whether the nodes of a class may call a method of `Node`."""
+    return getattr(kind, name, None) is getattr(Node, name) and bool(_uses(kind, name))
+
+
+def reports_leaders(kind: type) -> bool:
+    return bool(_uses(kind, "believes")) or _refers_to(kind, PrimaryEvent)
+
+
+def groups_receiving_requests(kinds: Mapping[str, type[Node]]) -> tuple[str, ...]:
+    """Return the groups that have `run`, or a process that takes requests.
+
+    A reply counts only if there is no other group: a node may reply to a request that another node
+    has received.
+    """
+    found = [
+        group
+        for group, kind in kinds.items()
+        if hasattr(kind, "run") or (calls(kind, "start_process") and _takes_requests(kind))
+    ]
+    if not found:
+        with_processes = groups_with_processes(kinds)
+        found = [group for group in with_processes if _may_reply_to_requests(kinds[group])]
+    return tuple(found)
+
+
+def groups_with_processes(kinds: Mapping[str, type[Node]]) -> tuple[str, ...]:
+    return tuple(group for group, kind in kinds.items() if calls(kind, "start_process"))
+
+
+def ignores_requests(kind: type[Node]) -> bool:
+    """Return whether a class has no `on_request`, and each `receive` lists other messages."""
+    has_handler = kind.on_request is not Node.on_request
+    return not has_handler and calls(kind, "receive") and not _may_receive_requests(kind)
 
 
 def _may_receive_requests(kind: type) -> bool:
-    """Return False if a trial run is needless: the code lacks the means to take a request."""
-    code = code_of(kind)
-    knows_requests = id(Request) in code.objects or any(
-        map(code.may_use, ("Request", "reply", "redirect"))
-    )
-    return knows_requests and code.may_use("start_process") and code.may_use("receive")
+    return calls(kind, "receive") and node_code(kind).may_receive_requests
+
+
+def _takes_requests(kind: type) -> bool:
+    return _may_receive_requests(kind) and _refers_to(kind, Request)
+
+
+def _may_reply_to_requests(kind: type) -> bool:
+    for name in ("reply", "redirect") if _may_receive_requests(kind) else ():
+        # A helper object may have a method of this name that only passes the call on.
+        is_called = any(use.is_likely or use.function == name for use in _uses(kind, name))
+        if is_called and calls(kind, name):
+            return True
+    return False
 
 
 def replaced_by_run(kind: type, handlers: tuple[str, ...]) -> tuple[str, ...]:
@@ -126,9 +157,20 @@ def listed_in_eventually(kind: type) -> tuple[Callable[..., object], ...]:
 
 
 def eventually_of(kind: type) -> tuple[Callable[..., object], ...]:
-    """Return those of them that are checked. If the nodes use the list, they may be callbacks."""
+    """Return those of them that are checked. If a method uses the list, they may be callbacks. If
+    only other code uses it, they are checked if one of them asserts something.
+    """
     listed = listed_in_eventually(kind)
-    return () if listed and uses_member(kind, "eventually") else listed
+    if not listed or uses_in_method(kind, "eventually"):
+        return ()
+    return () if uses_member(kind, "eventually") and not any(map(_raises, listed)) else listed
+
+
+def _raises(function: Callable[..., object]) -> bool:
+    for one in code_of(function).functions:
+        if any(opmap["RAISE_VARARGS"] in code.co_code[::2] for code in nested_code(one.__code__)):
+            return True
+    return False
 
 
 def must_reach_of(kind: type) -> tuple[str, ...]:

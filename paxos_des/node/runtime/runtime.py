@@ -86,7 +86,7 @@ class Runtime:
             self.has_made_node = self._has_run = self._opens_requests = True
             node = node.__new__(node)
         elif not self.is_ours:
-            self._has_run, self._opens_requests = own_methods(type(node))
+            self._has_run, self._opens_requests = own_methods(type(node))  # type: ignore[arg-type] # it is hashable
         node.name, node.host = self.name, self
         if self.has_made_node or not hasattr(node, "nodes"):
             node.nodes = roster.names
@@ -123,7 +123,7 @@ class Runtime:
             self._find_loop_timers()
 
     def open_inbox(self) -> Inbox:
-        self.inbox = self.inbox or Inbox(self.node)
+        self.inbox = self.inbox or Inbox(self.node, self.roster)
         return self.inbox
 
     @property
@@ -139,7 +139,7 @@ class Runtime:
         subclass of a role, it does so for the role's loops.
         """
         node, is_users = self.node, not self.is_ours
-        if is_users and wakes_loops(type(node)):  # type: ignore[arg-type] # it is hashable
+        if is_users and wakes_loops(type(node)):
             return
         for steps in call_for_user(dict, node.timer_loops).values():
             if not (is_users and is_of_package(steps)):

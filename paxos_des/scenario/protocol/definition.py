@@ -23,6 +23,7 @@ from paxos_des.node.runtime.own_methods import (
     groups_receiving_requests,
     groups_with_processes,
     replaced_by_run,
+    reports_leaders,
 )
 from paxos_des.node.runtime.roster import Roster
 from paxos_des.scenario.protocol.declarations import Declarations
@@ -207,12 +208,12 @@ class ProtocolDefinition(OldHooks):
         """The groups that clients ask: those that handle requests, or else that receive them."""
         kinds = self.kinds.items()
         found = tuple(group for group, kind in kinds if kind.on_request is not Node.on_request)
-        return found or groups_receiving_requests(tuple(kinds))
+        return found or groups_receiving_requests(self.kinds)
 
     @property
     def groups_with_processes(self) -> tuple[str, ...]:
         """The groups that clients ask if there is no other, and the user sets `requests`."""
-        return groups_with_processes(tuple(self.kinds.items()))
+        return groups_with_processes(self.kinds)
 
     @property
     def client_habits(self) -> ClientHabits:
@@ -256,6 +257,11 @@ class ProtocolDefinition(OldHooks):
     def failed_at_start(self, scenario: "Scenario") -> Names:
         """Return the nodes that its settings fail, in addition to `failed_nodes`."""
         return ()
+
+    @property
+    def names_leaders(self) -> bool:
+        """Whether its nodes say who leads. A run in which no node leads cannot tell that."""
+        return any(map(reports_leaders, self.classes))
 
     def first_primary(self, scenario: "Scenario") -> NodeId | None:
         """Return the node that starts as the primary; None if only a run can tell."""

@@ -137,6 +137,9 @@ class Fitter:
             unused_classes(scenario)  # the classes of the protocol may refuse it, too
         except ScenarioError as error:
             return str(error)
+        is_asked = scenario.definition.groups_asked or scenario.clients_ask != "auto"
+        if scenario.requests and not is_asked and "requests" not in self._taken:
+            return "requests: expected 0, as no node takes requests"
         return scenario
 
 

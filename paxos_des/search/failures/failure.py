@@ -502,6 +502,7 @@ def _scenario_of_digest(
             return scenario
     # Correct code may fail by an unsound rule, so only the digest can select one.
     runs = [one for one in runs if unsound_rules(one.scenario) == unsound_rules(scenarios[0])]
+    runs = [one for one in runs if one.scenario.clients_ask == scenarios[0].clients_ask]
     return reduce(better_fit, runs).scenario if runs else scenarios[0]
 
 

@@ -1,0 +1,172 @@
+"""Reads from the code of a class which members its nodes use, and whether they take requests.
+
+It runs none of that code. So it also counts a path that no run takes.
+"""
+
+from collections.abc import Callable, Iterator
+from dis import Instruction
+from functools import cached_property, lru_cache
+from inspect import isfunction, unwrap
+from pathlib import Path
+from types import CodeType, FunctionType, UnionType
+from typing import Any, NamedTuple, get_args
+
+from paxos_des.node import Request
+from paxos_des.support.deferred_code import annotated_names
+from paxos_des.support.reachable_code import ReachableCode, nested_code
+from paxos_des.support.references import Reference, Unresolved, outer_variables, references
+
+_NODE_VARIABLES = ("self", "node")
+"""A variable or attribute with such a name holds the node, unless its value is known."""
+
+
+class _Function(NamedTuple):
+    code: CodeType
+    globals: dict[str, Any]
+    variables: dict[str, object]
+    method: str | None = None  # the method of the node's class in which the code stands
+
+    def references(self) -> Iterator[tuple[Instruction, Reference]]:
+        return references(self.code, self.globals, self.variables)
+
+
+class Use(NamedTuple):
+    """A place where the code has `X.NAME`, and `X` may be the node."""
+
+    place: str
+    function: str
+    is_in_method: bool  # of the node's class
+    is_sure: bool  # `X` is known or named as the node
+    is_likely: bool  # that, or no other object has such a member
+
+
+class NodeCode:
+    """The methods of a class, and the user's code that they can call."""
+
+    def __init__(self, kind: type) -> None:
+        self._kind = kind
+        self._reachable = ReachableCode(kind, follows_siblings=False)
+
+    @cached_property
+    def _functions(self) -> list[_Function]:
+        methods = _methods_of(self._reachable.classes)
+        found = [_Function(code, {}, {}) for code in self._reachable.late_code]
+        for function in self._reachable.functions:
+            code, variables, method = function.__code__, outer_variables(function), None
+            if function in methods:
+                home, name = methods[function]
+                is_of_node = home in self._kind.__mro__
+                variables[code.co_varnames[0]] = self._kind if is_of_node else home
+                method = name if is_of_node else None
+            for part in nested_code(code):
+                shared = {name: variables.get(name) for name in part.co_freevars}
+                # In a search, the real code may be within a stub: see `UnusedFunctions`.
+                known = variables if part is code or part.co_name == function.__name__ else shared
+                found.append(_Function(part, function.__globals__, known, method))
+        return found
+
+    def _naming(self, name: str) -> Iterator[_Function]:
+        for function in self._functions:
+            if name in function.code.co_names or name in function.code.co_consts:
+                yield function
+
+    def uses(self, name: str) -> list[Use]:
+        """Return the uses of a member, except in the method of that name."""
+        found = []
+        for function in self._naming(name):
+            for step, reference in function.references() if function.method != name else ():
+                owner = reference.owner
+                if reference.name != name or owner is None or not self._may_be_node(owner):
+                    continue
+                is_sure = owner.value is not Unresolved.ANYTHING or owner.name in _NODE_VARIABLES
+                is_likely = is_sure or not self._is_also_of_others(name)
+                if is_likely or owner.name:
+                    code, is_in_method = function.code, function.method is not None
+                    line = step.positions and step.positions.lineno
+                    place = f"{Path(code.co_filename).name}, line {line}"
+                    found.append(Use(place, code.co_name, is_in_method, is_sure, is_likely))
+        return found
+
+    def _may_be_node(self, owner: Reference) -> bool:
+        is_class = any(owner.value is one for one in self._kind.__mro__)
+        return is_class or owner.value is Unresolved.ANYTHING
+
+    def _is_also_of_others(self, name: str) -> bool:
+        """Return whether the code gives this name to a member of something else than a node."""
+        for other in self._reachable.classes:
+            is_member = name in vars(other) or name in annotated_names(other)
+            if is_member and other not in self._kind.__mro__:
+                return True
+        for function in self._functions:
+            for constant in function.code.co_consts:
+                if type(constant) is tuple and name in constant:  # the keywords of a call
+                    return True
+        for function in self._naming(name):
+            for step, (stored, _, owner) in function.references():
+                is_stored = step.opname == "STORE_ATTR" and stored == name
+                if is_stored and owner and not self._may_be_node(owner):
+                    return True
+        return False
+
+    def names(self, target: Callable[..., object]) -> bool:
+        """Return whether the code names a class or function, or a collection that has it."""
+        is_reachable = id(target) in self._reachable.objects
+        if not (is_reachable or self._reachable.may_use(target.__name__)):
+            return False
+        for function in self._functions:
+            if any(_has(reference, target) for _, reference in function.references()):
+                return True
+        defaults = (one.__defaults__ for one in self._reachable.functions)
+        return any(_has(Reference("", values), target) for values in defaults)
+
+    @cached_property
+    def may_receive_requests(self) -> bool:
+        """False if each `receive` lists classes of other messages, or there is none."""
+        for function in self._naming("receive"):
+            steps = function.references()
+            for _, (name, _, owner) in steps:
+                is_call = name == "receive" and owner and self._may_be_node(owner)
+                if is_call and not _lists_other_classes(steps):
+                    return True
+        return False
+
+
+node_code: Callable[[type], NodeCode] = lru_cache(maxsize=256)(NodeCode)
+
+
+def _methods_of(classes: list[type]) -> dict[FunctionType, tuple[type, str]]:
+    """Return the class and the name of each function whose first parameter is its object."""
+    methods = {}
+    for kind in classes:
+        for name, member in vars(kind).items():
+            function = member.fget if isinstance(member, property) else member
+            if isinstance(function, classmethod):
+                function = function.__func__
+            inner = unwrap(function) if isfunction(function) else None
+            if isfunction(inner) and inner.__code__.co_argcount:
+                methods[inner] = kind, name
+    return methods
+
+
+def _has(reference: Reference, target: Any) -> bool:  # noqa: ANN401 - a class or function
+    items: Any = reference.value
+    if type(items) is UnionType:
+        items = get_args(items)
+    if type(items) in (tuple, list, set, frozenset, dict):
+        return any(one is target for one in items)
+    return reference.stands_for(target)
+
+
+def _lists_other_classes(steps: Iterator[tuple[Instruction, Reference]]) -> bool:
+    """Read the arguments of a `receive`. Return whether they are classes that no request has."""
+    arguments: list[Reference] = []
+    for step, reference in steps:
+        if step.opname.startswith("CALL"):
+            break
+        if reference.owner is not None and arguments:
+            arguments.pop()  # only its attribute is an argument
+        if reference.name:
+            arguments.append(reference)
+    if not arguments or not isinstance(arguments[0].value, type):
+        return False
+    return not any(_has(one, base) for one in arguments for base in Request.__mro__)
