@@ -75,12 +75,9 @@ def shrink(
 def _shrink(failure: Failure, file: Path, out: Path, deadline_s: float) -> Shrunk:
     with progress("runs", TELL_EVERY_S) as line:
         draft = _Draft(file, out, line, failure)
-        try:
-            return shrink_failure(
-                failure, deadline_s=deadline_s, on_progress=draft.save, on_run=draft.show
-            )
-        except TimeIsUp:  # while its last result was repeated
-            return draft.as_result(before=len(failure.schedule))
+        return shrink_failure(
+            failure, deadline_s=deadline_s, on_progress=draft.save, on_run=draft.show
+        )
 
 
 def _save_and_print(
@@ -153,9 +150,6 @@ class _Draft:
         self._runs = runs
         if time.monotonic() - self._shown_s >= min(SHOW_EVERY_S, TELL_EVERY_S):
             self._update_line()
-
-    def as_result(self, before: int) -> Shrunk:
-        return Shrunk(failure=self._best, runs=self._runs, is_minimal=False, before=before)
 
     def _update_line(self) -> None:
         overrides = pluralize(len(self._best.schedule), "override")

@@ -71,8 +71,8 @@ class _TestOracle(Oracle):
         scenario = self._found.scenario  # whatever a pass asks for
         return self._tested(super().sample(scenario, *given, **named))
 
-    def _run(self, _: Scenario, schedule: Schedule) -> FailingSchedule | None:
-        return self._tested(super()._run(self._found.scenario, schedule))
+    def _run(self, _: Scenario, schedule: Schedule, events_max: int) -> FailingSchedule | None:
+        return self._tested(super()._run(self._found.scenario, schedule, events_max))
 
     def _simulate(
         self, scenario: Scenario, choices: WatchedChoices, *given: Any, **named: Any  # noqa: ANN401 - as above

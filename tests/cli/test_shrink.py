@@ -71,7 +71,8 @@ def test_the_output_file_exists_before_the_first_gain(path, monkeypatch):
 
 @pytest.mark.lengthy
 def test_max_seconds_ends_it_with_the_best_result_so_far(path, monkeypatch):
-    monkeypatch.setattr("time.monotonic", count().__next__)  # a second passes with each look
+    looks = count()  # a second passes with each one
+    monkeypatch.setattr("paxos_des.support.time_limit.monotonic", looks.__next__)
 
     code, printed, _ = in_process("shrink", str(path), "--max-seconds", "300")
 

@@ -15,6 +15,8 @@ from math import fsum, prod, sqrt
 from operator import attrgetter
 from typing import NamedTuple
 
+import msgspec
+
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
@@ -49,11 +51,15 @@ def choice_stream(key: ChoiceKey) -> ChoiceStream:
     return key.place, key.what if key.kind == "timer" else category_of(key.what)
 
 
-class _Occasion(NamedTuple):
+_Stream = tuple[ChoiceStream, range | None]
+"""A stream, and the range of its timer. The waits of a process have one name, but many ranges."""
+
+
+class _Occasion(msgspec.Struct, frozen=True, gc=False):
     """A message, timer or write, and its overrides by kind."""
 
     at_us: int
-    stream: ChoiceStream
+    stream: _Stream
     what: str
     overrides: dict[str, Choice]
 
@@ -75,10 +81,11 @@ class AlignedChoices(WatchedChoices):
         self.occasions: list[_Occasion] = []
         self.deviations_us: dict[Choice, int] = {}  # from the default
         self.sources: dict[ChoiceKey, ChoiceKey] = {}  # the keys of its overrides in the other run
-        self._wanted: dict[ChoiceStream, list[_Occasion]] = {}
+        self._wanted: dict[_Stream, list[_Occasion]] = {}
         for occasion in wanted:
             self._wanted.setdefault(occasion.stream, []).append(occasion)
         self._slack_us = slack_us
+        self._has_named_times = any(one.key.kind in TIMED_KINDS for one in schedule)
         self._delays = cache(
             lambda place: range_of(
                 scenario.link_model(*place).delay if place[1:] else scenario.fsync
@@ -118,6 +125,8 @@ class AlignedChoices(WatchedChoices):
         if match is not None and key.kind in match.overrides:
             drawn = self._aligned(match.overrides[key.kind], match.at_us - occasion.at_us)
             self.sources[key] = match.overrides[key.kind].key
+        elif not self._has_named_times:  # most choices end here
+            return default
         answer = super().resolve(key, drawn, default)
         if answer != default:
             override = occasion.overrides[key.kind] = Choice(key, answer)
@@ -125,16 +134,17 @@ class AlignedChoices(WatchedChoices):
                 self.deviations_us[override] = abs(answer - int(default))
             if key.kind == "timer":
                 due_us = occasion.at_us + min(int(answer), int(default))
-                self._timers[occasion.stream] = due_us, occasion
+                self._timers[choice_stream(key)] = due_us, occasion
         return answer
 
     def _begin(self, key: ChoiceKey) -> None:
         """Record an occasion, and find the one of the other run that matches it."""
         now_us, is_timer = self.now_us(), key.kind == "timer"
-        stream = choice_stream(key)
+        name = choice_stream(key)
+        stream = name, self._timer_range
         self.occasions.append(_Occasion(now_us, stream, key.what, {}))
-        if stream in self._timers:
-            due_us, earlier = self._timers.pop(stream)
+        if name in self._timers:
+            due_us, earlier = self._timers.pop(name)
             if now_us < due_us:
                 self._needless.add(earlier.overrides.pop("timer"))
         wanted, best, least = self._wanted.get(stream, []), None, 2 * self._slack_us
@@ -286,12 +296,14 @@ def _after_miss(odds: Odds, part: Sequence[ChoiceKey]) -> Odds:
 def _after(cut: _Cut, failing: FailingSchedule, run: AlignedChoices) -> AlignedChoices:
     """Return the choices that follow a run, except for a cut."""
     removed, end_us, wanted = set(cut.removed), cut.start_us + cut.length_us, []
-    for at_us, stream, what, overrides in run.occasions:
+    for occasion in run.occasions:
+        at_us, overrides = occasion.at_us, occasion.overrides
         if not cut.start_us <= at_us < end_us:
             left = overrides and {
                 kind: one for kind, one in overrides.items() if one.key not in removed
             }
-            wanted.append(_Occasion(at_us - cut.length_us * (at_us >= end_us), stream, what, left))
+            moved_us = at_us - cut.length_us * (at_us >= end_us)
+            wanted.append(_Occasion(moved_us, occasion.stream, occasion.what, left))
     untimed = (one for one in failing.schedule if one.key.kind not in TIMED_KINDS)
     named = tuple(one for one in untimed if one.key not in removed)
     if cut.length_us:

@@ -127,17 +127,16 @@ class CausalCoreSearch:
         return names
 
     def _remove_runs(self, names: list[EventName], size: int) -> list[EventName]:
-        """Try once to remove each run of `size` adjacent events, the last ones first.
+        """Try once to remove each run of `size` adjacent events.
 
-        After a success, the events that did happen replace the script.
+        After a success, the events that did happen replace the script. The first ones are tried
+        first, because all their effects go with them.
         """
         done = 0
         while done < len(names) and not self.is_over:
-            end = len(names) - done
-            start = max(0, end - size)
-            rest = self.replay_script([*names[:start], *names[end:]])
+            rest = self.replay_script([*names[:done], *names[done + size :]])
             if rest is None:
-                done += end - start
+                done += size
             else:
                 names = rest
         return names

@@ -52,6 +52,7 @@ from paxos_des.search.shrinking.scenario_passes import Schedule, changed_numbers
 from paxos_des.search.shrinking.timed_script import ScriptedRun
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.trace import Trace
+from paxos_des.support.time_limit import seconds_left
 
 SLICE_EVENTS = 25
 """A slice of a run has about so many events."""
@@ -60,6 +61,8 @@ LONGER_FACTOR, LONGER_EVENTS = 4, 2_000
 SPARE_RUNS = CONTINUATIONS + 3
 """Long runs that it takes to confirm a failure of progress: the run itself, its continuations, one
 without faults, and one of the correct protocol."""
+RESULT_RUNS = 2
+"""The result is made by a run with a digest, which takes as long as so many others."""
 START_EVENTS = 25
 """Starting a run takes as long as so many events."""
 
@@ -133,7 +136,7 @@ class Oracle:
 
     `failure` tells which violations are the same bug. If its schedule does not violate its check,
     it is an InputError. The runs, their events and the seconds of CPU time can be limited: then,
-    a method may raise a BudgetExhaustedError.
+    a method may raise a BudgetExhaustedError. It does so shortly before a `time_limit`, too.
     """
 
     def __init__(
@@ -143,17 +146,17 @@ class Oracle:
         seconds_max: float | None = None,
         events_max: int | None = None,
     ) -> None:
-        began_s, scenario = time.process_time(), failure.scenario
+        began_s, real_began_s, scenario = time.process_time(), time.monotonic(), failure.scenario
         self.failure = failure
         self.runs, self.events = 1, 0
         self.statistics: dict[str, PassStatistics] = {}
         self.is_final = is_final_check(scenario, failure.check, failure.violation)
         self._runs_max = inf if runs_max is None else runs_max
         self._all_events_max = inf if events_max is None else events_max
-        self.deadline_s = inf  # on the clock `time.monotonic`
         # It is called with each new best result, and again before each run.
         self.on_best: Callable[[FailingSchedule], object] = bool
         self.ends_at_s = self._stalls_at = inf
+        self._spare_s = -inf  # of the `time_limit`, for the result; the first run tells how much
         self._pass = PassStatistics()
         # Equal scenarios are replaced by one object, which keeps what was computed for its runs.
         self._scenarios: dict[Scenario, Scenario] = {scenario: scenario}
@@ -180,8 +183,10 @@ class Oracle:
         self.best = self._latest = FailingSchedule(scenario, used, violation.time_us, events)
         self.history: list[FailingSchedule] = []  # each that has become the best
         self._first_s = time.process_time() - began_s
-        if seconds_max is not None:  # a last run with a digest needs time, too
-            self.ends_at_s = began_s + seconds_max - 2 * self._first_s
+        self._first_real_s = time.monotonic() - real_began_s
+        self._spare_s = RESULT_RUNS * self._first_real_s
+        if seconds_max is not None:
+            self.ends_at_s = began_s + seconds_max - RESULT_RUNS * self._first_s
 
     def begin(self) -> None:
         """Find out what a failure of progress may rely on. That takes some runs."""
@@ -212,7 +217,7 @@ class Oracle:
         other._runs_max = self._runs_max - SPARE_RUNS
         other._all_events_max = self._all_events_max - SPARE_RUNS * self.best.events
         other.ends_at_s = self.ends_at_s - SPARE_RUNS * self._first_s
-        other.deadline_s = self.deadline_s - SPARE_RUNS * self._first_s
+        other._spare_s = self._spare_s + SPARE_RUNS * self._first_real_s
         try:
             yield other
         finally:
@@ -252,11 +257,16 @@ class Oracle:
             self._is_hasty = False
         return failing if found == failing else self.still_fails(found.scenario, found.schedule)
 
-    def still_fails(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
-        """Return a schedule without unused overrides; None if it does not violate the check."""
+    def still_fails(
+        self, scenario: Scenario, schedule: Schedule, events_max: int | None = None
+    ) -> FailingSchedule | None:
+        """Return a schedule without unused overrides; None if it does not violate the check, or
+        only after more than `events_max` events.
+        """
         scenario = self._scenarios.setdefault(scenario, scenario)
         if (scenario, schedule) not in self._known:
-            self._known[scenario, schedule] = self._run(scenario, schedule)
+            result = self._run(scenario, schedule, events_max or self._events_max)
+            self._known[scenario, schedule] = result
         failing = self._known[scenario, schedule]
         if failing is not None:
             self._known[failing.scenario, failing.schedule] = failing
@@ -341,14 +351,16 @@ class Oracle:
         return self.runs >= self._runs_max or self.events >= self._all_events_max or self._is_late()
 
     def _is_late(self) -> bool:
-        return time.process_time() >= self.ends_at_s or time.monotonic() >= self.deadline_s
+        return time.process_time() >= self.ends_at_s or seconds_left() <= self._spare_s
 
-    def _run(self, scenario: Scenario, schedule: Schedule) -> FailingSchedule | None:
+    def _run(
+        self, scenario: Scenario, schedule: Schedule, events_max: int
+    ) -> FailingSchedule | None:
         if not self.is_allowed(scenario, schedule):
             return None
         choices = WatchedChoices(None, schedule)
-        result = self._try(scenario, choices, self._events_max)
-        if result is None or result[1] > self._events_max:
+        result = self._try(scenario, choices, events_max)
+        if result is None or result[1] > events_max:
             return None
         if self._needs_bound and not self._keeps_bound:
             return None
@@ -369,7 +381,6 @@ class Oracle:
         key = self._scenarios.setdefault(scenario, scenario), schedule, way
         if key not in self._verdicts:
             choices = WatchedChoices(None, schedule)
-            choices.keeps_ranges = self.is_strict
             extend = None if way is None else way.extend
             self._verdicts[key] = bool(self._try(key[0], choices, self._events_max, extend=extend))
         return self._verdicts[key]
@@ -442,7 +453,7 @@ class Oracle:
         if scripted is not None:
             scripted.connect(simulation.cluster, self._require_time)
         env, slice_us, slices, events = simulation.env, 1_000, 0, 0
-        choices.now_us = lambda: env.now
+        choices.now_us, choices.keeps_ranges = lambda: env.now, self.is_strict
         if scenario.default_seed is not None:
             self._watch = FaultWatch()
             self._watch.observe(simulation.cluster)

@@ -3,7 +3,7 @@
 1. *Cut*: a few large cuts make the run short, and so all later runs cheap.
 2. *Reduce*: remove overrides, faults and nodes.
 3. *Restart*: do both again from other failing runs. A larger result gets a larger budget.
-4. *Polish*: round numbers and simplify, until nothing helps.
+4. *Polish*: round numbers and simplify, until nothing helps, not even a later horizon.
 
 A failure of progress has cuts and a search for short runs of its own, and no restarts.
 `experiments/shrinking` measures what each pass earns.
@@ -31,11 +31,12 @@ from paxos_des.search.shrinking.cuts import (
 from paxos_des.search.shrinking.ddmin import ddmin
 from paxos_des.search.shrinking.misses import TINY, Misses
 from paxos_des.search.shrinking.oracle import START_EVENTS, FailingSchedule, Oracle, ShrinkPass
-from paxos_des.search.shrinking.resampling import Resampler
+from paxos_des.search.shrinking.resampling import Resampler, worth_shortening
 from paxos_des.search.shrinking.scenario_passes import with_end
 from paxos_des.search.shrinking.script_cuts import ScriptCutter
 from paxos_des.search.shrinking.small_steps import (
     change_numbers,
+    remove_with_more_time,
     shorten_run,
     shrink_scenario,
     simplify_faults,
@@ -51,9 +52,6 @@ FEW = 8
 """A schedule with so few overrides is easy enough to read."""
 READABLE = 12
 """A schedule with more overrides does not fit on a screen."""
-EVENTS_PER_TRY = 25
-"""A longer run takes more runs to reduce. For each so many of its events, one run of that length is
-spent on the search for a shorter one."""
 SPARSE = 4
 """A run is *sparse* if it has more than so many events for each override."""
 DEADLINE_SHARES = 6, 2
@@ -142,6 +140,7 @@ class Shrinker:
         ]
         self._polishes = [
             end,
+            overrides.only(lambda it: it.size > 4 * READABLE),
             nemesis,
             simpler,
             Pass("simpler faults", partial(simplify_faults, misses)).only(
@@ -153,16 +152,22 @@ class Shrinker:
             ),
             overrides,
         ]
+        self._ending = [
+            Pass("more time", partial(remove_with_more_time, oracle)).only(
+                lambda _: may_be_cut and not oracle.fairness
+            ),
+            end._replace(run=partial(shorten_run, oracle, factor=1)),
+        ]
         self._trim_stall = [
             Pass("times", stall.remove_times),
             nemesis,
             Pass("late faults", stall.remove_late_faults),
+            Pass("kinds", partial(remove_kinds, oracle)).only(lambda it: len(it.schedule) > FEW),
         ]
         self._shorter_stall = Pass("short stalls", StallResampler(oracle).resample).only(
             lambda it: len(it.schedule) > FEW
         )
         self._reduce_stall = [
-            Pass("kinds", partial(remove_kinds, oracle)).only(lambda it: len(it.schedule) > FEW),
             Pass("faults", stall.remove_faults),
             Pass("workload", stall.remove_requests),
             Pass("waits", stall.remove_waits),
@@ -180,7 +185,7 @@ class Shrinker:
             return
         first = self._run(self._trim, oracle.best)
         if not oracle.is_final:
-            events_max = min(first.events**2 // EVENTS_PER_TRY, 2 * ALLOWANCE)
+            events_max = min(worth_shortening(first), 2 * ALLOWANCE)
             first = self._run(self._shorter_runs, first, events_max)
         self._run([*self._cut, *self._reduce], first)
         self._restart()
@@ -226,14 +231,17 @@ class Shrinker:
         return (size - 1) * ALLOWANCE // 5 if self._any_timing else 0
 
     def _polish(self) -> None:
-        """Only when nothing else helps, the run ends right after its violation."""
+        """Only when nothing else helps, the run gets more time once, and then ends right after its
+        violation.
+        """
         oracle, before = self.oracle, None
-        oracle.run_pass("overrides", self._remove_overrides, oracle.best)
         while oracle.best != before:
             before = oracle.best
             self._run(self._polishes, before)
             if oracle.best == before:
-                oracle.run_pass("end of the run", partial(shorten_run, oracle, factor=1), before)
+                self._run(self._ending, before)
+                if oracle.best.size == before.size:  # an earlier end makes no other run fail
+                    break
 
     def _shrink_with_short_deadlines(self) -> bool:
         """Shrink a missed deadline as if it were shorter, and try the result with the whole one.

@@ -24,9 +24,17 @@ from paxos_des.sim.choices import Random
 
 TRIES_MAX = 1_000
 """Runs in one call of a pass. Mostly, its allowance of events ends it sooner."""
+EVENTS_PER_TRY = 25
+"""A longer run takes more runs to reduce. For each so many of its events, one run of that length is
+spent on the search for a shorter one."""
 _LENGTHS = (150, 300, 300, 450)
 """Events after which a random run is given up."""
 _OWN_FAULTS = -1
+
+
+def worth_shortening(failing: FailingSchedule) -> int:
+    """Return the events that the search for a shorter run may take."""
+    return failing.events**2 // EVENTS_PER_TRY
 
 
 class _Mix(NamedTuple):
@@ -57,10 +65,10 @@ class Resampler:
 
     def shorten(self, failing: FailingSchedule) -> FailingSchedule:
         """Search for such runs with ever fewer events: all later passes take less time then."""
-        for _ in range(TRIES_MAX):
-            if failing.events <= LONG:
-                break
-            failing = self._short_run(failing.events // 2) or failing
+        oracle, began_at = self._oracle, self._oracle.events
+        while failing.events > LONG and oracle.events - began_at < worth_shortening(failing):
+            if shorter := self._short_run(failing.events // 2):
+                failing, began_at = shorter, oracle.events
         return failing
 
     def with_next_seed(self, failing: FailingSchedule) -> FailingSchedule:

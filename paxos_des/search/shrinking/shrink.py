@@ -20,6 +20,7 @@ simpler overrides and smaller scenarios that are tried violates the check: see `
 """
 
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import blake2b
@@ -54,10 +55,15 @@ from paxos_des.search.shrinking.oracle import (
 )
 from paxos_des.search.shrinking.pass_order import Shrinker
 from paxos_des.sim.choices import Choice
+from paxos_des.support.time_limit import TimeIsUp, time_limit
 
-CORE_EVENTS, CORE_EVENTS_MAX = 10_000, 100_000
+CORE_EVENTS, CORE_EVENTS_MAX = 3_000, 100_000
 """What the causal core may take of a limited budget, and of an unlimited one. A core that is short
 enough to read rarely needs more."""
+NAMING_CORE_EVENTS = 10_000
+"""What it may take of a limited budget if it names the bug: see `signature`."""
+RESULT_S = 1.0
+"""The runs that check the given failure and make the result may end so long after the deadline."""
 UNTOLD_S = 2.0
 """Even a small gain is passed to `on_progress` once the last call is so many CPU-seconds ago."""
 
@@ -96,43 +102,53 @@ def shrink(
     seconds, or `time.monotonic` (`deadline_s`). `found` then says so. `on_progress` gets the best
     failure within seconds of a gain, for example to save it. `on_run` gets the number of runs
     so far, before each further one.
+
+    A run is abandoned at the deadline, and the one that makes the result a second later. Then the
+    result is the last failure that `on_progress` has got, or else the given one.
     """
     failure = as_failure(failure)
-    found = failure.original or failure
-    if failure.scenario.default_seed is None and is_stall(found.scenario, found.violation):
-        failure = _with_random_times(failure)
-    oracle = Oracle(failure, runs_max, seconds_max, events_max)
-    oracle.deadline_s = deadline_s
+    last_s = max(deadline_s, monotonic()) + RESULT_S
+    try:
+        with time_limit(last_s - monotonic()):
+            failure = _with_random_times(failure)
+            oracle = Oracle(failure, runs_max, seconds_max, events_max)
+    except TimeIsUp:
+        return Shrunk(failure=failure, runs=1, is_minimal=False, before=len(failure.schedule))
     is_minimal = was_interrupted = False
     guesses = failure.violation.runaway
     # It takes seconds to confirm an endless loop.
-    oracle.on_best = _progress_teller(oracle, None if guesses else on_progress, on_run)
+    teller = _ProgressTeller(oracle, None if guesses else on_progress, on_run)
+    oracle.on_best = teller.on_best
     guessing = partial(recognising_loops, "anywhere" if guesses else "same run")
     core, is_limited = Core(), (events_max, seconds_max) != (None, None)
     try:
-        with guessing():
+        with guessing(), time_limit(deadline_s - monotonic()):
             Shrinker(oracle).shrink()
-            if on_progress is not None and not (is_limited or guesses):  # the core may take long
-                on_progress(_result(oracle, is_finished=False))
+            if not is_limited:  # the core may take long
+                teller.tell()
             if not is_limited or oracle.best.events <= COSTLY:
+                events = NAMING_CORE_EVENTS if is_named_when_shrunk(failure) else CORE_EVENTS
                 core = oracle.core_of(
-                    oracle.to_failure(oracle.best), CORE_EVENTS if is_limited else CORE_EVENTS_MAX
+                    oracle.to_failure(oracle.best), events if is_limited else CORE_EVENTS_MAX
                 )
         is_minimal = not oracle.is_exhausted
-    except BudgetExhaustedError:
+    except (BudgetExhaustedError, TimeIsUp):
         pass
     except KeyboardInterrupt:
         was_interrupted = True
     try:
-        with recognising_loops("same run"):
+        with recognising_loops("same run"), time_limit(last_s - monotonic()):
             small = _result(oracle, is_finished=is_minimal)
         small = replace(small, core=tuple(event.to_dict() for event in core) or None)
+    except TimeIsUp:
+        small, is_minimal = teller.told, False
     except InputError:
         if not guesses:
             raise
         small, is_minimal = failure, False  # in the smaller run, the loop is slow but finite
     if not (was_interrupted or guesses or small.check == "liveness"):
-        small = _with_notes_for_replay(small, deadline_s)
+        with suppress(TimeIsUp), time_limit(last_s - monotonic()):
+            small = _with_notes_for_replay(small, deadline_s)
     return Shrunk(
         failure=small,
         runs=oracle.runs,
@@ -176,32 +192,43 @@ def _with_faults_in_order(failure: Failure) -> Failure:
     return other if other and other.digest == failure.digest else failure
 
 
-def _progress_teller(
-    oracle: Oracle,
-    on_progress: Callable[[Failure], object] | None,
-    on_run: Callable[[int], object] | None,
-) -> Callable[[FailingSchedule], None]:
-    told, due_s = oracle.best, process_time() + UNTOLD_S
+class _ProgressTeller:
+    """Calls `on_progress` and `on_run`. `told` is the last failure that the first one has got."""
 
-    def on_best(best: FailingSchedule) -> None:
-        nonlocal told, due_s
-        if on_run is not None:
-            on_run(oracle.runs)
-        if on_progress is None or best is told:
+    def __init__(
+        self,
+        oracle: Oracle,
+        on_progress: Callable[[Failure], object] | None,
+        on_run: Callable[[int], object] | None,
+    ) -> None:
+        self._oracle, self._on_progress, self._on_run = oracle, on_progress, on_run
+        self.told, self._told_best = oracle.failure, oracle.best
+        self._due_s = process_time() + UNTOLD_S
+
+    def on_best(self, best: FailingSchedule) -> None:
+        if self._on_run is not None:
+            self._on_run(self._oracle.runs)
+        is_due = 10 * best.size < 9 * self._told_best.size or process_time() >= self._due_s
+        if is_due and best is not self._told_best:
+            self.tell()
+
+    def tell(self) -> None:
+        if self._on_progress is None:
             return
-        if 10 * best.size < 9 * told.size or process_time() >= due_s:
-            began_s = process_time()
-            on_progress(_result(oracle, is_finished=False))
-            spent_s = process_time() - began_s  # to save a huge failure takes seconds
-            told, due_s = best, process_time() + max(UNTOLD_S, 10 * spent_s)
-
-    return on_best
+        began_s = process_time()
+        self.told, self._told_best = _result(self._oracle, is_finished=False), self._oracle.best
+        self._on_progress(self.told)
+        spent_s = process_time() - began_s  # to save a huge failure takes seconds
+        self._due_s = process_time() + max(UNTOLD_S, 10 * spent_s)
 
 
 def _with_random_times(failure: Failure) -> Failure:
     """Return a failure of progress with a `default_seed`. If it was shrunk without one, it may fail
-    without its bug, so shrinking starts again from the one that was found.
+    without its bug, so shrinking starts again from the one that was found. Other failures stay.
     """
+    found = failure.original or failure
+    if failure.scenario.default_seed is not None or not is_stall(found.scenario, found.violation):
+        return failure
     for start in filter(None, (failure.original, failure)):
         if current := with_current_code(start, 0):
             return with_default_seed(replace(current, original=None))

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from paxos_des.errors import InputError
 from paxos_des.search.shrinking.choice_passes import simpler
-from paxos_des.search.shrinking.ddmin import remove_faults
+from paxos_des.search.shrinking.ddmin import remove_faults, without
 from paxos_des.search.shrinking.misses import Misses
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle, measure
 from paxos_des.search.shrinking.scenario_passes import (
@@ -16,6 +16,7 @@ from paxos_des.search.shrinking.scenario_passes import (
     other_numbers,
     passes,
     with_simpler_faults,
+    without_faults,
 )
 
 HORIZON_FACTOR = 2
@@ -24,6 +25,8 @@ HORIZON_FACTOR = 2
 Otherwise, each run that passes would go on to the scenario's horizon. If runs ended sooner, some
 failures would keep overrides that they do not need.
 """
+LATER_EVENTS = 100
+"""With more time, a run may also have so many further events: enough for a few timeouts."""
 
 
 def shorten_run(
@@ -36,6 +39,22 @@ def shorten_run(
             scenarios.insert(0, failing.scenario.replace(liveness_deadline_us=None))
     ended = ((ended_after(one, factor * failing.at_us), failing.schedule) for one in scenarios)
     return oracle.first_failing(ended) or failing
+
+
+def remove_with_more_time(oracle: Oracle, failing: FailingSchedule) -> FailingSchedule:
+    """Remove an override or a fault that only lets the violation occur before the early horizon."""
+    horizon_us = (oracle.failure.original or oracle.failure).scenario.horizon_us
+    if horizon_us <= failing.scenario.horizon_us:
+        return failing
+    scenario, schedule = failing.scenario.replace(horizon_us=horizon_us), failing.schedule
+    candidates = [(scenario, without(schedule, [one])) for one in reversed(schedule)]
+    for fault in scenario.faults:
+        candidates += without_faults(scenario, schedule, [fault])
+    events_max = HORIZON_FACTOR * failing.events + LATER_EVENTS
+    for candidate in candidates:
+        if found := oracle.still_fails(*candidate, events_max):
+            return found
+    return failing
 
 
 def shrink_scenario(misses: Misses, failing: FailingSchedule) -> FailingSchedule:

@@ -142,6 +142,60 @@ def test_requests_do_not_stay_only_to_keep_the_run_going():
     assert shrink(Failure.of(scenario, (), "no-exceptions")).failure.scenario.requests == 1
 
 
+class Raising(Node):
+    def on_request(self, request):
+        raise KeyError(request)
+
+
+class RaisingAfterAHop(Raising):
+    def on_request(self, request):
+        self.send(self.peers[0], request.operation)
+
+    def on_message(self, sender, message):
+        raise KeyError(sender, message)
+
+
+@pytest.mark.parametrize("protocol", [Raising, RaisingAfterAHop])
+@pytest.mark.parametrize("seed", range(4))
+def test_overrides_do_not_stay_only_to_let_the_violation_come_sooner(protocol, seed):
+    scenario = Scenario.named("own").replace(protocol=protocol)
+    failure = Failure.of(scenario, simulate(scenario, seed=seed).schedule, "no-exceptions")
+
+    small = shrink(failure).failure
+
+    assert (small.schedule, small.scenario.requests) == ((), 1)
+
+
+class Waiting(Node):
+    """The waits of its process have one name, and two ranges."""
+
+    def on_start(self):
+        self.start_process(self.wait())
+
+    def wait(self):
+        for _ in range(20):
+            yield self.sleep(0.001, 0.002)
+            yield self.sleep(0.010, 0.020)
+        raise KeyError
+
+
+def test_aligned_cuts_give_no_wait_the_time_of_a_wait_with_another_range(monkeypatch):
+    scenario = Scenario(protocol=Waiting, nodes=1, requests=0, stop_when="horizon", horizon="1s")
+    oracle, runs = Oracle(failure_of(scenario, "no-exceptions")), []
+    sample = oracle.sample
+
+    def watched(scenario, choices, events_max):
+        runs.append(choices)
+        return sample(scenario, choices, events_max)
+
+    monkeypatch.setattr(oracle, "sample", watched)
+
+    Aligner(oracle).shrink(oracle.best)
+
+    assert len(runs) > 1
+    assert not any(run.is_mistimed for run in runs)
+
+
 class Overflowing(Node):
     count = 0
 
@@ -254,6 +308,22 @@ def test_a_long_stall_is_shrunk_with_a_short_deadline_but_misses_the_whole_one()
     assert (len(small.schedule), len(small.scenario.faults)) == (0, 2)  # one is only slow
     assert small.scenario.liveness_deadline_us == scenario.liveness_deadline_us
     assert_needs_its_bug(small, Sleeper)
+
+
+class Deaf(Node):
+    def on_request(self, request):
+        pass
+
+
+def test_a_stall_loses_its_needless_duplicates_before_other_runs_are_searched():
+    scenario = COUNTING.replace(
+        protocol=Deaf, requests=1, duplicate=0.9, liveness_deadline="2s", horizon="3s"
+    )
+
+    shrunk = shrink(failure_of(scenario, "liveness"))
+
+    assert shrunk.failure.schedule == ()
+    assert "short stalls" not in shrunk.statistics
 
 
 class ThirdStart(Node):
