@@ -5,8 +5,8 @@ import argparse
 import subprocess
 import sys
 import time
-from collections import Counter
-from collections.abc import Collection
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -32,7 +32,12 @@ MEMBERS, OWN = "experiments/raft/membership.py", "experiments/shrinking/protocol
 CAS, LWT = "experiments/time_to_failure/caspaxos.py", "experiments/time_to_failure/lwt.py"
 VR = "experiments/viewstamped/vr.py:Replica"
 EPAXOS = "--protocol experiments/epaxos/epaxos.py:EPaxos --set params.bug"
+USERS = "experiments/own_protocols"
 CASES = {
+    "own-caspaxos": own(f"{USERS}/caspaxos.py:NoNextPromise", f"{USERS}/caspaxos.py:Replica"),
+    "own-fast": own(f"{USERS}/fast_paxos.py:FastMajority", f"{USERS}/fast_paxos.py:Member"),
+    "own-mencius": own(f"{USERS}/mencius.py:RevokesWithoutVote", f"{USERS}/mencius.py:Site"),
+    "own-raft": own(f"{USERS}/raft.py:CommitsOldTerm", f"{USERS}/raft.py:Server"),
     "duel": Case("duel --protocol accept-below-promise"),
     "across-ballots": Case("counts-votes-across-ballots"),
     "volatile-vote": Case("volatile-vote"),
@@ -57,6 +62,7 @@ CASES = {
     "pysyncobj": Case("experiments/pysyncobj/snapshots.toml", None),  # the bug is in the library
 }
 COLUMNS = ("CPU-s", "events", "found", "shrunk", "run")
+PASS_COLUMNS = ("failures", "events", "ev. w/o", "size", "size w/o")
 SEEDS, FIND_S = 100_000, 300
 
 
@@ -105,18 +111,40 @@ def show(name: str, row: Collection[float], *verdicts: str) -> None:
     print(f"{name:18}", *cells, "", *verdicts, flush=True)
 
 
+def leave_out_each_pass(failures: Iterable[Failure], passes: Collection[str]) -> None:
+    """Print the events and the sizes of the failures that use a pass, with it and without it."""
+    totals: defaultdict[str, Counter[str]] = defaultdict(Counter)
+    for failure in failures:
+        small, _, events = measure(failure, ())
+        for name in passes:
+            if not events[name]:
+                continue
+            other, _, other_events = measure(failure, [name])
+            row = 1, events.total(), other_events.total(), size_of(small), size_of(other)
+            totals[name].update(dict(zip(PASS_COLUMNS, row, strict=True)))
+    print(f"{'':18}", *(f"{one:>10}" for one in PASS_COLUMNS))
+    for name, total in sorted(totals.items()):
+        show(name, [total[column] for column in PASS_COLUMNS])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", help=f"default: all of {', '.join(CASES)}")
     parser.add_argument("--first-seed", type=int, default=0)
     parser.add_argument("--corpus", type=Path, default=Path(".cache/corpus"))
     parser.add_argument("--without", action="append", default=[], metavar="PASS")
+    parser.add_argument("--each", nargs="+", metavar="PASS", help="leave out these passes in turn")
     options = parser.parse_args()
     if unknown := set(options.names) - set(CASES):
         parser.error(f"unknown case {min(unknown)!r}")
+    names = options.names or CASES
+    if options.each:
+        failures = (found_failure(name, options.first_seed, options.corpus) for name in names)
+        leave_out_each_pass(failures, options.each)
+        return
     print(f"{'':18}", *(f"{one:>10}" for one in COLUMNS), " replay, and with the fix")
     rows, passes, is_right = [], Counter[str](), True
-    for name in options.names or CASES:
+    for name in names:
         failure, fix = found_failure(name, options.first_seed, options.corpus), CASES[name].fix
         small, cpu_s, events = measure(failure, options.without)
         passes += events
