@@ -63,6 +63,9 @@ SPARE_RUNS = CONTINUATIONS + 3
 without faults, and one of the correct protocol."""
 RESULT_RUNS = 2
 """The result is made by a run with a digest, which takes as long as so many others."""
+SPARE_SHARE = 0.25
+"""At most this part of a `time_limit` is kept for the spare runs, and for the result. Their time is
+estimated from the first run, and with fewer overrides they are faster."""
 START_EVENTS = 25
 """Starting a run takes as long as so many events."""
 
@@ -184,7 +187,7 @@ class Oracle:
         self.history: list[FailingSchedule] = []  # each that has become the best
         self._first_s = time.process_time() - began_s
         self._first_real_s = time.monotonic() - real_began_s
-        self._spare_s = RESULT_RUNS * self._first_real_s
+        self._spare_s = min(RESULT_RUNS * self._first_real_s, SPARE_SHARE * seconds_left())
         if seconds_max is not None:
             self.ends_at_s = began_s + seconds_max - RESULT_RUNS * self._first_s
 
@@ -217,7 +220,8 @@ class Oracle:
         other._runs_max = self._runs_max - SPARE_RUNS
         other._all_events_max = self._all_events_max - SPARE_RUNS * self.best.events
         other.ends_at_s = self.ends_at_s - SPARE_RUNS * self._first_s
-        other._spare_s = self._spare_s + SPARE_RUNS * self._first_real_s
+        spare_s = min(SPARE_RUNS * self._first_real_s, SPARE_SHARE * seconds_left())
+        other._spare_s = self._spare_s + spare_s
         try:
             yield other
         finally:
@@ -463,6 +467,7 @@ class Oracle:
         with simulation:
             with suppress(NotSimulatedError):  # ends the run
                 simulation.start()
+                env.has_stopped |= any(check.violation for check in simulation.suite.checks)
                 while (
                     not env.has_stopped and env.now < scenario.horizon_us and events <= events_max
                 ):

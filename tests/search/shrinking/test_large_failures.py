@@ -166,6 +166,27 @@ def test_overrides_do_not_stay_only_to_let_the_violation_come_sooner(protocol, s
     assert (small.schedule, small.scenario.requests) == ((), 1)
 
 
+class RaisingAtOnce(Node):
+    def on_start(self):
+        self.on_timer("tick")
+        assert self.name != "node-0"
+
+    def on_timer(self, _):
+        self.set_timer("tick", 0.05, 0.1)
+
+    def on_request(self, request):
+        pass
+
+
+def test_a_violation_while_the_nodes_start_is_shrunk_without_the_rest_of_its_run():
+    scenario = Scenario.named("own").replace(protocol=RaisingAtOnce, horizon="7s")
+
+    shrunk = shrink(failure_of(scenario, "no-exceptions"))
+
+    assert shrunk.failure.schedule == ()
+    assert sum(one.events for one in shrunk.statistics.values()) < 100
+
+
 class Waiting(Node):
     """The waits of its process have one name, and two ranges."""
 
