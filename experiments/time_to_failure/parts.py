@@ -91,16 +91,17 @@ def noting_use(names: list[str], used: set[str]) -> Iterator[None]:
         yield
 
 
-def cells_of(scenario: Scenario, first_seed: int, events: int) -> Iterator[str]:
-    """Yield the result with all parts, and without each. A part that is never used has "-"."""
+def cells_of(scenario: Scenario, names: list[str], first_seed: int, events: int) -> Iterator[str]:
+    """Yield the result with all parts, and without each named one: "-" if it is never used."""
     used: set[str] = set()
-    with noting_use(list(PARTS), used):
+    with noting_use(names, used):
         whole = failing_schedules(scenario, first_seed, events)
     yield str(whole)
-    for name, part in PARTS.items():
+    for name in names:
         if name not in used:
             yield "-"
             continue
+        part = PARTS[name]
         with patch.object(part.owner, part.function, return_value=part.idle):
             yield str(failing_schedules(scenario, first_seed, events))
 
@@ -121,7 +122,9 @@ def main() -> int:
     parser.add_argument("--events", type=positive, default=EVENTS, help="of each search")
     parser.add_argument("--first-seed", type=int, default=0, help="of each search")
     parser.add_argument("--set", action="append", default=[], help="KEY=VALUE, for each scenario")
+    parser.add_argument("--without", action="append", choices=PARTS, help="default: each part")
     asked = parser.parse_args()
+    names = asked.without or list(PARTS)
     bugs = asked.bugs or [bug for bug, group in GROUPS.items() if group != "mutants"]
     show = partial(print, flush=True)
     with TemporaryDirectory() as folder, quiet_nodes(), warnings.catch_warnings(action="ignore"):
@@ -129,9 +132,10 @@ def main() -> int:
             scenarios = {bug: scenario_named(bug, asked.set, Path(folder)) for bug in bugs}
         except InputError as error:
             parser.error(str(error))
-        show(f"| bug | all | {' | '.join(PARTS)} |\n|---|--:|{'--:|' * len(PARTS)}")
+        show(f"| bug | all | {' | '.join(names)} |\n|---|--:|{'--:|' * len(names)}")
         for bug, scenario in scenarios.items():
-            show(f"| {bug} | {' | '.join(cells_of(scenario, asked.first_seed, asked.events))} |")
+            cells = cells_of(scenario, names, asked.first_seed, asked.events)
+            show(f"| {bug} | {' | '.join(cells)} |")
     return 0
 
 

@@ -20,7 +20,7 @@ def test_the_benchmark_has_a_small_failure_and_rates():
 def test_only_the_parts_that_a_search_uses_are_switched_off(tmp_path):
     scenario = scenario_named(f"{HERE}/fast_paxos.py:FastMajority", ["nemesis=none"], tmp_path)
 
-    whole, *others = cells_of(scenario, first_seed=0, events=5_000)
+    whole, *others = cells_of(scenario, list(PARTS), first_seed=0, events=5_000)
 
     used = {part: cell for part, cell in zip(PARTS, others, strict=True) if cell != "-"}
     assert used.keys() == {"variants", "late messages", "lasting faults"}
