@@ -1,11 +1,13 @@
 """`paxos-des fuzz`: try many schedules of a scenario."""
 
 import sys
+import time
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from decimal import ROUND_UP, Context
 from functools import partial
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -58,7 +60,7 @@ from paxos_des.search.fuzzing.report import CONFIDENCE, Bug, FuzzProgress, FuzzR
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.untried import options_for_deadline
 from paxos_des.sim.describe import MOVED_TIMERS
-from paxos_des.support.time_limit import TimeIsUp, seconds_left
+from paxos_des.support.time_limit import TimeIsUp, closing_time_s, seconds_left, time_limit
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
 
@@ -96,6 +98,8 @@ def fuzz(  # noqa: PLR0913 - one for each option
             "missing option --seeds: add --seeds 100 to try 100 schedules, or --max-seconds 60"
         )
         raise InputError(message)
+    seconds = max_seconds or inf
+    ends_at_s = time.monotonic() + seconds + closing_time_s(seconds)
     wanted: Scenario | Unnamed = Unnamed.of_options(protocol, settings)
     if scenario is not None:
         wanted = scenario_of(scenario, settings, protocol)
@@ -131,12 +135,13 @@ def fuzz(  # noqa: PLR0913 - one for each option
     finally:
         for one in reports:
             words = words_of(one.scenario)
-            if as_json:
-                print_json(_document(one, out, words))
-            else:
-                printer.print_new(one)
-                _write(one)
-                _print_next_step(one, out, [*words, *["--no-shrink"] * no_shrink])
+            with time_limit(ends_at_s - time.monotonic()):  # a stuck run is repeated
+                if as_json:
+                    print_json(_document(one, out, words))
+                else:
+                    printer.print_new(one)
+                    _write(one)
+                    _print_next_step(one, out, [*words, *["--no-shrink"] * no_shrink])
     return EXIT_CODES[report.verdict]
 
 

@@ -24,6 +24,7 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.trust import needs_trust
 from paxos_des.support.shell_words import is_windows, quote_word, with_slashes
+from paxos_des.support.time_limit import TimeIsUp
 
 
 def shell_command(*words: str) -> str:
@@ -145,7 +146,7 @@ def words_of_stall(scenario: Scenario, seed: int) -> list[str]:
     They are left out if the seed is stuck without them, too.
     """
     watch = watch_of_command(scenario)
-    with suppress(InputError, NotSimulatedError):
+    with suppress(InputError, NotSimulatedError, TimeIsUp):
         with watch.watching():
             missed = _missed_deadlines(scenario, seed)
         plain = without_subjects(scenario, watch.open)
