@@ -360,6 +360,15 @@ def test_a_variant_is_judged_even_if_no_deadline_fits_the_scenario_of_its_failur
     assert replay_failure(fixed(failure, PromisesOnce)).stuck is not None
 
 
+@pytest.mark.lengthy
+def test_short_runs_in_which_paxos_waits_too_do_not_excuse_a_variant():
+    note = {"seeds": 5, "stuck": [0, 1, 2, 3, 4], "short": True}
+    failure = Failure.load(saved_schedule("ignores-accepted-values"))
+    failure = replace(failure, found={BEFORE_VARYING: {"failed_acceptors": 2}, PROGRESS: note})
+
+    assert judge_progress(fixed(failure, PromisesOnce)).stuck is not None
+
+
 class SendsTwice(Acceptor):
     """Correct, but its runs differ from those of the built-in acceptor."""
 

@@ -124,13 +124,23 @@ class _Judge:
         self._scenario = scenario = searched_scenario(failure)
         self._control = scenario.definition.control
         self._has_promised = self._control is not None or scenario.liveness_deadline_us is not None
-        self._old = old = noted_sample(failure)
+        self._old = old = self._old_sample()
         self._must_go_on = self._has_promised and not (old and old.stuck)
         self._is_short = old is None or old.short
         self._deadline_runs = 0
         self._outcomes: list[Outcome] = []
         is_larger = not (self._is_short or self._control)
         self._new = self._sample(scenario, SECOND_LOOK if is_larger else 1)
+
+    def _old_sample(self) -> Sample | None:
+        """Return the note, without the short runs that are too harsh for correct Paxos, too."""
+        old, control = noted_sample(self._failure), self._with_control(self._scenario)
+        if old is None or not old.short or control is None:
+            return old
+        short = sampled_scenario(control, is_short=True)
+        harsh = [seed for seed in old.stuck if is_waiting(run_until_silent(short, seed))]
+        stuck = [seed for seed in old.stuck if seed not in harsh]
+        return msgspec.structs.replace(old, stuck=stuck, undecided=old.undecided + harsh)
 
     def _sample(self, scenario: Scenario, factor: int) -> Sample:
         return take_sample(scenario, factor * self._events, is_short=self._is_short)
