@@ -55,7 +55,7 @@ from paxos_des.workers.made_with import changes_since
 SIMILAR_EVENTS = 60_000
 """The unit of the budgets below: about two seconds. They count events, so that a verdict is the
 same on any machine."""
-SEARCH_SHARE, SEEDS_SHARE, SIMILAR_SHARE, STRETCHED_SHARE, PROGRESS_SHARE = 0.5, 0.4, 0.2, 0.15, 0.2
+SEARCH_SHARE, SEEDS_SHARE, SIMILAR_SHARE, STRETCHED_SHARE, PROGRESS_SHARE = 0.5, 0.4, 0.3, 0.15, 0.2
 """The budgets of the search, of plain seeds, of similar runs, of stretched runs, and of each sample
 that judges progress. Runs similar to the one that was found get half of those of the shrunk one."""
 UNFIT_FACTOR = 4
