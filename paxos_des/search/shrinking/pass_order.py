@@ -158,19 +158,20 @@ class Shrinker:
             ),
             end._replace(run=partial(shorten_run, oracle, factor=1)),
         ]
+        kinds = Pass("kinds", partial(remove_kinds, oracle))
         self._trim_stall = [
             Pass("times", stall.remove_times),
             nemesis,
             Pass("late faults", stall.remove_late_faults),
-            Pass("kinds", partial(remove_kinds, oracle)).only(lambda it: len(it.schedule) > FEW),
+            kinds.only(_has_mostly_losses),
         ]
         self._shorter_stall = Pass("short stalls", StallResampler(oracle).resample).only(
             lambda it: len(it.schedule) > FEW
         )
         self._reduce_stall = [
+            kinds.only(lambda it: len(it.schedule) > FEW),
             Pass("faults", stall.remove_faults),
             Pass("workload", stall.remove_requests),
-            Pass("waits", stall.remove_waits),
             aligned.only(lambda it: not _is_small(it)),
         ]
 
@@ -329,6 +330,12 @@ class Shrinker:
 def _is_small(failing: FailingSchedule) -> bool:
     """Whether a pass can afford some runs for each override."""
     return failing.size <= 2 * READABLE
+
+
+def _has_mostly_losses(failing: FailingSchedule) -> bool:
+    """Whether most overrides lose or duplicate messages. Random runs would have as many."""
+    count = sum(one.key.kind in ("drop", "duplicate") for one in failing.schedule)
+    return count > max(FEW, len(failing.schedule) // 2)
 
 
 def _is_sparse(failing: FailingSchedule) -> bool:

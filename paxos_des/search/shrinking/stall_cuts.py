@@ -11,7 +11,6 @@ from contextlib import suppress
 from paxos_des.errors import InputError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
-from paxos_des.search.shrinking.cuts import schedule_without_period
 from paxos_des.search.shrinking.ddmin import remove_parts, without
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
 from paxos_des.search.shrinking.scenario_passes import Schedule
@@ -69,24 +68,6 @@ class StallCutter:
                     return found
         return failing
 
-    def remove_waits(self, failing: FailingSchedule) -> FailingSchedule:
-        """Shorten the time before each fault, so that fewer requests are needed to fill it."""
-        for place in range(len(_starts_us(failing.schedule))):
-            starts_us = (0, *_starts_us(failing.schedule))
-            if place + 1 >= len(starts_us):
-                break
-            start_us, wait_us = starts_us[place], starts_us[place + 1] - starts_us[place]
-            if 8 * wait_us < starts_us[-1]:  # little is to be gained
-                continue
-            for length_us in (wait_us * 7 // 8, wait_us // 2):
-                schedule = schedule_without_period(
-                    failing.schedule, start_us + wait_us - length_us, length_us
-                )
-                if found := self._with_any_seed(failing.scenario, schedule):
-                    failing = found
-                    break
-        return failing
-
     def _with_any_seed(
         self, scenario: Scenario, schedule: Schedule, tries: int = TRIES
     ) -> FailingSchedule | None:
@@ -94,7 +75,3 @@ class StallCutter:
         return self._oracle.first_failing(
             (scenario.replace(default_seed=seed), schedule) for seed in seeds
         )
-
-
-def _starts_us(schedule: Schedule) -> list[int]:
-    return sorted(fault.at_us for fault in map(fault_of, schedule) if fault is not None)
