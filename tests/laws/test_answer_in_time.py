@@ -17,7 +17,7 @@ from shell import in_process
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.report.page import page
-from paxos_des.search import Failure, fuzz
+from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.worker import Worker
 
@@ -187,6 +187,24 @@ def test_a_run_of_a_search_ends_at_its_first_violation(keys):
     assert attempt.steps < whole.stats.events / 10
     failure = Failure.of(attempt.scenario, attempt.schedule(), attempt.violation.check)
     assert (failure.check, failure.time_us) == found
+
+
+@pytest.mark.parametrize("protocol", [RaisesAtStart, DisagreesAtStart])
+def test_a_violation_at_the_start_is_saved_and_shrunk_without_a_long_run(protocol, monkeypatch):
+    ends_us, finish = [], Simulation.finish
+
+    def noting_finish(simulation):
+        ends_us.append(simulation.env.now)
+        finish(simulation)
+
+    monkeypatch.setattr(Simulation, "finish", noting_finish)
+    monkeypatch.setattr(Worker, "why_not_reproducible", lambda *_: None)
+
+    (bug,) = fuzz(protocol=protocol, seeds=3).bugs
+
+    assert (bug.failure.schedule, bug.count) == ((), 3)
+    assert max(ends_us) < 1_000_000
+    assert replay_failure(bug.failure).verdict == "violated"
 
 
 class AnswersAfterRestart(Ticking):

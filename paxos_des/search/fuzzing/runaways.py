@@ -1,7 +1,13 @@
-"""Shortcuts for endless handlers and storms, of which each run takes seconds."""
+"""Shortcuts for failures of which each run takes seconds: endless handlers, storms, and violations
+while the nodes start.
+"""
+
+from contextlib import suppress
 
 from paxos_des.checks.check import NoErrors
 from paxos_des.cluster.attempt import Attempt
+from paxos_des.errors import InputError
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import replay
 from paxos_des.sim.choices import Choice
 
@@ -24,3 +30,18 @@ def schedule_to_save(attempt: Attempt) -> tuple[Choice, ...]:
         return ()
     whole = attempt.schedule()
     return next(filter(runs_away, (whole[:size] for size in _PREFIXES if size < len(whole))), whole)
+
+
+def scenario_to_save(attempt: Attempt, schedule: tuple[Choice, ...]) -> Scenario:
+    """Return the scenario of a run. A replay goes on after a violation while the nodes start, so
+    then return one that ends at once.
+    """
+    scenario, violation = attempt.scenario, attempt.violation
+    if violation is None or violation.time_us or violation.runaway:
+        return scenario
+    with suppress(InputError):  # other keys may need a later horizon
+        short = scenario.replace(horizon_us=1, nemesis=None, liveness_deadline_us=None)
+        again = replay(short, schedule, violation.check, "nothing").first_violation
+        if again is not None and (again.check, again.cause) == (violation.check, violation.cause):
+            return short
+    return scenario

@@ -28,7 +28,7 @@ from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH
 from paxos_des.search.failures.fresh_process import FreshProcess, RunRequest
 from paxos_des.search.failures.reproducibility import explain, why_not_reproducible
 from paxos_des.search.fuzzing.default_search import default_strategy
-from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, schedule_to_save
+from paxos_des.search.fuzzing.runaways import RUNAWAY_SHRINK_S, scenario_to_save, schedule_to_save
 from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
 from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare
 from paxos_des.search.fuzzing.strategies.many_scenarios import DrawnScenarios
@@ -354,9 +354,10 @@ class Worker:
     def _with_replay(self, finding: Finding, attempt: Attempt) -> Finding:
         try:
             schedule = schedule_to_save(attempt)
+            scenario = scenario_to_save(attempt, schedule)
         except TimeIsUp:  # the violation still counts
             return finding
-        replay = attempt.scenario.to_dict(), [one.to_dict() for one in schedule]
+        replay = scenario.to_dict(), [one.to_dict() for one in schedule]
         strategy = self._strategy
         drawn = strategy.searched.to_full_dict() if isinstance(strategy, DrawnScenarios) else None
         return msgspec.structs.replace(finding, replay=replay, drawn=drawn)

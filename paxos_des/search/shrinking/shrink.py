@@ -161,6 +161,8 @@ def shrink(
 
 def _with_notes_for_replay(failure: Failure, deadline_s: float) -> Failure:
     """Note how the code with the bug behaves, so that a replay can compare a fix with it."""
+    if not failure.time_us:  # it fails as it starts, and each such run would go on to its horizon
+        return failure
     for with_note in (with_unanswered_noted, with_progress_noted):
         if monotonic() < deadline_s:
             failure = with_note(failure)
