@@ -427,7 +427,7 @@ class Network:
             self._drop(link, envelope, "partition")
             return None
         if name is NO_NAME and not (kind.drop_below or kind.duplicate_below):  # one choice is left
-            return self._schedule(link, envelope, self._draw(link, "delay", number)[0])
+            return self._schedule(link, envelope, self._choose_delay(link, "delay", number, name))
         if choices.happens("drop", place, number, kind.drop_below, name):
             if link.wire is not None:  # it is lost on the way
                 link.wire.carry(max(self.env._now, link.ready_us), envelope.size or 0)
