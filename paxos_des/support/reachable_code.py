@@ -13,6 +13,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import find_spec, resolve_name
 from pathlib import Path
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
+from typing import Any
 
 from paxos_des.errors import INSTALLED
 from paxos_des.names import is_of_package
@@ -39,9 +40,16 @@ class ReachableCode:
     """
 
     def __init__(
-        self, root: object, *, follows_classes: bool = True, follows_siblings: bool = True
+        self,
+        root: object,
+        *,
+        follows_classes: bool = True,
+        follows_siblings: bool = True,
+        follows_overridden: bool = True,
     ) -> None:
-        """Without `follows_siblings`, another class of nodes counts only for its named members."""
+        """Without `follows_siblings`, another class of nodes counts only for its named members.
+        Without `follows_overridden`, such a method counts only if the code may call it.
+        """
         self._follows_classes = follows_classes
         homes = root.__mro__ if isinstance(root, type) else (root,)
         self._homes = homes
@@ -53,12 +61,14 @@ class ReachableCode:
         self.objects: dict[int, object] = {}
         self.functions: list[FunctionType] = []
         self.classes: list[type] = []
+        self._overridden = set() if follows_overridden else _overridden_in(homes)
         waiting = [root]
         while waiting:
             one = waiting.pop()
             if id(one) not in self.objects:
                 self.objects[id(one)] = one
                 waiting += self._parts_of(one)
+            waiting = waiting or self._called_in_bases()
         # Each new reference to a function such as `open` makes a `Program` search all objects.
         self.objects = {key: one for key, one in self.objects.items() if not _is_of_python(one)}
         self.late_code: list[CodeType] = []
@@ -68,6 +78,17 @@ class ReachableCode:
     def may_use(self, name: str) -> bool:
         """Return whether the code has this name anywhere, even for something else."""
         return name in self._names
+
+    def _called_in_bases(self) -> list[object]:
+        """Return the overridden methods that a function names, with `super` or their class."""
+        called: list[object] = []
+        for base, name in tuple(self._overridden):
+            for function in self.functions:
+                names = names_used_by(function.__code__)
+                if name in names and ("super" in names or base.__name__ in names):
+                    self._overridden.discard((base, name))
+                    called.append(vars(base)[name])
+        return called
 
     def _add_late_code(self) -> None:
         definitions: list[CodeType] = []
@@ -113,7 +134,8 @@ class ReachableCode:
             if not (is_followed and self._is_users(one.__module__)):
                 return []
             self.classes.append(one)
-            return [*one.__bases__, *vars(one).values()]
+            members = (it for name, it in vars(one).items() if (one, name) not in self._overridden)
+            return [*one.__bases__, *members]
         is_wrapper = hasattr(type(one), "cache_info")  # of `functools.cache`
         if is_wrapper or issubclass(type(one), _HOLDERS) or self._is_users(type(one).__module__):
             return [type(one), *gc.get_referents(one)]
@@ -144,6 +166,17 @@ _remembered = lru_cache(maxsize=256)(ReachableCode)
 
 def code_of(root: object) -> ReachableCode:
     return _remembered(root) if isinstance(root, Hashable) else ReachableCode(root)
+
+
+def _overridden_in(classes: tuple[Any, ...]) -> set[tuple[type, str]]:
+    """Return the class and the name of each method that an earlier class overrides."""
+    found, names = set(), set[str]()
+    for kind in classes:
+        for name, member in vars(kind).items():
+            if name in names and type(member) is FunctionType:
+                found.add((kind, name))
+        names.update(vars(kind))
+    return found
 
 
 def _imported_by(code: CodeType, package: str | None) -> list[str]:

@@ -3,12 +3,13 @@
 import sys
 import warnings
 from random import Random
+from typing import NamedTuple
 
 import pytest
 from refactoring import refactored
 from shell import ROOT, in_process
 
-from paxos_des import Node, Scenario, simulate
+from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.sweep import sweep
 
@@ -87,3 +88,44 @@ def test_a_module_that_a_handler_imports_is_read_but_not_run(statement, tmp_path
 
     assert scenario.requests
     assert "late_roles" not in sys.modules
+
+
+class Hello(NamedTuple):
+    number: int
+
+
+class Serves(Node):
+    def on_start(self):
+        self.start_process(self.loop())
+
+    def loop(self):
+        while True:
+            _, request = yield self.receive(Request)
+            self.reply(request)
+
+
+class ReplacesLoop(Serves):
+    def loop(self):
+        yield self.receive(Hello)
+
+
+class ExtendsLoop(Serves):
+    def loop(self):
+        yield from super().loop()
+
+
+def serve(node):
+    yield from Serves.loop(node)
+
+
+class CallsLoopElsewhere(Serves):
+    def loop(self):
+        yield from serve(self)
+
+
+@pytest.mark.parametrize(
+    ("protocol", "is_asked"),
+    [(Serves, True), (ReplacesLoop, False), (ExtendsLoop, True), (CallsLoopElsewhere, True)],
+)
+def test_an_overridden_process_gets_clients_only_if_it_is_called(protocol, is_asked):
+    assert bool(Scenario.named("own").replace(protocol=protocol).names_asked) == is_asked

@@ -43,9 +43,11 @@ class Use(NamedTuple):
 class NodeCode:
     """The methods of a class, and the user's code that they can call."""
 
-    def __init__(self, kind: type) -> None:
+    def __init__(self, kind: type, *, follows_overridden: bool = True) -> None:
         self._kind = kind
-        self._reachable = ReachableCode(kind, follows_siblings=False)
+        self._reachable = ReachableCode(
+            kind, follows_siblings=False, follows_overridden=follows_overridden
+        )
 
     @cached_property
     def _functions(self) -> list[_Function]:
@@ -131,7 +133,7 @@ class NodeCode:
         return False
 
 
-node_code: Callable[[type], NodeCode] = lru_cache(maxsize=256)(NodeCode)
+node_code: Callable[..., NodeCode] = lru_cache(maxsize=256)(NodeCode)
 
 
 def _methods_of(classes: list[type]) -> dict[FunctionType, tuple[type, str]]:
