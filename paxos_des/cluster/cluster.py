@@ -45,6 +45,7 @@ from paxos_des.sim.scripted_timers import ScriptedTimers
 from paxos_des.sim.trace import Trace
 from paxos_des.support.first_release import compat, has_old_hooks, old_attributes
 from paxos_des.support.lazy_imports import lazy_getattr
+from paxos_des.support.time_limit import raise_if_time_is_up
 
 T = TypeVar("T")
 # It was released under this path.
@@ -263,6 +264,7 @@ class Cluster:
         for name in () if self.scenario.has_timed_failures else self.failed.names:
             self.machines[name].fail()
         for machine in self.machines.values():
+            raise_if_time_is_up()
             machine.start()
         self.stop_condition.check()
 

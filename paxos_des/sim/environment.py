@@ -42,8 +42,6 @@ _PRIORITY = 2**62
 events of SimPy have the normal priority."""
 _STOP = -(2**256)
 """The order of the call that stops a run."""
-_CALLS_PER_LOOK = 8
-"""Under a `time_limit`, the real clock is read once in so many calls."""
 
 
 class DeterministicEnvironment(simpy.Environment):
@@ -182,7 +180,7 @@ class DeterministicEnvironment(simpy.Environment):
             while True:
                 if not queue:
                     break
-                if has_limit and not calls % _CALLS_PER_LOOK:
+                if has_limit:
                     raise_if_time_is_up()
                 calls += 1
                 self._now, _, function, argument = pop(queue)

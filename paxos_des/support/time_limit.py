@@ -1,7 +1,7 @@
 """A limit of real time, at which runs are abandoned, however long they would take.
 
-The limit changes no run that ends before it. It is checked between two events, so the exception
-never passes through the code of a protocol.
+The limit changes no run that ends before it. It is checked between two calls of a protocol's code,
+so the exception never passes through that code.
 """
 
 from collections.abc import Iterator

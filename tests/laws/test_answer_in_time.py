@@ -20,8 +20,10 @@ from paxos_des.report.page import page
 from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.worker import Worker
+from paxos_des.support.time_limit import TimeIsUp, time_limit
 
 SEARCH = ("fuzz", "duel", "--protocol", "accept-below-promise", "--jobs", "1")
+MENCIUS = "experiments/own_protocols/mencius.py:RevokesWithoutVote"
 SUMMARY = "To see the code and the values of a step"
 
 
@@ -135,6 +137,44 @@ def test_shrink_keeps_a_failure_wherever_its_time_ends(clock, tmp_path):
 
         assert (code, clock.late_runs) == (3 if end == 1 else 0, 0)
         assert code or Failure.load(json.loads(printed)["file"]).replay().verdict == "violated"
+
+
+@pytest.mark.lengthy
+def test_a_continued_search_never_makes_a_saved_failure_larger(clock, tmp_path):
+    def size_after(runs):
+        clock.runs, clock.late_from = 0, runs
+        (bug,) = fuzz(protocol=MENCIUS, seeds=1, max_seconds=1000, folder=tmp_path).bugs
+        assert Failure.load(tmp_path / bug.report.file).schedule == bug.failure.schedule
+        return bug.report.before, len(bug.failure.schedule)
+
+    befores, sizes = zip(*map(size_after, (40, 3, 1, 8)), strict=True)
+
+    assert len(set(befores)) == 1
+    assert [befores[0], *sizes] == sorted([befores[0], *sizes], reverse=True)
+    assert sizes[0] < befores[0]
+
+
+@pytest.mark.parametrize("slow", ["on_start", "on_request", "model"])
+def test_no_further_call_of_a_protocol_follows_the_limit(slow, monkeypatch):
+    calls = []
+
+    class Register(Node):
+        def on_start(self):
+            calls.append("on_start")
+
+        def on_request(self, request):
+            calls.append("on_request")
+            self.reply(request)
+
+        def model(state, _):  # noqa: N805 - a model has no node
+            calls.append("model")
+            return state, None
+
+    monkeypatch.setattr("paxos_des.support.time_limit.monotonic", lambda: 60 * calls.count(slow))
+    with time_limit(1), pytest.raises(TimeIsUp):
+        simulate(Scenario(protocol=Register, requests=6))
+
+    assert calls.index(slow) == len(calls) - 1
 
 
 class Ticking(Node):

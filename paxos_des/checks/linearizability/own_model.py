@@ -20,6 +20,7 @@ from paxos_des.node.values.restoring import restored
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.own_errors import raise_unless_users
 from paxos_des.support.reachable_code import code_of
+from paxos_des.support.time_limit import raise_if_time_is_up
 
 NEXT_STATES_MAX = 100_000
 
@@ -96,6 +97,7 @@ def sees_result(model: Callable[..., Any]) -> bool:
 
 def state_and_result(model: Callable[..., Any], state: Any, operation: Any) -> tuple[Any, Any]:
     """Call a model of the first form."""
+    raise_if_time_is_up()
     try:
         found = model(copy_of(state), operation)
         try:
@@ -156,6 +158,7 @@ def _if_possible(model: Callable[..., Any], state: Any, operation: Any, result: 
 
 
 def _yielded(model: Callable[..., Any], state: Any, operation: Any, result: Any) -> list[Any]:
+    raise_if_time_is_up()
     shown = result if type(result) is _Unknown else restored(recorded(result), unwrap(model))
     states: list[Any] = []
 

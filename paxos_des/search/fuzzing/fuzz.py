@@ -71,7 +71,7 @@ GAP_DIVISOR = 2
 LAST_SHRINK_S = 0.5
 """A failure that is found just before `max_seconds` is shrunk for so long."""
 ALL_SEEDS = range(sys.maxsize)
-_TOO_LATE = "the time was up before its run could be repeated"
+_TOO_LATE = "was violated, but the time was up before its run could be repeated"
 
 
 def fuzz(  # noqa: PLR0913 - each is an option of its own
@@ -439,10 +439,14 @@ class _Fuzzer:
     def _process_failure(self, finding: Finding, check: str) -> None:
         """Add a failure to the bugs. Shrink it, unless an earlier run has done so."""
         report = None if self.journal is None else self.journal.shrunk.get(finding.seed)
-        if report and report.check == check and not (report.is_unfinished and self.shrinks):
-            failure = self._load(report)
-            if failure is not None or not self._is_new(report):
+        if report and report.check == check:
+            failure, is_done = self._load(report), not (report.is_unfinished and self.shrinks)
+            if is_done and (failure is not None or not self._is_new(report)):
                 self._add(report, failure)
+                return
+            # If its result names the bug, shrinking starts again: else the name might differ.
+            if failure is not None and not (failure.is_edited or is_named_when_shrunk(failure)):
+                self._shrink_and_count(failure, report, "")
                 return
         if self._is_late and self._bug_with(check, finding.cause):
             self.report.ended = "max-seconds"
@@ -455,7 +459,7 @@ class _Fuzzer:
                 raise_if_time_is_up()  # then that is why it has no schedule
         except TimeIsUp:
             if self.repeated.total() == repeated:  # not in the journal, so a later run repeats it
-                self._add(ShrinkReport(finding.seed, check, reason=_TOO_LATE), None)
+                self._add(ShrinkReport(finding.seed, check, reason=f"{check} {_TOO_LATE}"), None)
             raise
 
     def _bug_with(self, check: str, cause: tuple[str, ...]) -> Bug | None:
@@ -517,15 +521,19 @@ class _Fuzzer:
             failure.save(file)
             at = f" ({file})"
             self.journal.remove_draft(seed)
+        self._shrink_and_count(failure, found, at)
+
+    def _shrink_and_count(self, failure: Failure, found: ShrinkReport, at: str) -> None:
+        """Tell a failure and where it is saved, and shrink it. It counts, whatever ends that."""
         try:
-            self.tell(f"seed {seed}: {check} is violated{at}")
+            self.tell(f"seed {found.seed}: {found.check} is violated{at}")
             with self._keeping_best(found) as keep:
                 shrunk = self._shrink(failure, found, keep)
         except (KeyboardInterrupt, TimeIsUp) as error:
             self.report.ended = "max-seconds" if isinstance(error, TimeIsUp) else "interrupted"
-            if self._is_new(found) and not (
-                needs_shrinking and self._bug_with(check, finding.cause)
-            ):
+            needs_shrinking = self.shrinks and is_named_when_shrunk(failure)
+            is_doubtful = needs_shrinking and self._bug_with(found.check, failure.violation.cause)
+            if self._is_new(found) and not is_doubtful:
                 self._add(self._save(found, failure, Failure.save), failure)
             raise
         if shrunk.was_interrupted:
@@ -558,6 +566,7 @@ class _Fuzzer:
         self._notify(is_shrinking=self.shrinks)
         deadline_s = max(self.deadline_s, time.monotonic() + LAST_SHRINK_S) if self.shrinks else 0
         report, shrunk = shrink_within_budget(failure, deadline_s, keep)
+        report = msgspec.structs.replace(report, before=found.before)  # it may have begun earlier
         if not self.shrinks:
             report = found
         elif report.is_unfinished:
@@ -569,7 +578,7 @@ class _Fuzzer:
         elif self._is_new(report):
             small = shrunk.failure
             report = self._save(report, small, self.save)
-            is_as_found = not self.shrinks or (report.is_unfinished and small.original is None)
+            is_as_found = report.is_unfinished and len(small.schedule) == found.before
             done = "not shrunk, with" if is_as_found else "shrunk to"
             overrides = pluralize(len(small.schedule), "override")
             at = "" if self.journal is None else f" ({self.journal.folder / report.file})"
