@@ -179,6 +179,7 @@ def test_of_several_files_the_worst_counts(worst):
 @lengthy
 def test_a_folder_of_fuzz_stands_for_its_failures():
     report = in_process("fuzz", BUG, "--seeds", "2", "--jobs", "1", "--out", "found", "--json")[1]
+    in_process("shrink", "ignores-accepted-values", "--out", "found/second.json")
     alone = [document("replay", str(one)) for one in sorted(Path("found").glob("*.json"))]
     assert len(alone) > 1
     assert document("replay", "found/*.json")["results"] == alone

@@ -30,7 +30,7 @@ class _Function(NamedTuple):
         return references(self.code, self.globals, self.variables)
 
 
-class Use(NamedTuple):
+class MemberUse(NamedTuple):
     """A place where the code has `X.NAME`, and `X` may be the node."""
 
     place: str
@@ -72,7 +72,7 @@ class NodeCode:
             if name in function.code.co_names or name in function.code.co_consts:
                 yield function
 
-    def uses(self, name: str) -> list[Use]:
+    def uses(self, name: str) -> list[MemberUse]:
         """Return the uses of a member, except in the method of that name."""
         found = []
         for function in self._naming(name):
@@ -86,7 +86,7 @@ class NodeCode:
                     code, is_in_method = function.code, function.method is not None
                     line = step.positions and step.positions.lineno
                     place = f"{Path(code.co_filename).name}, line {line}"
-                    found.append(Use(place, code.co_name, is_in_method, is_sure, is_likely))
+                    found.append(MemberUse(place, code.co_name, is_in_method, is_sure, is_likely))
         return found
 
     def _may_be_node(self, owner: Reference) -> bool:

@@ -15,7 +15,7 @@ from typing import NamedTuple, cast
 from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request, wake_loop
 from paxos_des.node.runtime.events import PrimaryEvent
-from paxos_des.node.runtime.node_code import Use, node_code
+from paxos_des.node.runtime.node_code import MemberUse, node_code
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.reachable_code import code_of, nested_code
 
@@ -65,7 +65,7 @@ def _refers_to(kind: type, target: Callable[..., object]) -> bool:
 
 
 @lru_cache(maxsize=1024)
-def _uses(kind: type, name: str) -> list[Use]:
+def _uses(kind: type, name: str) -> list[MemberUse]:
     return node_code(kind).uses(name)
 
 
