@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from textwrap import shorten
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from paxos_des.checks.suite import Suite
 from paxos_des.cli.console import print_command
@@ -33,6 +33,9 @@ from paxos_des.search.failures.shell_commands import file_command, path_word, pl
 from paxos_des.search.failures.trust import IMPORTS
 from paxos_des.sim.trace import TraceHeader
 from paxos_des.support.files import short_path, write_text
+
+if TYPE_CHECKING:
+    from paxos_des.report.explanation.explain import Explanation
 
 CPU_SECONDS_MAX = 60
 """CPU time that the replay of a failure may take."""
@@ -179,14 +182,14 @@ def save_with_test(failure: Failure, path: Path) -> Path:
     return test
 
 
-def page_beside(failure: Failure, path: Path) -> Path | None:
+def page_beside(failure: Failure, path: Path, told: "Explanation | None" = None) -> Path | None:
     """Return the page of a saved failure, which is written if there is none; None if that fails.
     It takes a second or more, so commands print their answer first.
     """
     from paxos_des.report.page.page import save_page  # noqa: PLC0415 - few commands need it
 
     page = path.with_suffix(".html")
-    return page if page.is_file() or save_page(failure, path) else None
+    return page if page.is_file() or save_page(failure, path, told) else None
 
 
 def print_late_page(path: Path, protocol: str) -> None:

@@ -43,7 +43,7 @@ from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.untested import mark_hint, why_skipped
 from paxos_des.errors import InputError, printable
 from paxos_des.node.runtime.roster import ENDS_RECOVERY
-from paxos_des.report.explanation.explain import explanation_of
+from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.failure_text import summary_of_file
 from paxos_des.report.scenario_text import describe_scenario
 from paxos_des.report.story.changes import first_lines
@@ -51,7 +51,12 @@ from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
-from paxos_des.search.failures.shell_commands import file_command, is_importable, shell_command
+from paxos_des.search.failures.shell_commands import (
+    file_command,
+    is_importable,
+    opener,
+    shell_command,
+)
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.fuzz import ALL_SEEDS, results_folder
@@ -166,13 +171,14 @@ class _BugPrinter:
     ) -> None:
         self._folder, self._words_of, self._has_tokens = folder, words_of, has_tokens
         self._printed: list[Bug] = []
+        self._told: Explanation | None = None  # of the bug that is being printed, for its page
 
     def print_new(self, report: FuzzReport, line: Progress | None = None) -> None:
         with nullcontext() if line is None else line.hidden():
             for bug in report.bugs[len(self._printed) :]:
                 with _printing():
                     self._print(bug, report)
-                page = _page_of(bug, self._folder, report)
+                page, self._told = _page_of(bug, self._folder, report, self._told), None
                 with _printing():
                     self._print_page(bug, page, report)
 
@@ -181,7 +187,7 @@ class _BugPrinter:
         # Further failures of one check often have the same cause.
         is_known = any(_kind_of(one) == _kind_of(bug) for one in self._printed)
         is_short = is_known or report.ended == "interrupted"
-        text = "" if is_short else _explanation(failure, folder and folder / bug.report.file)
+        text = "" if is_short else self._explanation(failure, folder and folder / bug.report.file)
         rows = [*(() if text else _causes(failure)), *_origin(bug, folder)]
         if not self._printed:
             _print_title(report)
@@ -196,6 +202,26 @@ class _BugPrinter:
                 f"paxos-des replay {token}" if token else "it would be too long: share the file"
             )
             print_page(f"token     {command}")
+
+    def _explanation(self, failure: Failure, file: Path | None) -> str:
+        """Return the text of `show`; none if the run has no end, is another one in this process, or
+        the time is up. A failure without a file gets a temporary one, so that its steps can be
+        opened.
+        """
+        from paxos_des.report.page.page import explanation_for_page  # noqa: PLC0415 - few searches need it
+
+        if failure.violation.runaway:
+            return ""
+        with suppress(InputError, TimeIsUp), quiet_nodes():
+            run = failure.replay("trace")
+            if not is_same_bug(run.first_violation, failure):
+                return ""
+            if file is not None and (told := explanation_for_page(run)):
+                self._told = told
+                return told.with_next_step(opener(failure, file))
+            file = file or _saved_for_now(failure)
+            return str(explanation_of(run)) if file is None else summary_of_file(failure, file, run)
+        return ""
 
     def _print_page(self, bug: Bug, page: Path | None, report: FuzzReport) -> None:
         if page is not None:
@@ -216,11 +242,13 @@ def _kind_of(bug: Bug) -> tuple[object, ...]:
     return bug.failure.check, bug.failure.violation.cause
 
 
-def _page_of(bug: Bug, folder: Path | None, report: FuzzReport) -> Path | None:
+def _page_of(
+    bug: Bug, folder: Path | None, report: FuzzReport, told: Explanation | None = None
+) -> Path | None:
     """Write the page of a bug. After Ctrl-C, that is left to the search that continues."""
     if folder is None or report.ended == "interrupted":
         return None
-    return page_beside(bug.failure, folder / bug.report.file)
+    return page_beside(bug.failure, folder / bug.report.file, told)
 
 
 def _write(report: FuzzReport) -> None:
@@ -405,21 +433,6 @@ def _origin(bug: Bug, folder: Path | None) -> Iterator[Row]:
     )
     if folder is not None:
         yield "saved", str(folder / bug.report.file)
-
-
-def _explanation(failure: Failure, file: Path | None) -> str:
-    """Return the text of `show`; none if the run has no end, is another one in this process, or
-    the time is up. A failure without a file gets a temporary one, so that its steps can be opened.
-    """
-    if failure.violation.runaway:
-        return ""
-    with suppress(InputError, TimeIsUp), quiet_nodes():
-        run = failure.replay("trace")
-        if not is_same_bug(run.first_violation, failure):
-            return ""
-        file = file or _saved_for_now(failure)
-        return str(explanation_of(run)) if file is None else summary_of_file(failure, file, run)
-    return ""
 
 
 def _saved_for_now(failure: Failure) -> Path | None:

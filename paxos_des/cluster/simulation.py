@@ -1,6 +1,6 @@
 """A cluster under its checks. Every kind of run is a `Simulation`."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
@@ -170,6 +170,14 @@ class Simulation:
                 self.env.run(until_us)
             else:
                 self.env.run_to(until_us, order)
+
+    def advance_through(self, times_us: Iterable[int]) -> None:
+        """Call `advance` with each time, but enter the guard only once, which saves time."""
+        with self._several_events(), self.guarded():
+            for until_us in () if self.env.has_stopped else times_us:
+                self.env.run(until_us)
+                if self.env.has_stopped or (self._guard and self._guard.must_leave):
+                    break
 
     @property
     def enabled(self) -> list[EnabledEvent]:

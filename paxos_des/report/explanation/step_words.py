@@ -28,6 +28,7 @@ class StepWords:
         for exchange in story.overview.exchanges:
             command = exchange.request["command"]
             self._commands[command[0], command[1]] = command
+        self._texts: dict[tuple[int, int], tuple[str, object]] = {}  # each keeps its `id` in use
         self._losses = defaultdict[tuple[int, NodeId], list[str]](list)
         for row in story.rows:
             entry = row.entries[0]
@@ -38,7 +39,10 @@ class StepWords:
                 )
 
     def value(self, value: Any, size: int) -> str:
-        return describe_data(value, size, self._matters)
+        key = id(value), size
+        if key not in self._texts:  # a page shows the same ballot in thousands of lines
+            self._texts[key] = describe_data(value, size, self._matters), value
+        return self._texts[key][0]
 
     def request(self, client: NodeId, number: int) -> str:
         return describe_data(self._commands.get((client, number), (client, number)))

@@ -24,14 +24,14 @@ from paxos_des.names import NodeId
 from paxos_des.report.charts.drawing import Drawing
 from paxos_des.report.charts.operations_chart import chart_of_violation
 from paxos_des.report.charts.run_chart import draw_overview
-from paxos_des.report.explanation.explain import explanation_of
+from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.page.opened_steps import attention_for_page, deltas, opened_steps
 from paxos_des.report.page.still import step_buttons, still_of
 from paxos_des.report.picture import picture_of, title_of
 from paxos_des.report.story.reader import Decisions, Step, round_order
 from paxos_des.report.story.story import Story
-from paxos_des.report.telling import outcome_of, tell, without_each_override
+from paxos_des.report.telling import outcome_of, tell, try_to_tell, without_each_override
 from paxos_des.report.timeline import TimelineEvent, first_difference, signs_of
 from paxos_des.report.value_text import Text, ValueText, as_json, format_value
 from paxos_des.report.view import view_of
@@ -63,16 +63,26 @@ def write_page(run: Run, path: str | Path, title: str | None = None, command: st
     write_text(Path(path), page_of(run, title, command))
 
 
-def save_page(failure: Failure, file: Path) -> bool:
+def explanation_for_page(run: Run) -> Explanation | None:
+    """Return the summary of a short run, with the story that its page needs. For a long run, that
+    story would keep the summary waiting.
+    """
+    is_short = run.stats.events <= ROWS_WITH_ALTERNATIVES
+    story = try_to_tell(run, attention_for_page(run)) if is_short else None
+    return story and explanation_of(run, story)
+
+
+def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> bool:
     """Write the page of a failure beside its file; return whether that was possible, and in time. A
-    page that cannot be made is no reason to lose what was found.
+    page that cannot be made is no reason to lose what was found. `told` comes from
+    `explanation_for_page`.
     """
     if failure.violation.runaway == "event_limit":  # drawing a storm takes longer than finding it
         return False
     try:
-        write_page(
-            failure.replay(), file.with_suffix(".html"), None, replay_as_found(failure, file)
-        )
+        run = failure.replay()
+        page, _ = _page_and_still(run, title_of(run), replay_as_found(failure, file), told)
+        write_text(file.with_suffix(".html"), page)
     except (Exception, TimeIsUp) as error:  # noqa: BLE001 - see above
         raise_if_from_outside(error)
         return False
@@ -84,14 +94,15 @@ def page_of(run: Run, title: str | None = None, command: str = "") -> str:
     return _page_and_still(run, title_of(run) if title is None else title, command)[0]
 
 
-def _page_and_still(run: Run, title: str, command: str = "") -> tuple[str, str]:
+def _page_and_still(
+    run: Run, title: str, command: str = "", told: Explanation | None = None
+) -> tuple[str, str]:
     is_collecting = gc.isenabled()
     gc.disable()  # it would look at a million objects that all stay in use
     try:
-        story = tell(run, attention=attention_for_page(run))
+        story = (told and told.story) or tell(run, attention=attention_for_page(run))
         is_same = outcome_of(story.run)[0] == outcome_of(run)[0]
-        told = None
-        if run.first_violation or is_stalled(run):
+        if told is None and (run.first_violation or is_stalled(run)):
             told = explanation_of(run, story if is_same else None)
         document = _Encoder().document(title, run, story)
         document["steps"] = opened_steps(run, story, told if is_same else None)

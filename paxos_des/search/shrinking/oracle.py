@@ -456,7 +456,7 @@ class Oracle:
         simulation = Simulation(scenario, choices, Trace("nothing"), checks, env=scripted)
         if scripted is not None:
             scripted.connect(simulation.cluster, self._require_time)
-        env, slice_us, slices, events = simulation.env, 1_000, 0, 0
+        env, slices = simulation.env, _Slices(simulation, events_max, self._require_time)
         choices.now_us, choices.keeps_ranges = lambda: env.now, self.is_strict
         if scenario.default_seed is not None:
             self._watch = FaultWatch()
@@ -468,16 +468,10 @@ class Oracle:
             with suppress(NotSimulatedError):  # ends the run
                 simulation.start()
                 env.has_stopped |= any(check.violation for check in simulation.suite.checks)
-                while (
-                    not env.has_stopped and env.now < scenario.horizon_us and events <= events_max
-                ):
-                    self._require_time()
-                    simulation.advance(min(env.now + slice_us, scenario.horizon_us))
-                    before, events = events, env.executed_calls - slices  # each ends with a call
-                    slices += 1
-                    slice_us = 2 * slice_us if events - before < SLICE_EVENTS else slice_us // 2 + 1
-                    if self.is_strict and choices.is_mistimed:
-                        return None, events
+                simulation.advance_through(slices.ends_us())
+            events = slices.events
+            if self.is_strict and choices.is_mistimed and slices.count:
+                return None, events
             if events > events_max and self.is_final:
                 return None, events
             simulation.finish()
@@ -485,6 +479,31 @@ class Oracle:
             if self._watch is not None:
                 self._watch.finish(simulation.cluster)
             return next(iter(simulation.suite.violations), None), events
+
+
+class _Slices:
+    """Cuts a run into slices, between which its limits are looked at. `look` may raise."""
+
+    def __init__(self, simulation: Simulation, events_max: int, look: Callable[[], None]) -> None:
+        self._simulation, self._events_max, self._look = simulation, events_max, look
+        self.count = 0
+
+    @property
+    def events(self) -> int:
+        """The events so far. Each slice but the last has ended with a call that is none."""
+        return self._simulation.env.executed_calls - max(0, self.count - 1)
+
+    def ends_us(self) -> Iterator[int]:
+        env, choices = self._simulation.env, self._simulation.choices
+        horizon_us, slice_us, events = self._simulation.scenario.horizon_us, 1_000, 0
+        while env.now < horizon_us and events <= self._events_max:
+            self._look()
+            self.count += 1
+            yield min(env.now + slice_us, horizon_us)
+            before, events = events, self.events
+            slice_us = 2 * slice_us if events - before < SLICE_EVENTS else slice_us // 2 + 1
+            if choices.keeps_ranges and choices.is_mistimed:
+                return
 
 
 def _bound_of(failure: Failure, used: Schedule) -> NemesisConfig | None:
