@@ -69,7 +69,7 @@ def explanation_for_page(run: Run) -> Explanation | None:
     """
     is_short = run.stats.events <= ROWS_WITH_ALTERNATIVES
     story = try_to_tell(run, attention_for_page(run)) if is_short else None
-    return story and explanation_of(run, story)
+    return None if story is None else explanation_of(run, story)
 
 
 def save_page(failure: Failure, file: Path, told: Explanation | None = None) -> bool:
