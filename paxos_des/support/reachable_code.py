@@ -23,6 +23,11 @@ _HOLDERS = (
     tuple, list, dict, set, frozenset, CellType, MethodType, staticmethod, classmethod, property,
     cached_property, partial, partialmethod,
 )  # fmt: skip
+_LOOKUPS = frozenset((
+    "getattr", "dir", "vars", "__dict__", "__getattribute__", "getmembers", "attrgetter",
+    "methodcaller", "import_module", "eval", "exec",
+))  # fmt: skip
+"""With these, code may call a method without naming it."""
 
 
 class ReachableCode:
@@ -45,10 +50,11 @@ class ReachableCode:
         *,
         follows_classes: bool = True,
         follows_siblings: bool = True,
-        follows_overridden: bool = True,
+        follows_uncalled: bool = True,
     ) -> None:
         """Without `follows_siblings`, another class of nodes counts only for its named members.
-        Without `follows_overridden`, such a method counts only if the code may call it.
+        Without `follows_uncalled`, a method that is overridden or no handler counts only if the
+        code may call it.
         """
         self._follows_classes = follows_classes
         homes = root.__mro__ if isinstance(root, type) else (root,)
@@ -61,14 +67,15 @@ class ReachableCode:
         self.objects: dict[int, object] = {}
         self.functions: list[FunctionType] = []
         self.classes: list[type] = []
-        self._overridden = set() if follows_overridden else _overridden_in(homes)
+        self._overridden = set() if follows_uncalled else _overridden_in(homes)
+        self._helpers = set() if follows_uncalled else _helpers_in(homes) - self._overridden
         waiting = [root]
         while waiting:
             one = waiting.pop()
             if id(one) not in self.objects:
                 self.objects[id(one)] = one
                 waiting += self._parts_of(one)
-            waiting = waiting or self._called_in_bases()
+            waiting = waiting or self._called_in_bases() or self._called_helpers()
         # Each new reference to a function such as `open` makes a `Program` search all objects.
         self.objects = {key: one for key, one in self.objects.items() if not _is_of_python(one)}
         self.late_code: list[CodeType] = []
@@ -89,6 +96,17 @@ class ReachableCode:
                     self._overridden.discard((base, name))
                     called.append(vars(base)[name])
         return called
+
+    def _called_helpers(self) -> list[object]:
+        """Return the helper methods that the code names; all, if it may look one up in any way."""
+        texts = set(self._names)
+        for function in self.functions if self._helpers else ():
+            for code in nested_code(function.__code__):
+                texts.update(one for one in code.co_consts if type(one) is str)
+        may_call_any = bool(self._unloaded) or not _LOOKUPS.isdisjoint(texts)
+        called = [(kind, name) for kind, name in self._helpers if may_call_any or name in texts]
+        self._helpers.difference_update(called)
+        return [vars(kind)[name] for kind, name in called]
 
     def _add_late_code(self) -> None:
         definitions: list[CodeType] = []
@@ -134,7 +152,8 @@ class ReachableCode:
             if not (is_followed and self._is_users(one.__module__)):
                 return []
             self.classes.append(one)
-            members = (it for name, it in vars(one).items() if (one, name) not in self._overridden)
+            left_out = self._overridden | self._helpers
+            members = (it for name, it in vars(one).items() if (one, name) not in left_out)
             return [*one.__bases__, *members]
         is_wrapper = hasattr(type(one), "cache_info")  # of `functools.cache`
         if is_wrapper or issubclass(type(one), _HOLDERS) or self._is_users(type(one).__module__):
@@ -176,6 +195,17 @@ def _overridden_in(classes: tuple[Any, ...]) -> set[tuple[type, str]]:
             if name in names and type(member) is FunctionType:
                 found.add((kind, name))
         names.update(vars(kind))
+    return found
+
+
+def _helpers_in(classes: tuple[Any, ...]) -> set[tuple[type, str]]:
+    """Return the class and the name of each method that neither Python nor this package calls."""
+    known = {"run"}.union(*(vars(kind) for kind in classes if is_of_package(kind)))
+    found = set()
+    for kind in classes:
+        for name, member in vars(kind).items():
+            if type(member) is FunctionType and name not in known and not name.startswith("__"):
+                found.add((kind, name))
     return found
 
 

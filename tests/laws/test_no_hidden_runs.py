@@ -123,9 +123,39 @@ class CallsLoopElsewhere(Serves):
         yield from serve(self)
 
 
+class Roles(Node):
+    def serve(self):
+        _, request = yield self.receive(Request)
+        self.reply(request)
+
+    def listen(self):
+        yield self.receive(Hello)
+
+
+class StartsServing(Roles):
+    def on_start(self):
+        self.start_process(self.serve())
+
+
+class StartsListening(Roles):
+    def on_start(self):
+        self.start_process(self.listen())
+
+
+class LooksItsRoleUp(Roles):
+    role = "serve"
+
+    def on_start(self):
+        self.start_process(getattr(self, self.role)())
+
+
 @pytest.mark.parametrize(
-    ("protocol", "is_asked"),
-    [(Serves, True), (ReplacesLoop, False), (ExtendsLoop, True), (CallsLoopElsewhere, True)],
+    "protocol", [Serves, ExtendsLoop, CallsLoopElsewhere, StartsServing, LooksItsRoleUp]
 )
-def test_an_overridden_process_gets_clients_only_if_it_is_called(protocol, is_asked):
-    assert bool(Scenario.named("own").replace(protocol=protocol).names_asked) == is_asked
+def test_clients_ask_a_process_that_may_be_started(protocol):
+    assert Scenario.named("own").replace(protocol=protocol).names_asked
+
+
+@pytest.mark.parametrize("protocol", [ReplacesLoop, StartsListening])
+def test_clients_ask_no_process_that_is_overridden_or_never_named(protocol):
+    assert not Scenario.named("own").replace(protocol=protocol).names_asked

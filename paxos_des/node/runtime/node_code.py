@@ -43,10 +43,10 @@ class MemberUse(NamedTuple):
 class NodeCode:
     """The methods of a class, and the user's code that they can call."""
 
-    def __init__(self, kind: type, *, follows_overridden: bool = True) -> None:
+    def __init__(self, kind: type, *, follows_uncalled: bool = True) -> None:
         self._kind = kind
         self._reachable = ReachableCode(
-            kind, follows_siblings=False, follows_overridden=follows_overridden
+            kind, follows_siblings=False, follows_uncalled=follows_uncalled
         )
 
     @cached_property

@@ -123,7 +123,7 @@ def ignores_requests(kind: type[Node]) -> bool:
 
 
 def _may_receive_requests(kind: type) -> bool:
-    return calls(kind, "receive") and node_code(kind, follows_overridden=False).may_receive_requests
+    return calls(kind, "receive") and node_code(kind, follows_uncalled=False).may_receive_requests
 
 
 def _takes_requests(kind: type) -> bool:
