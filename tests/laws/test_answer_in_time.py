@@ -18,8 +18,11 @@ from paxos_des import Node, Scenario, simulate
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.report.page import page
 from paxos_des.search import Failure, fuzz, replay_failure
+from paxos_des.search.failures.lookup import as_failure
+from paxos_des.search.fuzzing import worker
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.worker import Worker
+from paxos_des.search.shrinking.shrink import Shrunk
 from paxos_des.support.time_limit import TimeIsUp, time_limit
 
 SEARCH = ("fuzz", "duel", "--protocol", "accept-below-promise", "--jobs", "1")
@@ -152,6 +155,32 @@ def test_a_continued_search_never_makes_a_saved_failure_larger(clock, tmp_path):
     assert len(set(befores)) == 1
     assert [befores[0], *sizes] == sorted([befores[0], *sizes], reverse=True)
     assert sizes[0] < befores[0]
+
+
+def test_shrinking_that_ends_shortly_before_the_deadline_is_continued_later(monkeypatch):
+    now_s = [0]
+
+    def shrink(failure, **_):
+        now_s[0] = 8
+        return Shrunk(failure=failure, runs=1, is_minimal=False, before=1)
+
+    monkeypatch.setattr(worker, "shrink", shrink)
+    monkeypatch.setattr(worker, "time", SimpleNamespace(monotonic=lambda: now_s[0]))
+    failure = as_failure("accept-below-promise")
+
+    assert worker.shrink_within_budget(failure, deadline_s=10)[0].is_unfinished
+    assert not worker.shrink_within_budget(failure, deadline_s=100)[0].is_unfinished
+
+
+@pytest.mark.lengthy
+def test_ctrl_c_while_a_failure_is_printed_leaves_only_that_failure(tmp_path):
+    def interrupt(_):
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        fuzz("duel", 1, protocol="accept-below-promise", folder=tmp_path, on_bug=interrupt)
+
+    assert len(list(tmp_path.glob("*.json"))) == 1
 
 
 @pytest.mark.parametrize("slow", ["on_start", "on_request", "model"])

@@ -527,8 +527,7 @@ class _Fuzzer:
         """Tell a failure and where it is saved, and shrink it. It counts, whatever ends that."""
         try:
             self.tell(f"seed {found.seed}: {found.check} is violated{at}")
-            with self._keeping_best(found) as keep:
-                shrunk = self._shrink(failure, found, keep)
+            shrunk = self._shrink(failure, found)
         except (KeyboardInterrupt, TimeIsUp) as error:
             self.report.ended = "max-seconds" if isinstance(error, TimeIsUp) else "interrupted"
             needs_shrinking = self.shrinks and is_named_when_shrunk(failure)
@@ -559,34 +558,36 @@ class _Fuzzer:
         yield keep
         file.unlink(missing_ok=True)
 
-    def _shrink(
-        self, failure: Failure, found: ShrinkReport, keep: Callable[[Failure], None] | None
-    ) -> Shrunk:
+    def _shrink(self, failure: Failure, found: ShrinkReport) -> Shrunk:
         """Shrink a failure as far as there is time, save it if its bug is new, and count it."""
         self._notify(is_shrinking=self.shrinks)
         deadline_s = max(self.deadline_s, time.monotonic() + LAST_SHRINK_S) if self.shrinks else 0
-        report, shrunk = shrink_within_budget(failure, deadline_s, keep)
-        report = msgspec.structs.replace(report, before=found.before)  # it may have begun earlier
-        if not self.shrinks:
-            report = found
-        elif report.is_unfinished:
-            self.report.ended = "interrupted" if shrunk.was_interrupted else "max-seconds"
-        # Until they are shrunk, two failures of one bug may have different signatures.
-        is_doubtful = self.shrinks and report.is_unfinished and is_named_when_shrunk(failure)
-        if is_doubtful and self._bug_with(report.check, failure.violation.cause):
-            self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
-        elif self._is_new(report):
+        with self._keeping_best(found) as keep:
+            report, shrunk = shrink_within_budget(failure, deadline_s, keep)
+            report = msgspec.structs.replace(
+                report, before=found.before
+            )  # it may go on from a draft
+            if not self.shrinks:
+                report = found
+            elif report.is_unfinished:
+                self.report.ended = "interrupted" if shrunk.was_interrupted else "max-seconds"
+            # Until they are shrunk, two failures of one bug may have different signatures.
+            is_doubtful = self.shrinks and report.is_unfinished and is_named_when_shrunk(failure)
+            if is_doubtful and self._bug_with(report.check, failure.violation.cause):
+                self.tell(f"seed {report.seed}: the search has ended before it was shrunk")
+                return shrunk
+            if not self._is_new(report):
+                self.tell(f"seed {report.seed}: the same bug as before, {report.signature}")
+                self._note(report)
+                return shrunk
             small = shrunk.failure
             report = self._save(report, small, self.save)
-            is_as_found = report.is_unfinished and len(small.schedule) == found.before
-            done = "not shrunk, with" if is_as_found else "shrunk to"
-            overrides = pluralize(len(small.schedule), "override")
-            at = "" if self.journal is None else f" ({self.journal.folder / report.file})"
-            self.tell(f"seed {report.seed}: {done} {overrides}{at}")
-            self._note(report, small)
-        else:
-            self.tell(f"seed {report.seed}: the same bug as before, {report.signature}")
-            self._note(report)
+        is_as_found = report.is_unfinished and len(small.schedule) == found.before
+        done = "not shrunk, with" if is_as_found else "shrunk to"
+        overrides = pluralize(len(small.schedule), "override")
+        at = "" if self.journal is None else f" ({self.journal.folder / report.file})"
+        self.tell(f"seed {report.seed}: {done} {overrides}{at}")
+        self._note(report, small)
         return shrunk
 
     def _save(

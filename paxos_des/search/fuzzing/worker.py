@@ -33,6 +33,7 @@ from paxos_des.search.fuzzing.strategies import make_strategy, strategy_class
 from paxos_des.search.fuzzing.strategies.lasting_share import LastingShare
 from paxos_des.search.fuzzing.strategies.many_scenarios import DrawnScenarios
 from paxos_des.search.fuzzing.unused_functions import UnusedFunctions
+from paxos_des.search.shrinking.oracle import SPARE_SHARE
 from paxos_des.search.shrinking.shrink import Shrunk, shrink, signature
 from paxos_des.sim.choices import Choice
 from paxos_des.support.time_limit import TimeIsUp
@@ -428,6 +429,7 @@ def shrink_within_budget(
     on_progress: Callable[[Failure], object] | None = None,
 ) -> tuple[ShrinkReport, Shrunk]:
     """Shrink a failure, for at most `SHRINK_S`, and until `time.monotonic` reaches a deadline."""
+    began_s = time.monotonic()
     if failure.violation.runaway:
         shrunk = shrink(failure, seconds_max=RUNAWAY_SHRINK_S, deadline_s=deadline_s)
     else:
@@ -435,7 +437,9 @@ def shrink_within_budget(
             failure, events_max=EVENTS_MAX, seconds_max=SHRINK_S, deadline_s=deadline_s,
             on_progress=on_progress,
         )  # fmt: skip
-    is_late = not shrunk.is_minimal and time.monotonic() >= deadline_s
+    # Shrinking ends before its deadline, to keep time for the spare runs and for the result.
+    late_from_s = began_s + (1 - 2 * SPARE_SHARE) * (deadline_s - began_s)
+    is_late = not shrunk.is_minimal and time.monotonic() >= late_from_s
     report = ShrinkReport(
         failure.found.get("seed", 0),  # the failure of a test has none
         failure.check,
