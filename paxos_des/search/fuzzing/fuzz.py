@@ -564,9 +564,8 @@ class _Fuzzer:
         deadline_s = max(self.deadline_s, time.monotonic() + LAST_SHRINK_S) if self.shrinks else 0
         with self._keeping_best(found) as keep:
             report, shrunk = shrink_within_budget(failure, deadline_s, keep)
-            report = msgspec.structs.replace(
-                report, before=found.before
-            )  # it may go on from a draft
+            # Shrinking may have gone on from a draft, which is smaller than what was found.
+            report = msgspec.structs.replace(report, before=found.before)
             if not self.shrinks:
                 report = found
             elif report.is_unfinished:
