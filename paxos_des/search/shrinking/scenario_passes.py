@@ -313,6 +313,8 @@ def _without_each(
 
 def _fewer_requests(scenario: Scenario, schedule: Schedule) -> Iterator[Smaller]:
     """Try 1, 2, 5, 10 … requests; of many, a quarter less, an eighth …; and one less than now."""
+    if not scenario.requests:
+        return
     few = [number for number in ROUND_NUMBERS if 0 < number < scenario.requests]
     if (count := scenario.requests) > MANY_REQUESTS:
         few += [count - (count >> power) for power in range(2, count.bit_length())]

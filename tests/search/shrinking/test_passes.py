@@ -171,6 +171,12 @@ def test_smaller_scenarios_are_smaller_and_keep_three_acceptors() -> None:
             assert smaller.acceptors >= 3, name
 
 
+def test_no_pass_adds_a_request_to_a_scenario_without_any() -> None:
+    scenario = DUEL.replace(requests=0)
+
+    assert {smaller.requests for way in passes() for smaller, _ in way(scenario, ())} == {0}
+
+
 def test_reconfigurations_move_to_the_start_in_their_order() -> None:
     scenario = Scenario.named("reconfigure")
     changes = [smaller.reconfigurations for way in passes() for smaller, _ in way(scenario, ())]
