@@ -43,6 +43,7 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.result import summary_of
 from paxos_des.cluster.untested import mark_hint, why_skipped
 from paxos_des.errors import InputError, printable
+from paxos_des.node.runtime.own_methods import ignores_requests
 from paxos_des.node.runtime.roster import ENDS_RECOVERY
 from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.failure_text import summary_of_file
@@ -74,6 +75,10 @@ from paxos_des.workers.dask_cluster import count_workers, requested_executor
 _MEANT_TO_WAIT = (
     "If the protocol is meant to wait while a node is down, say so in its class: "
     'nodes_needed = "all", or the number of nodes that it needs.'
+)
+_TAKES_NO_REQUESTS = (
+    "No process of the protocol receives a Request. To test it without clients, add "
+    "--set requests=0."
 )
 _DECLARE_SIZES = (
     "The exit code ignores this, as the code may be written for three nodes. If it is, write "
@@ -286,7 +291,9 @@ def _write(report: FuzzReport, words: Sequence[str]) -> None:
         print_text("")
         print_command("To shrink and explain the first schedule that was stuck", command)
         kinds = scenario.definition.kinds.values()
-        if spare_nodes(scenario) and any(declaration_of(kind) is None for kind in kinds):
+        if scenario.requests and kinds and all(map(ignores_requests, kinds)):
+            print_text("", _TAKES_NO_REQUESTS)
+        elif spare_nodes(scenario) and any(declaration_of(kind) is None for kind in kinds):
             print_text("", _MEANT_TO_WAIT)
 
 

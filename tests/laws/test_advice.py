@@ -381,6 +381,33 @@ def test_the_command_for_a_stuck_seed_shows_it_and_warns_of_no_key(seeds):
     assert [(str(one), one.complaints) for one in commands if one.complaints or one.code != 1] == []
 
 
+TAKES_NO_REQUESTS = """\
+from typing import NamedTuple
+
+from paxos_des import Node
+
+class Hello(NamedTuple):
+    pass
+
+class Greets(Node):
+    def run(self):
+        self.learned(0, "hello")
+        while True:
+            yield self.receive(Hello)
+"""
+
+
+@pytest.mark.lengthy
+def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice():
+    Path("greets.py").write_text(TAKES_NO_REQUESTS, encoding="utf-8")
+    found = Command(("fuzz", "greets.py", "--seeds", "12", "--jobs", "1"))
+
+    assert "stuck" in found.text
+    assert "add --set requests=0." in " ".join(found.text.split())
+    assert "nodes_needed" not in found.text
+    assert "stuck" not in found.with_words("--set", "requests=0").text
+
+
 @pytest.mark.lengthy
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("search", [(), ("lasting",)], ids=["scripted crash", "drawn faults"])

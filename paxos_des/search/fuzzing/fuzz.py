@@ -428,7 +428,8 @@ class _Fuzzer:
         """Keep the results of a chunk, and process its failures, until one ends the search."""
         plain = [msgspec.structs.replace(one, replay=None, drawn=None) for one in chunk.findings]
         if chunk.with_five_nodes and not any(one.with_five_nodes for one in self.chunks):
-            self.tell(f"{chunk.with_five_nodes[0].check} is violated with {FIVE} nodes")
+            check = chunk.with_five_nodes[0].check
+            self.tell(f"{check} is violated with {FIVE} nodes, in a run beside the search")
         self.chunks.append(msgspec.structs.replace(chunk, findings=plain))
         for finding in chunk.findings:
             if finding.seed >= self._stop:
