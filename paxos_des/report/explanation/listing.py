@@ -260,8 +260,10 @@ class Listing:
             is_case = isinstance(line.statement.node, ast.match_case)
             yield (("no match", "matches")[line.outcome] if is_case else str(line.outcome).lower(),)
         reads: dict[str, Read] = {}
+        target = getattr(line.statement.node, "target", None)  # `count += 1` shows as a change
         for read in line.reads:
-            if read.expression.is_shown:
+            is_told = read.expression.node is target and (line.variables or line.updates)
+            if read.expression.is_shown and not is_told:
                 reads.setdefault(self._text_of(read), read)
         reads.pop(f"message = {_THE_MESSAGE}", None)  # it would say nothing
         for text, read in reads.items():
@@ -443,7 +445,7 @@ def _has_return(call: FunctionCall) -> bool:
 
 def _timer_note(timer: TimerSetting) -> Note:
     if timer.fires_in is None:
-        return (f"sets timer {timer.name}; this setting never fires",)
+        return (f"sets timer {timer.name}; this setting has not fired when the run ends",)
     return f"{timer_words(timer.name)} in ", timer.fires_in
 
 

@@ -74,7 +74,7 @@ class StepWriter:
         sending = [clause.short for clause in sends]
 
         def text() -> str:
-            clauses = [*results, *map(self._change, spelled), *self._inbox(call), *sending]
+            clauses = [*self._inbox(call), *results, *map(self._change, spelled), *sending]
             named = _names_of([update for update in updates if update not in spelled], spelled)
             sentences = [f"{subject} {_joined(clauses)}."] if clauses else []
             if named:
@@ -158,7 +158,8 @@ class StepWriter:
         for kept in call.taken[:1]:
             assert kept.envelope is not None, kept.number
             message = self.words.message(kept.envelope, _VALUE_SIZE)
-            yield f"takes {message} from its inbox, which it got in #{kept.number}"
+            more = f" ({len(call.taken):,} messages in all)" if call.taken[1:] else ""
+            yield f"takes {message} from its inbox, which it got in #{kept.number}{more}"
 
     def _decisions(self, call: HandlerCall) -> Iterator[str]:
         """Yield what a step learns and answers. Of several, it names the most telling one."""
@@ -223,7 +224,7 @@ class StepWriter:
         numbers that go down, and what later steps of the summary read.
         """
         found, read = self._found, []
-        if found and found.is_bookkeeping(call):
+        if found and found.is_bookkeeping(call) and (call.sent or call.learned):
             return []
         for later in found.calls if found else ():
             places = later.code.places(of_checks=True) if later.number >= call.number else []
@@ -330,12 +331,13 @@ def _old_question(call: HandlerCall) -> str:
     for between in islice(call.earlier(), _QUESTION_STEPS_MAX):
         if between is asking:
             break
+        answer = f"in answer to its {peer.kind} of #{asking.number}"
         if between.kind == RESTART:
-            return f"in answer to its {peer.kind} of #{asking.number}, before its crash"
+            return f"{answer}, before its crash"
         for sent in between.sent:
             is_alike = type(sent.message) is type(peer.message) and peer.node in sent.to
             if is_alike and not is_same(sent.message, peer.message):
-                return f"in answer to its earlier {peer.kind} of #{asking.number}"
+                return answer
     return ""
 
 

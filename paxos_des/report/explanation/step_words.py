@@ -10,7 +10,7 @@ from typing import Any
 from paxos_des.names import NodeId
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import describe_slot
-from paxos_des.node.values import fields_of
+from paxos_des.report.snapshots import ObjectCopy, opened
 from paxos_des.report.steps.handler_calls import OF_PROCESS, OTHER, RESTART, START, HandlerCall
 from paxos_des.report.story.changes import whole_message
 from paxos_des.report.story.story import Story
@@ -57,20 +57,22 @@ class StepWords:
         return self.value(envelope.message, size)
 
     def kind(self, envelope: SendEvent) -> str:
-        """Return the type of a message; of a wrapper, with that of its content: `Packet(Vote)`."""
+        """Return the type of a message. If one of its fields has several kinds of content in this
+        run, it is a wrapper: add the kind, as in `Packet(Vote)`.
+        """
         outer = message_type(self.story.entries[envelope.index]["message"])
-        inner = _inner_type(envelope.message)
-        return f"{outer}({inner})" if inner and type(envelope.message) in self._wrappers else outer
+        for name, inner in _inner_kinds(envelope.message).items():
+            if len(self._kinds_of_fields[type(envelope.message), name]) > 1:
+                return f"{outer}({inner})"
+        return outer
 
     @cached_property
-    def _wrappers(self) -> set[type]:
-        """The types that carry several others in this run, or all that nodes send each other."""
-        inner_types = defaultdict[type, set[str]](set)
+    def _kinds_of_fields(self) -> dict[tuple[type, str], set[str]]:
+        kinds = defaultdict[tuple[type, str], set[str]](set)
         for sent in (one for call in self.story.recorder.calls for one in call.sent):
-            if type(sent.message).__module__ != messages.__name__:  # else it is of a client
-                inner_types[type(sent.message)].add(_inner_type(sent.message))
-        least = min(len(inner_types), 2)
-        return {outer for outer, inner in inner_types.items() if len(inner - {""}) >= least}
+            for name, inner in _inner_kinds(sent.message).items():
+                kinds[type(sent.message), name].add(inner)
+        return kinds
 
     def cause(self, call: HandlerCall, size: int) -> str:
         """Return why a step happens, as a sentence without its full stop."""
@@ -108,11 +110,16 @@ class StepWords:
         return change.remarks if change and change.node == call.node else []
 
 
-def _inner_type(message: object) -> str:
-    """Return the type of the last field of a message that is a record; or nothing."""
-    kind: Any = type(message)
-    kinds: list[Any] = [type(getattr(message, name)) for name in fields_of(kind)[0] or ()]
-    return next((one.__name__ for one in reversed(kinds) if fields_of(one)[0] is not None), "")
+def _inner_kinds(message: Any) -> dict[str, str]:
+    """Return by field of a message the class of a record, or the value of a `type` or a `kind`."""
+    kinds = {}
+    for name, value in opened(message).fields.items():
+        items = value if type(value) is dict else {name: value}
+        if type(record := opened(value)) is ObjectCopy:
+            kinds[name] = record.name
+        elif tags := [items[key] for key in ("type", "kind") if key in items]:
+            kinds[name] = describe_data(tags[0])
+    return kinds
 
 
 def name_for(call: HandlerCall, node: NodeId) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 from paxos_des.node import Node
 from paxos_des.node.storage import Storage
 from paxos_des.report.differences import updates_between, value_at
-from paxos_des.report.snapshots import Copier, is_same, is_whole, node_attributes
+from paxos_des.report.snapshots import Copier, is_same, is_variable, is_whole, node_attributes
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.steps.lookups import StatePlace
 from paxos_des.report.steps.node_states import OUTLINE_ITEMS_MAX, Attributes, NodeStates, copier_for
@@ -46,7 +46,13 @@ class LineObserver:
         self._at_start = variables | self._attributes if self.is_detailed else {}
 
     def place_of(self, value: object) -> StatePlace | None:
-        return self._states.place_of(value)
+        """Return where a node has an object. An earlier line may have moved or removed it."""
+        place = self._states.place_of(value)
+        if self._copier is None or place is None or place.node != self.call.node:
+            return place
+        if known := self._copier.places.get(id(value)):
+            return StatePlace(place.node, known[0])
+        return place if is_variable(place.path[0]) else None
 
     def place_of_variable(self, frame: FrameType, name: str) -> StatePlace | None:
         return self._states.place_of_variable(frame, name)

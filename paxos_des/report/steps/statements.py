@@ -303,7 +303,7 @@ def _statement_of(node: Any, file: str, lines: list[str]) -> Statement:  # noqa:
         if not isinstance(part, ast.stmt | ast.match_case | ast.ExceptHandler):
             _add_parts(statement, part, frozenset())
     if isinstance(node, ast.AugAssign):  # `count += 1` reads its target, too
-        _add_expression(statement, Expression(node.target, "", is_shown=False))
+        _add_expression(statement, Expression(node.target, "", is_shown=True))
     return statement
 
 

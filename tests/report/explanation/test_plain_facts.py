@@ -127,6 +127,56 @@ def test_a_wrapper_shows_the_kind_inside_it():
     assert "Packet(Vote) to node-0 (2 messages)" in run_of(Wraps, nodes=2).explain()
 
 
+class Tagged(NamedTuple):
+    kind: str
+    ballot: Vote
+
+
+class Boxed(NamedTuple):
+    body: dict
+
+
+class Numbered(NamedTuple):
+    ballot: Vote
+    value: object
+
+
+@pytest.mark.parametrize(
+    ("ask", "answers", "kind"),
+    [
+        (Tagged("ask", Vote(0)), [Tagged("vote", Vote(one)) for one in (1, 2)], "Tagged(vote)"),
+        (Boxed({"type": "ask"}), [Boxed({"type": "no", "n": one}) for one in (1, 2)], "Boxed(no)"),
+        (Numbered(Vote(0), Ask(1)), [Numbered(Vote(one), "noop") for one in (1, 2)], "Numbered"),
+    ],
+)
+def test_a_kind_is_added_only_for_a_field_that_has_several(ask, answers, kind):
+    class Answers(Node):
+        def on_start(self):
+            if self.name == "node-0":
+                self.send("node-1", ask)
+
+        def on_message(self, sender, message):
+            assert message == ask
+            for answer in answers:
+                self.send(sender, answer)
+
+    assert f"sends {kind} to node-0 (2 messages)" in run_of(Answers, nodes=2).explain()
+
+
+class TakesLate(Node):
+    def run(self):
+        for term in range(3):
+            self.send(self.name, Vote(term))
+        yield self.sleep(0.1)
+        for _ in range(3):
+            _, vote = yield self.receive(Vote)
+        assert vote is None
+
+
+def test_a_step_counts_the_messages_that_it_takes_from_its_inbox():
+    assert "which it got in #3 (3 messages in all)" in run_of(TakesLate).explain()
+
+
 class Log:
     def __init__(self, storage):
         self.storage = storage

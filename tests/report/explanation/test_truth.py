@@ -361,3 +361,25 @@ def test_a_short_step_of_a_large_node_has_all_its_lines(tmp_path, size):
     assert "n: 0 → 20" in text
     assert "kv[0]: 0 → -1" in text
     assert "very long" not in text
+
+
+@pytest.mark.parametrize(
+    "removal",
+    ['old = self.open.pop("a")', 'old = self.open["a"]; self.open = {"a": {"n": 8}}'],
+)
+def test_a_value_is_not_called_changed_because_its_former_place_has_changed(tmp_path, removal):
+    start, handler = 'self.open = {"a": {"n": 7}}', f'{removal}\nassert old["n"] < 0'
+    text = opened(write_node(tmp_path / "moved.py", start, handler.replace("; ", "\n")), 2)
+
+    assert "old['n'] = 7" in text
+    assert "old['n'] = 7 (changed" not in text
+
+
+def test_an_augmented_assignment_shows_its_target_once(tmp_path):
+    handler = "self.voters |= {1}\nself.count += 1"
+    file = write_node(tmp_path / "same.py", "self.voters, self.count = {1, 2}, 0", handler)
+    text = opened(file, 2)
+
+    assert "self.voters = {1, 2} (last changed in #1)" in text
+    assert "count: 0 → 1" in text
+    assert "self.count = 0" not in text
