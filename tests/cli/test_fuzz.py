@@ -97,6 +97,7 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
     assert list(folder.rglob("test_*.py"))
 
 
+@pytest.mark.lengthy
 def test_it_says_each_violation_once_and_ends_with_the_next_step(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

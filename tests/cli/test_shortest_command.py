@@ -91,6 +91,7 @@ def test_two_protocols_a_file_without_one_and_an_upper_case_suffix_are_refused()
     assert_refuses("ends with .py in lower case", in_process("run", "other.PY"))
 
 
+@pytest.mark.lengthy
 def test_a_search_without_limits_has_a_thousand_seeds_and_says_so():
     write(NODE + "class Broken(Node):\n    def on_request(self, request):\n        1 / 0\n")
 

@@ -55,6 +55,7 @@ def test_a_failure_is_printed_before_its_page_and_before_further_seeds(monkeypat
     assert str(next(tmp_path.glob("*.html"))) in printed
 
 
+@pytest.mark.lengthy
 def test_shrink_prints_its_result_before_it_writes_the_page(monkeypatch, tmp_path):
     at_pages = note_output_at(monkeypatch, page, "save_page")
     (tmp_path / "small.html").write_text("the page of another failure")
@@ -261,6 +262,7 @@ def test_a_run_of_a_search_ends_at_its_first_violation(keys):
     assert (failure.check, failure.time_us) == found
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", [RaisesAtStart, DisagreesAtStart])
 def test_a_violation_at_the_start_is_saved_and_shrunk_without_a_long_run(protocol, monkeypatch):
     ends_us, finish = [], Simulation.finish

@@ -209,6 +209,7 @@ def test_a_deadline_that_only_the_search_has_added_does_not_judge_a_fix():
     assert replayed.verdict == "ok", replayed.reason
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("note", [None, 3, {"seeds": 10**9}, {"stuck": "all"}])
 def test_without_a_readable_note_stuck_seeds_are_counted_but_decide_nothing(note):
     failure = with_fix(failure_of({}), resend=0)
@@ -226,6 +227,7 @@ def test_a_user_can_say_that_progress_is_not_needed():
     assert (progress.stuck, progress.is_judged) == (None, False)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("stuck", "is_stuck"), [([], True), ([1, 4, 8, 9, 15, 21, 22], False)])
 def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
     note = {"seeds": 25, "stuck": stuck, "undecided": []}
@@ -237,6 +239,7 @@ def test_the_note_of_version_0_6_still_decides(stuck, is_stuck):
     assert (progress.stuck is not None) == is_stuck, progress
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(("unanswered", "expected"), [(0, "unknown"), (300, "ok")])
 def test_the_schedules_before_a_failure_count_in_place_of_short_runs(unanswered, expected):
     found = {SCHEDULES_BEFORE: {"all": 1_000, "unanswered": unanswered}}
@@ -252,6 +255,7 @@ class WrongAfterLoss(Copier):
         super().on_timer(timer)
 
 
+@pytest.mark.lengthy
 def test_a_failure_notes_the_schedules_before_it():
     (bug,) = fuzz(COPIES, range(6, 300), protocol=WrongAfterLoss, max_failures=1, shrink=False).bugs
 
@@ -259,6 +263,7 @@ def test_a_failure_notes_the_schedules_before_it():
     assert found[SCHEDULES_BEFORE] == {"all": found["seed"] - 6, "unanswered": 0}
 
 
+@pytest.mark.lengthy
 def test_the_command_says_why_progress_is_not_judged(tmp_path):
     with_fix(failure_of({}, resend=0), extra=1).save(file := tmp_path / "bug.json")
 

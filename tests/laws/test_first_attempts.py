@@ -114,6 +114,7 @@ def test_a_history_says_whether_its_node_is_down(more, count):
     assert in_process("run", "steady", fault)[1].count("down at the end") == count
 
 
+@pytest.mark.lengthy
 def test_a_typo_in_a_property_names_the_attributes_and_is_not_shrunk():
     seen = set()
 

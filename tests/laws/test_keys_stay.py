@@ -150,6 +150,7 @@ def test_nothing_is_learned_in_any_example_without_a_majority(key):
     check()
 
 
+@pytest.mark.lengthy
 def test_a_search_without_any_acceptor_decides_nothing():
     words = "--set acceptors=5 --set failed_acceptors=5 --set requests=2 --seeds 8 --jobs 1"
 

@@ -115,6 +115,7 @@ def test_each_name_of_a_scenario_gives_the_same(use):
         assert others == [first] * len(others)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize(
     "use",
     [

@@ -51,6 +51,7 @@ def test_a_cluster_that_answers_in_batches_has_the_throughput_of_its_load(warm_u
     assert table["throughput"].mean() == pytest.approx(50, rel=0.05)
 
 
+@pytest.mark.lengthy
 @settings(max_examples=10)
 @given(
     st.sampled_from(["0us", "5ms"]),

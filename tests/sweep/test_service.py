@@ -167,6 +167,7 @@ def test_a_row_agrees_with_the_trace(strategy):
     seeded(given(strategy(), st.integers(0, 999), percents, percents)(compare_with_trace))()
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", [Echo, pytest.param("multi-paxos", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("warm_up", [pytest.param("0ms", marks=pytest.mark.slow), "1500ms"])
 def test_a_warm_up_does_not_change_a_steady_state(protocol, warm_up):

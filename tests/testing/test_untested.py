@@ -59,6 +59,7 @@ def compare(run):
         assert len(set(values)) == 1, "they differ"
 
 
+@pytest.mark.lengthy
 def test_a_comparison_of_the_user_fails_although_another_check_fails_first():
     with pytest.raises(AssertionError, match="they differ"):
         check(BROKEN, compare, 100)

@@ -155,6 +155,7 @@ class RaisingAfterAHop(Raising):
         raise KeyError(sender, message)
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("protocol", [Raising, RaisingAfterAHop])
 @pytest.mark.parametrize("seed", range(4))
 def test_overrides_do_not_stay_only_to_let_the_violation_come_sooner(protocol, seed):
