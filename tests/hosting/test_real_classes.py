@@ -11,6 +11,7 @@ import pytest
 from programs import results_of
 
 from paxos_des.errors import NotSimulatedError
+from paxos_des.hosting.stable_set import StableSet
 from paxos_des.node.values import copy_of
 
 GUESTS = Path(__file__).with_name("guests")
@@ -116,6 +117,11 @@ def test_the_name_of_a_stand_in_does_not_depend_on_its_folder(host):
 def test_a_reply_keeps_the_order_of_a_set_and_of_its_subclass(host):
     source = "class Sub(set): pass\ndef main(): return set('qwertz'), Sub('qwertz')"
     assert list(map("".join, copy_of(host(source)))) == ["qwertz"] * 2
+
+
+def test_a_copy_keeps_the_class_of_a_set_whichever_was_copied_before():
+    for kind in (set, StableSet, set):
+        assert type(copy_of(kind("qwertz"))) is kind
 
 
 @pytest.mark.lengthy

@@ -108,13 +108,16 @@ def copy_of(value: Any, where: str = "") -> Any:
 
 
 @lru_cache(maxsize=1024)
-def _copied_as(kind: type) -> type:
-    return getattr(kind, "COPIED_AS", kind)  # see `StoredMap`
+def _copied_as(kind: type) -> type | None:
+    """Return the class of the copies of a `StoredMap`. For other classes, return None and not the
+    class itself: the cache takes the `set` of a hosted library for the built-in one.
+    """
+    return getattr(kind, "COPIED_AS", None)
 
 
 def _copy_of_parts(value: Any, where: str) -> Any:
     kind: Any = type(value)
-    kind = _copied_as(kind)
+    kind = _copied_as(kind) or kind
     if kind is dict:
         if _are_constant(value.values()) and _are_constant(value):
             return dict(value)
