@@ -43,7 +43,8 @@ BEFORE_LAST_FAULT = "the run ended before the faults did"
 
 _DOWN = {"fail": "failed", "crash": "crashed", "pause": "paused"}
 _ENDS = {"heal": "failed", "restart": "crashed", "resume": "paused"}
-_BLOCKS = ("cut", "hold")
+_BLOCKS = ("cut", "hold", "lose")
+_ALL_PPM = 1_000_000
 _OPENS = {"heal": "cut", "release": "hold"}
 _REFUSED = "refused to recover"
 _LEFT = {"crash": "crashed", "one-link": "lacks a link"}
@@ -128,9 +129,13 @@ class WaitGraph:
         else:
             self.down.pop(node, None)
 
-    def change_link(self, action: str | None, source: NodeId, target: NodeId | None) -> None:
-        """Note an event that may block a link, or open it."""
-        if action in _BLOCKS:
+    def change_link(
+        self, action: str | None, source: NodeId, target: NodeId | None, detail: object = None
+    ) -> None:
+        """Note an event that may block a link, or open it. `lose` blocks it if it loses all."""
+        if action == "lose" and detail != _ALL_PPM:
+            self._blocked.discard((action, source, target))
+        elif action in _BLOCKS:
             self._blocked.add((action, source, target))
         elif action in _OPENS:
             self._blocked.discard((_OPENS[action], source, target))
@@ -469,7 +474,8 @@ class Liveness(Check):
 
     def _on_fault(self, entry: TraceEvent) -> None:
         node, action = entry.node, getattr(entry, "action", None)
-        self._waiting.change_link(action, node, getattr(entry, "peer", None))
+        peer, detail = getattr(entry, "peer", None), getattr(entry, "detail", None)
+        self._waiting.change_link(action, node, peer, detail)
         if entry.event in _DOWN or entry.event in _ENDS:
             self._waiting.change_state(node, entry.event)
             if entry.event == "restart":

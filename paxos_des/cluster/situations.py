@@ -66,7 +66,7 @@ class Situations:
         elif entry.action == OUTSIDE_CORE:
             self._faults.outside[entry.node] = entry.action
         elif entry.node in self._servers and entry.peer in self._servers:
-            self._faults.change_link(entry.action, entry.node, entry.peer)
+            self._faults.change_link(entry.action, entry.node, entry.peer, entry.detail)
             if entry.action in ("cut", "hold"):
                 self._seen.add(PARTITIONS)
 

@@ -194,6 +194,8 @@ def _may_block(fault: Fault) -> bool:
     rule = fault.rule
     if rule.stops:
         return not (rule.restarts or rule.repeats)
+    if fault.kind == "lose":
+        return fault.share == 1
     return fault.kind in ("cut", "partition", "hold", "leave", "hold-timers")
 
 

@@ -135,3 +135,20 @@ def test_explore_keeps_a_cut_that_lasts_from_the_start(fault):
 def test_explore_warns_of_any_other_fault(faults):
     with pytest.warns(UntestedWarning, match="explore leaves out the fault"):
         assert explore(Scenario(protocol=Greeting, faults=faults)).verdict == "violated"
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+@pytest.mark.parametrize("source", ["leader-*", "primary"])
+@pytest.mark.parametrize("failed", [1, 2])
+@pytest.mark.parametrize("end", [{}, {"duration": "1s"}])
+def test_a_link_that_loses_everything_is_judged_like_a_cut_one(source, failed, end):
+    def verdict(**fault):
+        keys = {"failed_acceptors": failed, "requests": 1, "liveness_deadline": "5s"}
+        try:
+            scenario = Scenario(faults=[fault_table("0s", **fault, **end)], horizon="7s", **keys)
+        except InputError:
+            return "refused"
+        return simulate(scenario).verdicts["liveness"]
+
+    link = [source, "acceptor-4"]
+    assert verdict(lose=link, share=1) == verdict(cut=link)
