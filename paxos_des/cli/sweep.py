@@ -36,7 +36,12 @@ from paxos_des.support.files import reject_os_errors, short_path, write_text
 from paxos_des.support.first_release import compat
 from paxos_des.support.text import csv_cell
 from paxos_des.sweep.advice import likewise, open_arrivals, percent, set_keys, with_cells
-from paxos_des.sweep.cautions import START_UP_MAX, has_clients_share, primary_fault, spares_primary
+from paxos_des.sweep.cautions import (
+    has_clients_share,
+    primary_fault,
+    remark_on_throughput,
+    spares_primary,
+)
 from paxos_des.sweep.intervals import (
     LEADER_CHANGES,
     NUMBERS,
@@ -416,9 +421,7 @@ def _remark(name: str, point: dict[str, Any]) -> str:
     """Return what a reader has to know who quotes this number."""
     if name == "runs" and (empty := point["runs_without_requests"]):
         return f" ({empty} without requests)"
-    bias = point.get("start_up_bias")
-    is_biased = name == "throughput" and isinstance(bias, float) and abs(bias) > START_UP_MAX
-    return " incl. start-up" * is_biased
+    return f" {remark_on_throughput(point)}".rstrip() if name == "throughput" else ""
 
 
 def _cell(name: str, point: dict[str, Any]) -> str:

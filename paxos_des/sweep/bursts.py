@@ -1,9 +1,11 @@
 """The rate of answers that come in bursts.
 
 A short run has few bursts, so their count depends on where its measured time begins and ends. The
-rate from one burst to a later one does not.
+rate from one burst to a later one does not. If they are too few or too unlike even for that,
+the result can be off by the `largest_burst`.
 """
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from itertools import pairwise
 
@@ -11,7 +13,10 @@ PAUSES_SHARE = 0.75
 """Answers come in bursts if pauses take this share of a run. A pause is a time without an answer
 that is at least a quarter as long as the longest one."""
 BURST_MIN = 3
-"""So many answers has a burst at least, on average. Else, one more or less changes little."""
+"""So many answers has a burst at least, on average. Else, pauses come by chance."""
+PERIODS_MIN, PERIOD_SPREAD = 3, 1.5
+"""Answers also come in bursts if the times from one to the next are at least so many, and differ at
+most by this factor. A failover or two do not look like that."""
 FIRST_PAUSE_MAX, LAST_PAUSE_MAX = 2.25, 1.25
 """A pause at the start or the end is an outage if it is so many times as long as all others."""
 
@@ -52,4 +57,25 @@ def _bursts(times_us: Sequence[int], end_us: int) -> list[list[int]]:
             pauses_us += gap_us
         bursts[-1].append(time_us)
     has_pauses = pauses_us >= PAUSES_SHARE * (times_us[-1] - times_us[0])
-    return bursts if has_pauses and len(times_us) >= BURST_MIN * len(bursts) else []
+    if has_pauses and len(times_us) >= BURST_MIN * len(bursts):
+        return bursts
+    after_pauses = bursts[1:]
+    periods_us = [later[0] - earlier[0] for earlier, later in pairwise(after_pauses)]
+    if len(periods_us) < PERIODS_MIN:
+        return []
+    # The first and the last burst may be short, but no long stretch may be left out.
+    longest_us = max(*periods_us, bursts[0][-1] - bursts[0][0], bursts[-1][-1] - bursts[-1][0])
+    return after_pauses if longest_us <= PERIOD_SPREAD * min(periods_us) else []
+
+
+def largest_burst(arrivals_us: Sequence[int], answers_us: Sequence[int]) -> int:
+    """Return by how much the number of open requests falls at most, while further ones arrive.
+
+    It hardly falls in an overload, or in an outage that lasts. Both lists are in order.
+    """
+    most_open = largest = 0
+    for arrived, at_us in enumerate(arrivals_us):
+        still_open = arrived - bisect_right(answers_us, at_us)
+        most_open = max(most_open, still_open)
+        largest = max(largest, most_open - still_open)
+    return largest

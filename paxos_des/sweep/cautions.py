@@ -1,6 +1,6 @@
 """Says what a finished sweep has measured, where that is probably not what was asked."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from math import ceil, exp
 from typing import Any
 
@@ -27,13 +27,14 @@ from paxos_des.sweep.measured_time import window_of
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point, Settings
 from paxos_des.sweep.provenance import is_measured
+from paxos_des.sweep.service import BIASES
 from paxos_des.sweep.sweep_hooks import Keys
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT, Trial
 
 MISSED_MAX = 0.2
 """The share of their time down that nodes may miss because they all start up."""
 START_UP_MAX = 0.025
-"""The share by which the start-up may change a throughput without a remark."""
+"""The share by which the start-up, or a burst, may change a throughput without a remark."""
 KEEPS_UP = 0.9
 """Above this availability, the median latency is that of an answer."""
 WARM_UP_MAX = 0.75
@@ -89,6 +90,15 @@ def cautions(
             row[BEFORE_TIMEOUT] = share_before_timeout(latencies_us, unanswered, trial)
         late_points.append(LatePoint(points[at], trial, list(rows.values())))
     yield from causes_of_late_requests(late_points)
+
+
+def remark_on_throughput(means: Mapping[Any, Any]) -> str:
+    """Return why the throughput of a point is not that of a long run; or nothing."""
+    for column, remark in BIASES.items():
+        bias = means.get(column)
+        if isinstance(bias, float) and abs(bias) > START_UP_MAX:
+            return remark
+    return ""
 
 
 def has_clients_share(table: pd.DataFrame) -> bool:

@@ -33,6 +33,7 @@ from paxos_des.scenario.parse import reject
 from paxos_des.sweep.cautions import lacks_requests
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
 from paxos_des.sweep.provenance import cluster_sizes, is_measured, point_keys, varied_columns
+from paxos_des.sweep.service import BIASES
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT
 
 TAIL = 0.025
@@ -139,8 +140,9 @@ def service_points(table: pd.DataFrame, by: Sequence[str]) -> pd.DataFrame:
             if statistic != "max":
                 varies[name] = [differ(runs[column], statistic) for _, runs in points]
                 found |= {end_key(name, end): one[end] for end in ("low", "high")}
-    if is_measured(table, "start_up_bias"):
-        found["start_up_bias"] = [runs["start_up_bias"].astype(float).mean() for _, runs in points]
+    for bias in BIASES:
+        if is_measured(table, bias):
+            found[bias] = [runs[bias].astype(float).mean() for _, runs in points]
     if is_measured(table, "primary_failed"):
         failed = (runs["primary_failed"].astype(float) for _, runs in points)
         found["runs_with_failed_primary"] = [one.sum(min_count=1) for one in failed]

@@ -33,6 +33,8 @@ COLUMNS = {
     "if they come in bursts, from one burst to a later one",
     "start_up_bias": "estimated share by which `throughput` differs from an open load because the "
     "first answers come after the warm-up",
+    "burst_bias": "share by which `throughput` differs from an open load, as far as one burst of "
+    "answers more or less explains it",
     "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
     "an answer; time in which no client waits is left out",
     "no_answer_is_open": "whether that is a lower bound, because the run ended before an answer",

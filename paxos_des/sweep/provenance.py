@@ -20,11 +20,11 @@ if TYPE_CHECKING:
 
 FAILED = ("failed_nodes", "failed_acceptors", "failed_leaders")
 ATTRIBUTE = "paxos_des"
-FORMAT_VERSION = 5
+FORMAT_VERSION = 6
 """Tables of version 1 have no provenance, and count a request's time from when it was sent. In
 version 2, `warm_up` is always a time. Up to version 3, points have no `group_sizes`. Up to
 version 4, `late_by_timeout` and `timeout_wait_us` are inferred from one run, and `client_retry_us`
-includes the wait for earlier slots.
+includes the wait for earlier slots. Up to version 5, latencies include the client's own disk.
 """
 
 

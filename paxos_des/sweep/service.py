@@ -30,7 +30,7 @@ from paxos_des.sim.events import (
     InvokeEvent,
     TimerEvent,
 )
-from paxos_des.sweep.bursts import rate_between_bursts
+from paxos_des.sweep.bursts import largest_burst, rate_between_bursts
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.outages import OutageMeter
 
@@ -38,6 +38,8 @@ FIRST_REQUESTS = 15
 """They show how long an answer takes before queues have grown."""
 ADVISED_REQUESTS, ADVISED_US = 10, 2_000_000
 """An advised horizon has room for about so many requests of a client, and at least this time."""
+BIASES = {"start_up_bias": "incl. start-up", "burst_bias": "run too short"}
+"""The columns that say how far a throughput is off, each with the remark that it then gets."""
 
 RequestId = tuple[NodeId, int]
 """A client, and a sequence number."""
@@ -180,25 +182,35 @@ class ServiceMeter:
             times_us, warm_up_us, end_us, is_load_over=self.is_all_answered
         )
         if steady is not None and not is_one_job:
-            return {"throughput": steady, "start_up_bias": 0.0}
-        return {"throughput": found, "start_up_bias": self._start_up_bias(found, end_us)}
+            biases = self._biases(steady, times_us, end_us) | {"start_up_bias": 0.0}
+            return {"throughput": steady, **biases}
+        return {"throughput": found, **self._biases(found, times_us, end_us)}
 
-    def _start_up_bias(self, throughput: float, end_us: int) -> float | None:
-        """Return by which share the throughput differs from the load, as far as the wait for the
-        first answers explains it. That is an estimate, so it corrects no number: in a short run, a
-        queue that grows for ever looks like a pipeline that fills.
+    def _biases(self, throughput: float, answers_us: list[int], end_us: int) -> dict[str, float]:
+        """Return by which share the throughput differs from an open load, as far as the start-up
+        explains it, and as far as one burst does. These are estimates, so they correct no number:
+        in a short run, a queue that grows for ever looks like a pipeline that fills.
         """
-        if self._scenario.arrivals == "closed" or not self._answered:
-            return None
-        from_us = self._window.warm_up_us
-        arrivals_us = [one.arrived_us for one in self._answered + self._unanswered(end_us)]
+        if self._scenario.arrivals == "closed" or not answers_us:
+            return {}
+        from_us, requests = self._window.warm_up_us, self._answered + self._unanswered(end_us)
+        arrivals_us = sorted(it.arrived_us for it in requests if it.client not in self._operators)
         arrived = sum(at_us >= from_us for at_us in arrivals_us)
-        first = sorted(self._answered, key=lambda one: one.arrived_us)[:FIRST_REQUESTS]
-        first_answer_us = self._answered[0].arrived_us + self._answered[0].latency_us
-        if not arrived or first_answer_us < from_us:
-            return 0.0
-        until_us = max(arrivals_us) if self.is_all_answered else end_us
+        if not arrived:
+            return {"start_up_bias": 0.0, "burst_bias": 0.0}
+        until_us = arrivals_us[-1] if self.is_all_answered else end_us
         difference = throughput * (until_us - from_us) / 1e6 / arrived - 1
+        burst = largest_burst(arrivals_us, answers_us) / arrived
+        return {
+            "start_up_bias": self._start_up_bias(difference, answers_us[0], end_us),
+            "burst_bias": max(-burst, min(difference, burst)),
+        }
+
+    def _start_up_bias(self, difference: float, first_answer_us: int, end_us: int) -> float:
+        from_us = self._window.warm_up_us
+        if first_answer_us < from_us:
+            return 0.0
+        first = sorted(self._answered, key=lambda one: one.arrived_us)[:FIRST_REQUESTS]
         medians_us = [np.median([one.latency_us for one in its]) for its in (first, self._answered)]
         # A stall after the first answer is not the start-up's.
         wait_us = min(float(min(medians_us)), first_answer_us)

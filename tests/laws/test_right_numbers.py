@@ -2,7 +2,7 @@
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from paxos_des import Scenario, simulate
@@ -10,6 +10,7 @@ from paxos_des.errors import InputError
 from paxos_des.sim.delays import Quantiles
 from paxos_des.sweep import sweep
 from paxos_des.sweep.bursts import rate_between_bursts
+from paxos_des.sweep.cautions import remark_on_throughput
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 STEADY = Scenario.named("steady")
@@ -26,15 +27,29 @@ def test_the_rate_of_bursts_is_the_same_wherever_they_fall(period_ms, warm_up_ms
     assert rate == pytest.approx(40_000 / period_ms)
 
 
+@given(st.integers(100, 500), st.integers(0, 1_000), st.sampled_from([1, 40]), st.integers(0, 80))
+def test_regular_answers_have_their_rate_however_long_a_burst_takes(
+    period_ms, warm_up_ms, size, busy_percent
+):
+    gap_us = 10 * period_ms * busy_percent // size
+    starts_us = range(0, 3_000_000, 1_000 * period_ms)
+    times_us = [at + gap_us * number for at in starts_us for number in range(size)]
+    times_us = [at for at in times_us if at <= 3_000_000]
+
+    rate = rate_between_bursts(times_us, 1_000 * warm_up_ms, 3_000_000, is_load_over=False)
+
+    assert rate == pytest.approx(1_000 * size / period_ms)
+
+
 @pytest.mark.parametrize(
     "times_ms",
     [
-        range(0, 3_000, 20),
+        [*range(0, 900, 20), *range(1_200, 2_000, 20), *range(2_300, 3_000, 20)],
         [*range(0, 1_000, 20), *[2_000] * 50, *range(2_000, 3_000, 20)],
         [*[300] * 10, *[600] * 10, *[900] * 10],
         [*[2_400] * 10, *[2_600] * 10, *[2_800] * 10],
     ],
-    ids=["steady", "a failover", "an outage at the end", "an outage at the start"],
+    ids=["two failovers", "a failover", "an outage at the end", "an outage at the start"],
 )
 def test_an_outage_is_not_taken_for_a_pause_between_bursts(times_ms):
     times_us = [1_000 * one for one in times_ms]
@@ -49,6 +64,45 @@ def test_a_cluster_that_answers_in_batches_has_the_throughput_of_its_load(warm_u
     table = sweep({}, scenario, replications=4, warm_up=warm_up)
 
     assert table["throughput"].mean() == pytest.approx(50, rel=0.05)
+
+
+def throughput_and_remark(warm_up, **keys):
+    scenario = STEADY.replace(interarrival_min="20ms", interarrival_max="20ms", **keys)
+    means = sweep({}, scenario, replications=1, warm_up=warm_up).mean(numeric_only=True)
+    return means["throughput"], remark_on_throughput(means.to_dict())
+
+
+@pytest.mark.lengthy
+@settings(max_examples=25)
+@given(
+    st.integers(50, 2_000),
+    st.integers(0, 1_500),
+    st.sampled_from([{}, {"delay": "uniform 10ms 200ms"}, {"fsync": "200ms"}]),
+)
+@example(1_600, 900, {})
+def test_a_throughput_is_that_of_the_load_or_has_a_remark(wait_ms, warm_up_ms, keys):
+    batches = {"batch_size": 200, "batch_wait": f"{wait_ms}ms"}
+
+    throughput, remark = throughput_and_remark(f"{warm_up_ms}ms", **batches, **keys)
+
+    assert remark or throughput == pytest.approx(50, rel=0.04)
+
+
+def test_a_longer_horizon_ends_the_remark_on_a_short_run():
+    keys = {"batch_size": 200, "batch_wait": "1600ms"}
+
+    assert throughput_and_remark("900ms", **keys)[1] == "run too short"
+    assert throughput_and_remark("900ms", horizon="8s", **keys) == (pytest.approx(50, 0.01), "")
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(
+    "keys", [{"receive_cost": "5ms"}, {"failed_acceptors": 3, "failed_at": "1500ms"}]
+)
+def test_a_cluster_that_does_not_keep_up_gets_no_remark(keys):
+    throughput, remark = throughput_and_remark("500ms", request_timeout="9s", **keys)
+
+    assert (throughput < 40, remark) == (True, "")
 
 
 @pytest.mark.lengthy

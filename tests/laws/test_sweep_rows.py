@@ -281,7 +281,7 @@ def assert_agree(row, point, runs):
         cell = row[name.removesuffix("_us").replace("_", " ")].replace(",", "")
         assert "inf" not in cell
         cell = cell.replace("too few runs", "0-inf").replace(" or more", "-inf")
-        cell = cell.removesuffix(" incl. start-up")
+        cell = cell.removesuffix(" incl. start-up").removesuffix(" run too short")
         cell = in_one_unit(cell)
         over, number, unit, low, high = re.fullmatch(
             r"(over )?([\d.]+)(.+?)(?: \((.+)-(.+)\))?", cell

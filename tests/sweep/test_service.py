@@ -207,4 +207,4 @@ def test_a_closed_loop_that_is_blocked_since_the_warm_up_is_not_available():
 
 
 def test_idle_time_after_the_last_answer_does_not_lower_the_throughput():
-    assert only_row(EVERY_100_MS.replace(requests=5))["throughput"] == pytest.approx(5 / 0.504)
+    assert only_row(EVERY_100_MS.replace(requests=5))["throughput"] == pytest.approx(10)

@@ -20,7 +20,7 @@ from paxos_des.errors import InputError
 from paxos_des.scenario.bandwidth import parse_bandwidth
 from paxos_des.scenario.parse import duration_us
 from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.cautions import START_UP_MAX
+from paxos_des.sweep.cautions import remark_on_throughput
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
     MARKERS,
@@ -47,6 +47,7 @@ from paxos_des.sweep.provenance import (
     protocol_names,
     varied_columns,
 )
+from paxos_des.sweep.service import BIASES
 
 TICKS_MAX = 8
 FAR = 5
@@ -250,10 +251,9 @@ class Panel:
         self.unit, self.factor = unit_of(column, (in_time if len(in_time) else shown).max())
         self.shown = shown / self.factor
         self._notes: set[str] = set()
-        self._has_start_up = False
-        if column == "throughput" and is_measured(table, "start_up_bias"):
-            bias = estimates(table, "start_up_bias", by, "mean")["estimate"]
-            self._has_start_up = (bias.abs() > START_UP_MAX).any()
+        biases = [bias for bias in BIASES if column == "throughput" and is_measured(table, bias)]
+        means = pd.DataFrame({one: estimates(table, one, by, "mean")["estimate"] for one in biases})
+        self._remarks = set(map(remark_on_throughput, means.to_dict("records"))) - {""}
 
     def draw(
         self,
@@ -339,8 +339,7 @@ class Panel:
         if self.column in SHARES:
             axes.yaxis.set_major_formatter(PercentFormatter(1))
         small: dict[str, Any] = {"size": "small", "pad": 13}
-        if self._has_start_up:
-            self._notes.add("incl. start-up")
+        self._notes |= self._remarks
         if OPEN in self._notes:
             axes.set_title(OPEN, loc="left", **small)
         if marks := sorted(self._notes - {OPEN}):
