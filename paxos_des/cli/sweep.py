@@ -161,10 +161,11 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
         with file_for(Path(csv)) as file:
             write_text(file, summary.to_csv(index=False, lineterminator="\n", float_format="%.12g"))
     files = {"table": out and str(out / TABLE), "summary": None if is_standard_output(csv) else csv}
+    warned = dict.fromkeys(str(one.message) for one in left_out)  # each run may give the same
     if as_json:
         document: dict[str, Any] = {"runs": len(table), **counts, **files}
         document |= {"failures": list(map(str, failures)), "figures": list(map(str, figures))}
-        said = [*(str(one.message) for one in left_out), *_notes(table, wanted)]
+        said = [*warned, *_notes(table, wanted)]
         document |= {"command": command, "warnings": said}
         document |= {"measured": measured_time(table)}
         document |= {"reason": _first_unknown(table, wanted) if counts["unknown"] else None}
@@ -172,7 +173,7 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
             points["group_sizes"] = [one["group_sizes"] for one in provenance_of(table)["points"]]
         print_json(document | {"earlier": moved, "points": points.to_dict("records")})
     else:
-        print_text(*(str(one.message) for one in left_out))
+        print_text(*warned)
         most = POINTS_SHOWN if out or csv else len(points)
         _print_columns(_columns(points, table, varied, most), len(varied))
         if measured := measured_time(table):

@@ -1,7 +1,7 @@
 """What a run that passes has not tested: unused classes, and skipped checks."""
 
 import warnings
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from paxos_des.checks.suite import LAWS
 from paxos_des.cluster.check_selection import deadline_checks
@@ -10,7 +10,8 @@ from paxos_des.cluster.forbidden_calls import forbidden_calls
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.names import did_you_mean, invariant_name
 from paxos_des.node.runtime.own_methods import listed_in_eventually, place_of_use
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.groups import DEFAULT_NODES, usual_counts
+from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.support.text import InputWarning
 
 
@@ -35,8 +36,22 @@ def unused_classes(scenario: Scenario) -> tuple[str, ...]:
 
 
 def warn_of_unused_classes(scenario: Scenario) -> None:
-    for sentence in unused_classes(scenario):
+    for sentence in (*unused_classes(scenario), *_unused_sizes(scenario)):
         warnings.warn(sentence, UntestedWarning, stacklevel=3)
+
+
+def _unused_sizes(scenario: Scenario) -> Iterator[str]:
+    """Yield a sentence for each group that has the default size, although its class rules that out.
+    A scenario cannot follow the class by itself: its runs would get other digests.
+    """
+    kinds = {} if "nodes" in scenario.given_keys else scenario.definition.kinds
+    for group, size in usual_counts(kinds).items():
+        if size != DEFAULT_NODES == len(scenario.groups[group]):
+            key = f"nodes.{group}" if len(kinds) > 1 else "nodes"
+            yield (
+                f"cluster_sizes of {kinds[group].__name__} has no effect: this scenario has "
+                f"{pluralize(DEFAULT_NODES, group)} (set {key}={size})"
+            )
 
 
 def warn_of_no_contact(scenario: Scenario, sentence: str | None) -> None:

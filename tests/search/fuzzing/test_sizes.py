@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from shell import in_process
 
-from paxos_des import Node
+from paxos_des import Node, Scenario, simulate
 from paxos_des.search import fuzz
 
 FOR_THREE = """
@@ -176,3 +176,27 @@ def test_a_report_of_paxos_has_its_cluster_and_the_messages_that_were_never_sent
     assert report.cluster == "3 acceptors, 2 leaders"
     assert "Renew" in report.never_sent
     assert "Accept" not in report.never_sent
+
+
+@pytest.mark.parametrize(
+    ("protocol", "key"), [(Alone, "nodes"), ({"head": Alone, "rest": Echo}, "nodes.head")]
+)
+def test_a_run_with_a_size_that_the_class_rules_out_names_the_key(protocol, key, recwarn):
+    scenario = Scenario(protocol=protocol, requests=1)
+
+    simulate(scenario)
+    assert str(recwarn.pop().message).endswith(f"(set {key}=1)")
+
+    simulate(scenario.replace(**{key: 1}))
+    simulate(scenario.replace(**{key: 3}))
+    fuzz(protocol=protocol, seeds=1, **FEW)
+    assert not recwarn
+
+
+@pytest.mark.lengthy
+def test_a_sweep_warns_of_such_a_size_once():
+    write("    cluster_sizes = (5,)\n")
+
+    printed = in_process("sweep", "mine.py", "--replications", "3", "--jobs", "1")[1]
+
+    assert printed.count("(set nodes=5)") == 1
