@@ -259,6 +259,27 @@ def test_such_a_message_tells_of_the_usual_records_and_of_no_other_vote(
     assert run.suite.verdicts["learned-voted"] == verdict
 
 
+@pytest.mark.parametrize("link", [(LEADERS[1], ACCEPTORS[0]), (ACCEPTORS[0], LEADERS[1])])
+@pytest.mark.parametrize(("value", "broken"), [(A, []), (B, ["safe-proposals"])])
+def test_after_such_a_message_the_proposal_shows_whether_a_vote_may_be_left_out(
+    run, link, value, broken
+):
+    run.votes(FIRST, A, 0, 1)
+    run.send(*link, Own())
+    run.promises(SECOND, 0, 2)
+    run.propose(SECOND, value)
+
+    assert (run.suite.verdicts["true-promises"], list(run.broken)) == ("not checked", broken)
+
+
+def test_no_such_message_excuses_a_vote_below_a_promise(run):
+    run.send(LEADERS[1], ACCEPTORS[0], Own())
+    run.promises(SECOND, 0)
+    run.votes(FIRST, A, 0)
+
+    assert list(run.broken) == ["true-promises"]
+
+
 def test_a_message_from_before_the_proposal_is_no_vote():
     run = Messages()
     for name in ACCEPTORS:

@@ -159,6 +159,21 @@ def test_a_failing_run_that_breaks_a_law_needs_no_second_search():
     assert (safety.seed, safety.message) == (bug.report.seed, bug.failure.message)
 
 
+class DeletesPromiseFirst(Acceptor):
+    def _on_accept(self, sender, accept):
+        if accept.ballot >= self._promised_ballot(accept.slot):
+            self.promises.pop(accept.slot, None)
+        super()._on_accept(sender, accept)
+
+
+@pytest.mark.lengthy
+def test_a_lost_promise_is_not_excused_because_no_law_has_noticed_it():
+    report = fuzz(protocol=DeletesPromiseFirst, seeds=15, shrink=False)
+
+    assert (report.bugs[0].failure.check, report.safety.verdict) == ("durability", "ok")
+    assert "take this violation for a bug" in report.about_safety
+
+
 def search(protocol, *options):
     words = ["--protocol", protocol, "--jobs", "1", "--max-failures", "1", "--no-shrink"]
     return in_process("fuzz", *DUEL, *words, *options)
@@ -181,7 +196,7 @@ def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
 def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
     code, printed, _ = search(SAFE, "--seeds", "8")
     departs = "The change departs from classic Paxos (the rule ballots)"
-    too_few = "That is too few to call it safe: some bugs need many hundreds."
+    too_few = "These are too few schedules to call it safe: some bugs need many hundreds."
     options = "--check safety --seeds 1000 --max-failures 1"
 
     assert code == 1

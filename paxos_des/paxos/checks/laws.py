@@ -86,6 +86,9 @@ class TruePromises(_Law):
     and are not judged. A promise that leaves after its ballot has a value comes too late to change
     that. And once a quorum has chosen a value, every later leader hears of one of these votes, so
     no other vote needs to be reported.
+
+    Messages of a user's own types can make a report needless, too: the leader may have said what it
+    knows, or the acceptor may have sent its votes ahead. A missing vote is then "not checked".
     """
 
     name: ClassVar[str] = "true-promises"
@@ -101,6 +104,10 @@ class TruePromises(_Law):
             return
         has_chosen = vote.ballot == history.chosen_in and vote.node in history.chosen_by
         if history.chosen_in is not None and not has_chosen:
+            return
+        has_unread = self._history.may_miss_proposals or vote.node in self._history.last_unread
+        if has_unread and not vote.is_later:
+            self._has_doubt = True
             return
         proposal = history.proposals.get(vote.ballot)
         value = "" if proposal is None else f" for {describe_value(proposal.value)}"

@@ -256,12 +256,17 @@ class FuzzReport:
             return f"{departs}. Whether it is safe is unknown: {why}."
         decided = pluralize(safety.schedules - safety.unknown, "schedule")
         text = f"{departs}, but no law of safety was broken in {decided}."
-        if safety.schedules < len(DEFAULT_SEEDS):
-            text += " That is too few to call it safe: some bugs need many hundreds."
         for law, count in safety.not_checked.items():
+            why = why_skipped(law, self.scenario)
+            text += f" The law {law} could not judge {count:,} of them: {why}."
+        if rule == "durability":
             text += (
-                f" But {law} could not judge {count:,} of them: {why_skipped(law, self.scenario)}."
+                " The laws notice what a node has lost only if a later message depends on it, "
+                "which can take many thousands of schedules. So take this violation for a bug, "
+                "unless the change is meant to do that."
             )
+        elif safety.schedules < len(DEFAULT_SEEDS):
+            text += " These are too few schedules to call it safe: some bugs need many hundreds."
         return text
 
     @property
