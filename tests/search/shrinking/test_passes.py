@@ -220,3 +220,10 @@ def test_numbers_stay_if_there_is_a_liveness_deadline() -> None:
     live = DUEL.replace(liveness_deadline="1s", horizon="5s", retransmit_timeout="10ms")
 
     assert list(other_numbers(live, "retransmit_timeout_us")) == []
+
+
+def test_a_crash_that_waits_in_vain_for_a_message_can_become_a_plain_one():
+    waiting = fault_of("470ms", crash="acceptor-1", when="after-send", duration="5ms")
+    plain = fault_of("475ms", crash="acceptor-1", duration="1us")
+
+    assert plain in simpler_faults(waiting, DUEL.roles)
