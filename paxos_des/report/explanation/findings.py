@@ -6,7 +6,6 @@ from itertools import islice
 from paxos_des.checks.check import Violation
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.report.explanation import proof
-from paxos_des.report.explanation.lost_values import losing_calls, lossy_restarts
 from paxos_des.report.explanation.ranking import ranked_calls
 from paxos_des.report.explanation.repeated_requests import learned_again, repeated_request
 from paxos_des.report.explanation.subject import Subject
@@ -18,9 +17,9 @@ from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
 from paxos_des.sim.events import ErrorEvent
 
-STEPS_MAX, RANKED_MIN, CERTAIN_MAX = 10, 7, 12
-"""A summary has so many steps. It has more if it needs them for so many ranked ones, besides those
-that are certain to be in it. A schedule that delays more messages is not shrunk."""
+STEPS_MAX, CERTAIN_MAX = 10, 12
+"""A summary has so many ranked steps, and so many that are in it whatever their rank. A schedule
+that delays more messages is not shrunk."""
 
 
 class Findings:
@@ -49,14 +48,11 @@ class Findings:
             proving += self._of_stall(story.recorder.calls)
         proving += self._of_repetition(watched)
         self.proof = list(dict.fromkeys(call for call in proving if call.is_watched))
-        losing = losing_calls(watched, self.subject)  # the proof has completed the subject
-        suspects = [call for call in losing if not self.is_bookkeeping(call)]
-        suspects += (*lossy_restarts(watched), *self._of_variant(watched), *self._of_rules())
-        ranked = list(islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX))
-        certain = [*self._of_overrides(), *self._of_crashes(watched)]
-        certain = list(dict.fromkeys(certain))[:CERTAIN_MAX]
-        others = [call for call in ranked if call not in certain]
-        self.calls = others[: max(RANKED_MIN, STEPS_MAX - len(certain))] + certain
+        restarts = list(filter(_is_lossy_restart, watched))
+        suspects = [*restarts, *self._of_variant(watched), *self._of_rules()]
+        ranked = islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX)
+        certain = dict.fromkeys((*self._of_overrides(), *self._of_crashes(restarts)))
+        self.calls = list(dict.fromkeys((*ranked, *islice(certain, CERTAIN_MAX))))
 
     def _of_overrides(self) -> list[HandlerCall]:
         """Return the steps that handle a message which a short schedule delays or repeats."""
@@ -66,9 +62,9 @@ class Findings:
         calls = [call for call in dict.fromkeys(calls) if call.at_us <= self.end_us]
         return calls if len(calls) <= CERTAIN_MAX else []
 
-    def _of_crashes(self, calls: Sequence[HandlerCall]) -> Iterator[HandlerCall]:
+    def _of_crashes(self, restarts: Sequence[HandlerCall]) -> Iterator[HandlerCall]:
         """Yield each step that has stored what a crash loses, and the restart; the last first."""
-        for restart in reversed(list(lossy_restarts(calls))):
+        for restart in reversed(restarts):
             for update in restart.updates:
                 is_stored = update.is_stored or stored_name(update.path[0]) in restart.before
                 is_lost = update.old is not ABSENT and not is_variable(update.path[0])
@@ -93,7 +89,7 @@ class Findings:
         """
         is_leader = bool(self._roles) and call.node not in self.story.reader.voters
         is_correct = all(statement.file in self._roles for statement in call.statements)
-        return is_leader and is_correct and bool(call.outputs) and call.kind != RESTART
+        return is_leader and is_correct and bool(call.sent or call.learned) and call.kind != RESTART
 
     def _calls_up_to(self, violation: Violation | None) -> Sequence[HandlerCall]:
         if violation is None:
@@ -136,16 +132,15 @@ class Findings:
         yield from proof.calls_of_stall(watched, self.repeated, self.subject)
 
     def _of_variant(self, calls: Sequence[HandlerCall]) -> list[HandlerCall]:
-        """Return the steps in which a variant of a correct protocol runs its own rarest line, the
-        last first. If nodes that break the first rule have such steps, return only theirs.
+        """Return the steps in which a variant of a correct protocol runs its own rarest line.
+        If nodes that break the first rule have such steps, return only theirs.
         """
         by_line: dict[tuple[str, int], list[HandlerCall]] = {}
         for call in calls if self._roles else ():
             for statement in call.statements if call.previous else ():
                 if statement.file not in self._roles:
                     by_line.setdefault((statement.file, statement.first), []).append(call)
-        steps_of_lines = [by_line[line] for line in sorted(by_line)]
-        steps = list(dict.fromkeys(reversed(min(steps_of_lines, key=len, default=[]))))
+        steps = min((by_line[line] for line in sorted(by_line)), key=len, default=[])
         evidence = self.broken[0].evidence if self.broken else ()
         breaking = {self.story.entries[index].get("node") for index in evidence}
         return [call for call in steps if call.node in breaking] or steps
@@ -161,3 +156,7 @@ class Findings:
                 self.sentences.setdefault(call, []).append(text)
                 if call.at_us <= self.end_us and call.is_watched:
                     yield call
+
+
+def _is_lossy_restart(call: HandlerCall) -> bool:
+    return call.kind == RESTART and any(update.old is not ABSENT for update in call.updates)

@@ -104,7 +104,7 @@ class Listing:
             note += (", sent in ", call.source.number, f" at {format_duration(sent_us)}")
         for other in self._origins.receivers(call.message_id, call.node):
             if other is not call:
-                note += (". A duplicate is handled in ", other.number)
+                note += (". Another copy is handled in ", other.number)
         if call.timer is not None:
             note += (", as set in ", call.timer.set_in)
         if type(call.message) is messages.Request:

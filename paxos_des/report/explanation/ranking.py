@@ -1,13 +1,12 @@
 """Ranks the steps of a run by how much they say about its violation.
 
 1. The *starts* get the score 1. These are the steps that prove the violation, such as two that
-   learn different values, and the suspects: steps in which a node loses the value in question, or
-   restarts with less than it had.
+   learn different values, and the suspects, such as a restart with less than the node had.
 2. The *causes* of a step are the one that has sent its message, and those that have set the values
    which it reads. A cause gets the score of its effect, times `PER_CAUSE`.
 3. A cause that runs only common lines loses a little: see `COMMONNESS`. A mistake in a line that
    runs all the time would have shown sooner.
-4. The first step of the proof is always chosen. Then the best one is chosen, again and again. Each
+4. The first two steps of the proof are always chosen, and then the best one, again and again. Each
    choice lowers the scores of steps that do the same with other values (`PER_REPEAT`), and less so
    of others that handle the same type of message (`PER_SAME_KIND`).
 
@@ -47,8 +46,7 @@ def ranked_calls(
         counts.update(call.statements)
     for call in scores.keys() - starts:
         scores[call] /= min((counts[one] for one in call.statements), default=1) ** COMMONNESS
-    if proof:
-        scores[proof[0]] = inf
+    scores |= dict.fromkeys(proof[:2], inf)
     while scores:
         best = max(scores, key=lambda call: (scores[call], call.number))
         del scores[best]

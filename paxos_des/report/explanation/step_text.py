@@ -5,7 +5,6 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
-from itertools import islice
 from statistics import median_low
 from typing import Any, NamedTuple
 
@@ -23,11 +22,10 @@ from paxos_des.report.differences import (
 from paxos_des.report.explanation.findings import Findings
 from paxos_des.report.explanation.step_words import StepWords, name_for
 from paxos_des.report.explanation.subject import RequestId, Subject
-from paxos_des.report.snapshots import is_same, is_variable, stored_name
+from paxos_des.report.snapshots import is_variable, stored_name
 from paxos_des.report.steps.handler_calls import RESTART, HandlerCall
 from paxos_des.report.story.story import Story
 from paxos_des.report.value_text import truncate
-from paxos_des.scenario.scenario import pluralize
 from paxos_des.sim.describe import format_duration
 from paxos_des.sim.events import ErrorEvent, LearnEvent, RecoveredEvent, RecoveringEvent, SendEvent
 from paxos_des.sim.link_words import join_names
@@ -40,8 +38,6 @@ _VERBS = ("ends ", "learns ", "installs ", "emits ", "stops")
 """The first words of the sentences of a protocol's reader whose subject is the node."""
 _SLOW = 2
 """A message is slow if it takes more than so many times the median delay of the run."""
-_QUESTION_STEPS_MAX = 200
-"""So many steps back, a node is searched for a newer question than the one that is answered."""
 
 
 class Clause(NamedTuple):
@@ -69,8 +65,7 @@ class StepWriter:
         results = list(self._results(call))
         sends, updates = list(self._sends(call)), self._updates(call)
         subject = "The restart" if call.kind == RESTART else "It"
-        certain = [one for one in updates if one is updates[0] or self._is_decrease(one)]
-        spelled = certain[:_SPELLED_MAX]
+        spelled = [*updates[:1], *filter(self._is_decrease, updates[1:])][:_SPELLED_MAX]
         sending = [clause.short for clause in sends]
 
         def text() -> str:
@@ -124,8 +119,6 @@ class StepWriter:
         if earlier is not call:
             who = "it" if earlier.node == call.node else earlier.node
             yield f"which {who} also got in #{earlier.number}"
-        elif question := _old_question(call):
-            yield question
 
     def _took_us(self, call: HandlerCall) -> int:
         return call.at_us - int(self._story.entries[call.message_id or 0]["time_us"])
@@ -158,7 +151,7 @@ class StepWriter:
         for kept in call.taken[:1]:
             assert kept.envelope is not None, kept.number
             message = self.words.message(kept.envelope, _VALUE_SIZE)
-            more = f" ({len(call.taken):,} messages in all)" if call.taken[1:] else ""
+            more = _in_all(call.taken, "messages")
             yield f"takes {message} from its inbox, which it got in #{kept.number}{more}"
 
     def _decisions(self, call: HandlerCall) -> Iterator[str]:
@@ -169,11 +162,13 @@ class StepWriter:
         yield from (text for text in sentences[:_NAMED_MAX] if text.startswith(_VERBS))
         if call.learned and not any(text.startswith("learns") for text in sentences):
             event = self._most_telling(call.learned, evidence)
-            yield words.learning(event, _VALUE_SIZE) + self._remark_on_learning(event)
+            more = _in_all(call.learned, "values")
+            yield words.learning(event, _VALUE_SIZE) + self._remark_on_learning(event) + more
         if call.replies:
             reply = self._most_telling(call.replies, evidence)
             fate = self._fate(reply, reply.to[0])
-            yield words.answer(reply, _VALUE_SIZE) + (fate and f" ({fate})")
+            more = _in_all(call.replies, "answers")
+            yield words.answer(reply, _VALUE_SIZE) + (fate and f" ({fate})") + more
 
     def _own_sentences(self, call: HandlerCall) -> Iterator[str]:
         """Yield further facts, also those that only the reader of a protocol knows."""
@@ -181,12 +176,6 @@ class StepWriter:
         others = [text for text in sentences if not text.startswith(_VERBS)]
         for text in others[:1]:
             yield f"{text}." if text[0].isupper() else f"Now {text}."
-        for verb, events, what in (
-            ("learns", call.learned, "value"),
-            ("sends", call.replies, "answer"),
-        ):
-            if events[1:]:
-                yield f"In all, it {verb} {pluralize(len(events), what)}."
         if call.lost_output_us is not None and not self.words.has_programs:
             crash = format_duration(call.lost_output_us)
             yield f"Some output waits for the disk, and is lost in the crash at {crash}."
@@ -224,7 +213,7 @@ class StepWriter:
         numbers that go down, and what later steps of the summary read.
         """
         found, read = self._found, []
-        if found and found.is_bookkeeping(call) and (call.sent or call.learned):
+        if found and found.is_bookkeeping(call):
             return []
         for later in found.calls if found else ():
             places = later.code.places(of_checks=True) if later.number >= call.number else []
@@ -268,7 +257,7 @@ class StepWriter:
         """Yield a clause for each type of message. Its fields are given if they are all alike."""
         by_type = defaultdict[str, list[SendEvent]](list)
         for sent in call.sent:
-            if type(sent.message) is not messages.Reply:
+            if sent.to and type(sent.message) is not messages.Reply:
                 by_type[self.words.kind(sent)].append(sent)
         for kind, events in by_type.items():
             texts = {self.words.message(sent, _MESSAGE_SIZE) for sent in events}
@@ -318,27 +307,8 @@ def _raising_code(call: HandlerCall) -> str:
     return code and f" in `{truncate(code)}`"
 
 
-def _old_question(call: HandlerCall) -> str:
-    """Return a remark if the sender has sent a message when it got one of this node, and this node
-    has since restarted, or sent it a different one of that type.
-    """
-    peer = call.source
-    asking = peer.source if peer and call.is_from_peer else None
-    if peer is None or asking is None or asking.node != call.node:
-        return ""
-    if any(type(one.message) is type(call.message) and one.to != (call.node,) for one in peer.sent):
-        return ""
-    for between in islice(call.earlier(), _QUESTION_STEPS_MAX):
-        if between is asking:
-            break
-        answer = f"in answer to its {peer.kind} of #{asking.number}"
-        if between.kind == RESTART:
-            return f"{answer}, before its crash"
-        for sent in between.sent:
-            is_alike = type(sent.message) is type(peer.message) and peer.node in sent.to
-            if is_alike and not is_same(sent.message, peer.message):
-                return answer
-    return ""
+def _in_all(items: Sequence[object], plural: str) -> str:
+    return f" ({len(items):,} {plural} in all)" if items[1:] else ""
 
 
 def _names_of(updates: Sequence[Update], spelled: Sequence[Update]) -> str:

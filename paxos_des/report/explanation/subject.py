@@ -89,11 +89,6 @@ class Subject:
             self._known_sides[id(update)] = sides, update
         return self._known_sides[id(update)][0]
 
-    def output_of(self, call: HandlerCall) -> Tokens:
-        """Return the tokens that a call sends, learns or answers."""
-        sent = [one.message for one in call.sent]
-        return self.decided_by(call) | self.tokens_in(sent)
-
     def decided_by(self, call: HandlerCall) -> Tokens:
         answered = (RequestId(one.to[0], one.message.sequence) for one in call.replies)
         return _NONE.union(answered, *map(self.decided_in, call.learned))

@@ -46,9 +46,7 @@ class Origins:
         return self._arrivals.get((client, number), [])
 
     def setters(self, place: StatePlace, number: int) -> Iterator[Origin]:
-        """Yield the steps before a number that have changed a value, the last first. A restart sets
-        all values except those of the storage.
-        """
+        """Yield the steps before a number that have changed a value, the last first."""
         path, name = place.path, place.path[0]
         candidates = self._candidates_for(place.node, name)
         end = bisect_left(candidates, number, key=lambda call: call.number)
@@ -59,8 +57,7 @@ class Origins:
                     self.calls[min(call.number, number - 1, len(self.calls) - 1)], is_exact=False
                 )
                 return
-            is_restored = call.kind == RESTART and not name.startswith("storage[")
-            is_new = new is not ABSENT and (is_restored or name in call.ended)
+            is_new = new is not ABSENT and name in call.ended
             if is_new or not is_same(old, new):
                 yield Origin(call)
             earlier = call.previous if call.kind != RESTART else None

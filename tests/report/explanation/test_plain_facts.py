@@ -217,8 +217,29 @@ def test_storage_that_a_process_holds_has_one_name():
 def test_a_restart_calls_no_value_changed_that_is_as_before():
     text = run_of(Lowers, faults=[{"at": "10us", "crash": "node-0", "duration": "1us"}]).explain(2)
 
-    assert "term = 5 (set in this step)" in text
+    assert "term = 5 (last changed in #1)" in text
     assert "changed in this step" not in text
+
+
+class KeepsMap(Node):
+    def on_start(self):
+        self.saved = self.storage.map("saved")
+        self.saved.setdefault(0, 7)
+        self.set_timer("go", 0.1)
+
+    def on_timer(self, name):
+        self.send(self.peers, Vote(1))
+        assert self.saved[0] == 0
+
+
+def test_a_value_that_survives_a_crash_was_last_changed_before_it():
+    run = run_of(KeepsMap, faults=[{"at": "50ms", "crash": "node-0", "duration": "1us"}])
+
+    assert "self.saved[0] = 7 (last changed in #1)" in run.explain(3)
+
+
+def test_a_message_to_nobody_is_not_called_sent():
+    assert "sends" not in run_of(KeepsMap).explain()
 
 
 def test_the_table_of_a_page_has_the_promises_for_all_slots():

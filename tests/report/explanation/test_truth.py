@@ -167,12 +167,12 @@ def assert_same_lines(call, rows, step, source):
 
 
 def setter_of(name, steps, number):
-    node = steps[number - 1].node
-    for earlier in range(number - 1, 0, -1):
-        step = steps[earlier - 1]
-        if step.node == node and step.before.get(name) != step.after.get(name):
-            return earlier
-    return None
+    """Return the last step after which a value was not as after the node's step before."""
+    node, value, setter = steps[number - 1].node, None, None
+    for earlier, step in enumerate(steps[: number - 1], start=1):
+        if step.node == node and step.after.get(name) != value:
+            value, setter = step.after.get(name), earlier
+    return setter
 
 
 FAULTS = [
