@@ -86,9 +86,10 @@ class StepWriter:
             if len(text()) > size:
                 sending[index] = clause.short
         sentences = [*filter(None, [text()]), *self._own_sentences(call)]
-        if not sentences and call.is_watched and not (call.updates or self.words.has_programs):
-            return f"{subject} changes no value, and sends nothing."
-        return " ".join(sentences)
+        if sentences or not call.is_watched or self.words.has_programs:
+            return " ".join(sentences)
+        changed = "only variables of its processes" if call.updates else "no value"
+        return f"{subject} changes {changed}, and sends nothing."
 
     def line(self, call: HandlerCall) -> str | None:
         """Return the line that raises the exception of the violation."""
@@ -111,17 +112,16 @@ class StepWriter:
 
     def _remarks_on_message(self, call: HandlerCall) -> Iterator[str]:
         origins, message = self._story.origins, call.message
-        if self._took_us(call) > _SLOW * self._usual_us:
-            yield f"sent {format_duration(self._took_us(call))} earlier"
-        earlier = origins.receivers(call.message_id, call.node)[0]
+        took_us = call.at_us - int(self._story.entries[call.message_id or 0]["time_us"])
+        if took_us > _SLOW * self._usual_us:
+            yield f"sent {format_duration(took_us)} earlier"
+        arrivals = origins.receivers(call.message_id, call.node)
         if type(message) is messages.Request:
-            earlier = origins.arrivals(message.command.client, message.command.sequence)[0]
-        if earlier is not call:
+            arrivals = origins.arrivals(message.command.client, message.command.sequence)
+        here = next(one for one in arrivals if one.node == call.node)
+        if (earlier := arrivals[0] if here is call else here) is not call:
             who = "it" if earlier.node == call.node else earlier.node
             yield f"which {who} also got in #{earlier.number}"
-
-    def _took_us(self, call: HandlerCall) -> int:
-        return call.at_us - int(self._story.entries[call.message_id or 0]["time_us"])
 
     @cached_property
     def _usual_us(self) -> float:

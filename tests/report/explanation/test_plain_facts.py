@@ -177,6 +177,28 @@ def test_a_step_counts_the_messages_that_it_takes_from_its_inbox():
     assert "which it got in #3 (3 messages in all)" in run_of(TakesLate).explain()
 
 
+class Counts(Node):
+    def run(self):
+        for _ in range(3):
+            yield self.sleep(0.1)
+
+
+def test_a_step_that_changes_only_variables_says_so():
+    assert "It changes only variables of its processes" in run_of(Counts).explain(node="node-0")
+
+
+class NeverAnswers(Node):
+    def on_request(self, request):
+        pass
+
+
+def test_a_repeated_request_names_its_earlier_arrival_at_the_same_node():
+    run = run_of(NeverAnswers, nodes=2, requests=1, request_timeout="50ms")
+
+    for node in ("node-0", "node-1"):
+        assert "which it also got" in run.explain(node=node).splitlines()[-1]
+
+
 class Log:
     def __init__(self, storage):
         self.storage = storage
