@@ -282,6 +282,12 @@ def _earlier(out: Path | None) -> set[str]:
 def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
     late = table.index[table["availability"].astype(float) < 1]
     scenarios = scenarios_of(provenance_of(table))
+    if any(is_closed_loop(one) and one.get("fsync", "0us") != "0us" for one in scenarios):
+        yield (
+            "With closed arrivals, a client writes to its own disk between an answer and its next "
+            "request. That takes up to twice the time of fsync, which lowers the throughput, and "
+            "is in no latency."
+        )
     places = (number * len(scenarios) // len(table) for number in late)
     closed = next((at for at in places if is_closed_loop(scenarios[at])), None)
     is_unserved = table["measured_requests"].isna() & (table["verdict"] != "violated")

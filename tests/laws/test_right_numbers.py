@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from shell import in_process
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
@@ -130,6 +131,17 @@ def test_a_latency_has_the_queue_of_the_client_but_not_its_disk():
     assert set(simulate(apart).stats.reply_us) == {4 * 10_000 + 5_000}
     # The client is busy for 40 ms with each request, and the next one arrives after 10 ms.
     assert set(np.diff(simulate(queued).stats.reply_us[1:])) == {30_000}
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(("fsync_ms", "per_second"), [(0, "25.0/s"), (20, "10.0/s")])
+def test_a_sweep_says_if_the_disk_of_a_client_lowers_the_throughput(fsync_ms, per_second):
+    keys = ("arrivals=closed", "max_in_flight=1", "delay=10ms", f"fsync={fsync_ms}ms")
+
+    printed = in_process("sweep", *(f"--set={key}" for key in keys), "--replications=1")[1]
+
+    assert per_second in printed  # four delays, one write of an acceptor, and two of the client
+    assert ("its own disk" in printed) == bool(fsync_ms)
 
 
 def test_a_reconfiguration_is_no_request_of_a_client():
