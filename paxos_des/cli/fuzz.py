@@ -77,7 +77,7 @@ _MEANT_TO_WAIT = (
     'nodes_needed = "all", or the number of nodes that it needs.'
 )
 _TAKES_NO_REQUESTS = (
-    "No process of the protocol receives a Request. To test it without clients, add "
+    "No process that clients ask receives a Request. To test the protocol without clients, add "
     "--set requests=0."
 )
 _DECLARE_SIZES = (
@@ -290,10 +290,11 @@ def _write(report: FuzzReport, words: Sequence[str]) -> None:
     if command := report.stuck_command("--out", new_folder()):
         print_text("")
         print_command("To shrink and explain the first schedule that was stuck", command)
-        kinds = scenario.definition.kinds.values()
-        if scenario.requests and kinds and all(map(ignores_requests, kinds)):
+        kinds = scenario.definition.kinds
+        asked = [kind for group, kind in kinds.items() if group in scenario.groups_asked]
+        if scenario.requests and asked and all(map(ignores_requests, asked)):
             print_text("", _TAKES_NO_REQUESTS)
-        elif spare_nodes(scenario) and any(declaration_of(kind) is None for kind in kinds):
+        elif spare_nodes(scenario) and None in map(declaration_of, kinds.values()):
             print_text("", _MEANT_TO_WAIT)
 
 
