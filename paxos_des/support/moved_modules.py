@@ -45,7 +45,6 @@ MOVED = {
     "protocol.scenario_space": "search.drawing.scenario_space",
     "report.explanation.dependencies": "report.explanation.ranking",
     "report.explanation.handler_calls": "report.steps.handler_calls",
-    "report.explanation.lost_values": "report.explanation.findings",
     "report.explanation.oddities": "report.explanation.findings",
     "report.explanation.waits": "report.steps.waits",
     "report.links": "sim.link_words",
