@@ -137,11 +137,14 @@ class Leader(Node):
             if settings.reads == "lease" and settings.phase1 == "stable":
                 held_us = holder_duration_us(settings.lease_duration_us, settings.max_clock_drift)
                 self.lease = lease(self, replica, held_us)
+        # Whoever replaces both proposers tests one of them in each run.
+        has_both = per_slot is not BasicProposer and stable is not StableProposer
+        is_stable = settings.phase1 == "stable"
         self._unused_parts = [
             (part, needs)
             for part, usual, is_used, needs in (
-                (per_slot, BasicProposer, settings.phase1 == "per-slot", 'phase1 = "per-slot"'),
-                (stable, StableProposer, settings.phase1 == "stable", 'phase1 = "stable"'),
+                (per_slot, BasicProposer, has_both or not is_stable, 'phase1 = "per-slot"'),
+                (stable, StableProposer, has_both or is_stable, 'phase1 = "stable"'),
                 (lease, Lease, self.lease is not None, 'reads = "lease"'),
             )
             if part is not usual and not is_used

@@ -12,7 +12,15 @@ from shell import in_process
 from paxos_des import Node, Scenario, simulate
 from paxos_des.checks.suite import CLASSIC, LAWS
 from paxos_des.errors import InputError
-from paxos_des.paxos import Accepted, Acceptor, Leader
+from paxos_des.paxos import (
+    Accepted,
+    Acceptor,
+    BasicProposer,
+    Leader,
+    Prepare,
+    Promise,
+    StableProposer,
+)
 from paxos_des.paxos.view.ballot_reader import BallotReader
 from paxos_des.search import Failure, fuzz
 from paxos_des.search.failures.failure import checks_for_fix
@@ -297,6 +305,47 @@ def test_a_leader_is_told_a_decision_with_one_call():
     assert run.ok
     assert sorted(one["slot"] for one in told) == list(range(10))
     assert run.leader_histories["leader-0"] == run.leader_histories["leader-1"]
+
+
+class PromisesNextSlot(Acceptor):
+    def _on_accept(self, sender, accept):
+        super()._on_accept(sender, accept)
+        self._on_prepare(sender, Prepare(accept.ballot, slot=accept.slot + 1))
+
+
+class IgnoresSlotPromises(Leader):
+    def on_message(self, sender, message):
+        if type(message) is not Promise or message.slot is None:
+            super().on_message(sender, message)
+
+
+def test_a_promise_for_one_slot_does_not_hide_the_phase_1_for_all():
+    protocol = {"acceptor": PromisesNextSlot, "leader": IgnoresSlotPromises}
+
+    assert simulate(Scenario(protocol=protocol, requests=3, max_in_flight=1)).ok
+
+
+class ReportsLaterSlots(Acceptor):
+    def _on_prepare_all(self, sender, prepare):
+        super()._on_prepare_all(sender, Prepare(prepare.ballot, from_slot=prepare.from_slot + 1))
+
+
+def test_a_promise_counts_only_for_the_slots_that_it_reports():
+    violation = simulate(Scenario(protocol=ReportsLaterSlots, requests=1)).first_violation
+
+    assert violation.check == "proposals"
+    assert violation.message.endswith("had reported only the votes of later slots")
+
+
+@pytest.mark.parametrize("phase1", ["stable", "per-slot"])
+def test_a_leader_that_replaces_both_proposers_gets_no_warning(phase1, recwarn):
+    class Mine(Leader):
+        def __init__(self, *arguments, **options):
+            basic, stable = (type("Own", (one,), {}) for one in (BasicProposer, StableProposer))
+            super().__init__(*arguments, per_slot=basic, stable=stable, **options)
+
+    assert simulate(Scenario(protocol=Mine, phase1=phase1, requests=1)).ok
+    assert not recwarn
 
 
 class Hints(Acceptor):

@@ -83,8 +83,7 @@ def test_the_roles_still_call_what_a_variant_overrides():
     protocol = {"acceptor": watching(Acceptor), "leader": Watched}
     for phase1 in ("per-slot", "stable"):
         keys = {"phase1": phase1, "requests": 20, "snapshot_interval": 3}
-        with pytest.warns(match="is never used"):
-            simulate("small-log", seed=1, protocol=protocol, **keys)
+        simulate("small-log", seed=1, protocol=protocol, **keys)
 
     private = {(kind, name) for kind in METHODS for name in METHODS[kind] if name[0] == "_"}
     assert private <= called

@@ -29,11 +29,15 @@ class _Phase1(msgspec.Struct, gc=False):
     quorum: tuple[NodeId, ...] | None = None
     """The acceptors whose promises the leader uses; None: it has not started phase 2."""
     has_votes: bool = False  # whether any of the promises reports one
+    from_slot: Slot = 0  # all of the promises report the votes from this slot on
     end: int = -1  # the number of the entry in which the leader has ended it
 
     def evidence(self) -> list[int]:
         counted = (one for name in self.quorum or () for one in self.promises.get(name, ()))
         return [self.end, *(promise.index for promise in counted)]
+
+
+_NOT_BEGUN = _Phase1({})
 
 
 class Proposals(Check):
@@ -72,6 +76,8 @@ class Proposals(Check):
         if phase is not None:
             if promise.votes:
                 phase.has_votes = True
+            if promise.from_slot:
+                phase.from_slot = max(phase.from_slot, promise.from_slot)
             phase.promises[entry.node] = (*phase.promises.get(entry.node, ()), entry)
 
     def _on_complete(self, entry: Phase1CompleteEvent) -> None:
@@ -98,19 +104,39 @@ class Proposals(Check):
     def _on_accept(self, entry: SendEvent) -> None:
         accept = entry.message
         ballot, slot = accept.ballot, accept.slot
-        if (ballot, slot) in self._phases:
-            phase = self._phases[ballot, slot]
-            if phase is None:
-                return  # it is sent again
-            self._phases[ballot, slot] = None
-        else:
+        phase = self._phases.get((ballot, slot), _NOT_BEGUN)
+        if phase is None:
+            return  # it is sent again
+        if phase.quorum is None:  # an acceptor may promise one slot unasked
             phase = self._phases.get((ballot, None))
+        else:
+            self._phases[ballot, slot] = None
         if phase is None or phase.quorum is None:
             message = f"{_describe_proposal(entry)} without phase 1"
             self.violate(entry.time_us, message, entry.index)
             return
         self._check_quorum(entry, phase, phase.quorum)
         self._check_value(entry, phase, phase.quorum)
+        if slot < phase.from_slot:
+            self._check_first_slots(entry, phase, phase.quorum)
+
+    def _check_first_slots(
+        self, entry: SendEvent, phase: _Phase1, quorum: tuple[NodeId, ...]
+    ) -> None:
+        """Require a quorum without the promises that begin after the slot of a proposal."""
+        slot = entry.message.slot
+        silent = [
+            name
+            for name in dict.fromkeys(quorum)
+            if all((one.message.from_slot or 0) > slot for one in phase.promises.get(name, ()))
+        ]
+        acceptors, quorums = self._configurations.at(slot)
+        if silent and not quorums.is_phase1(acceptors & set(quorum).difference(silent)):
+            message = (
+                f"{_describe_proposal(entry)}, but {join_names(silent)} had reported only the "
+                "votes of later slots"
+            )
+            self.violate(entry.time_us, message, *phase.evidence(), entry.index)
 
     def _check_quorum(self, entry: SendEvent, phase: _Phase1, quorum: tuple[NodeId, ...]) -> None:
         slot, ballot = entry.message.slot, entry.message.ballot
