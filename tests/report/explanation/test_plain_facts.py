@@ -250,8 +250,8 @@ class KeepsMap(Node):
         self.set_timer("go", 0.1)
 
     def on_timer(self, name):
-        self.send(self.peers, Vote(1))
-        assert self.saved[0] == 0
+        self.send(self.peers, Vote(self.saved[0]))
+        assert name != "go"
 
 
 def test_a_value_that_survives_a_crash_was_last_changed_before_it():
