@@ -17,9 +17,9 @@ from paxos_des.report.story.story import Story
 from paxos_des.report.view import view_of
 from paxos_des.sim.events import ErrorEvent
 
-STEPS_MAX, CERTAIN_MAX = 10, 12
-"""A summary has so many ranked steps, and so many that are in it whatever their rank. A schedule
-that delays more messages is not shrunk."""
+STEPS_MAX, RANKED_MIN, CERTAIN_MAX = 10, 7, 12
+"""A summary has so many steps. It has more if it needs them for so many ranked ones, besides those
+that are certain to be in it. A schedule that delays more messages is not shrunk."""
 
 
 class Findings:
@@ -51,8 +51,9 @@ class Findings:
         restarts = list(filter(_is_lossy_restart, watched))
         suspects = [*restarts, *self._of_variant(watched), *self._of_rules()]
         ranked = islice(ranked_calls(self.proof, suspects, story.origins), STEPS_MAX)
-        certain = dict.fromkeys((*self._of_overrides(), *self._of_crashes(restarts)))
-        self.calls = list(dict.fromkeys((*ranked, *islice(certain, CERTAIN_MAX))))
+        certain = [*dict.fromkeys((*self._of_overrides(), *self._of_crashes(restarts)))]
+        others = [call for call in ranked if call not in certain[:CERTAIN_MAX]]
+        self.calls = others[: max(RANKED_MIN, STEPS_MAX - len(certain))] + certain[:CERTAIN_MAX]
 
     def _of_overrides(self) -> list[HandlerCall]:
         """Return the steps that handle a message which a short schedule delays or repeats."""
@@ -75,9 +76,7 @@ class Findings:
                         yield from (origin.call, restart)
 
     def _of_repetition(self, calls: Sequence[HandlerCall]) -> list[HandlerCall]:
-        """If a request is executed twice, return where one is first learned for the second time,
-        and where it arrives, the later first.
-        """
+        """If a request is executed twice, return where it arrives, and is first learned again."""
         if self.twice is None:
             return []
         again = (call for call in calls for one in call.learned if one.index in self.learned_again)
