@@ -210,7 +210,7 @@ def _run_callbacks(event: Event) -> None:
             callback(event)
     except StopSimulation:  # a later run continues with the other callbacks
         event.callbacks = callbacks[callbacks.index(callback) + 1 :]
-        event.env.schedule(event, URGENT)
+        event.env.schedule(event, EventPriority(URGENT - 1))  # as SimPy does
         raise
     if not event._ok and not event.defused:
         raise event._value

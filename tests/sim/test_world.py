@@ -134,3 +134,19 @@ def test_runs_up_to_a_horizon_and_counts_its_calls() -> None:
     assert called == [7, 8, 9]
     assert env.now == 10
     assert (before, env.executed_calls) == (0, 4)  # three calls and the horizon
+
+
+def test_the_event_that_ends_a_run_calls_its_other_callbacks_first():
+    env, order = DeterministicEnvironment(), []
+    bell = env.timeout(5)
+
+    def note(name, *events):
+        yield from events
+        order.append(name)
+
+    bell.callbacks.append(lambda _: env.process(note("child")))
+    env.process(note("second", bell))
+    env.run(until=bell)
+    env.run()
+
+    assert order == ["second", "child"]
