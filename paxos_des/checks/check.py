@@ -219,7 +219,9 @@ class CheckContext(msgspec.Struct, frozen=True, kw_only=True):
     """Whether there may be replicas. Without them, their checks have nothing to judge."""
     has_own_roles: bool = False
     """Whether a role of Paxos may be a user's, which stores its state in any way."""
+    has_instant_disks: bool = False  # a write is durable at once
     has_old_role_rules: bool = False  # see the key `role_rules`
+    has_old_record_rules: bool = False  # see the key `record_rules`
     has_old_bug: bool = False  # see the key `mutant_rules`
     needs_answer: bool = False
     """Whether only an answer shows progress. A hosted library learns commands even if its adapter

@@ -6,7 +6,7 @@ that can change their run. So a file that lacks such a key is older than the cor
 Some releases did not state a key yet. Then the run is tried with the rules of each release.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from itertools import combinations
 from typing import NamedTuple
@@ -87,8 +87,11 @@ CORRECTIONS = (
     Correction("mutant_rules", "v1", _has_corrected_bug, is_sound=False),
     Correction("inbox_rules", "v1", _may_need_inbox, is_sound=False),
     Correction("role_rules", "v1", _has_own_roles, is_sound=False),
+    Correction("record_rules", "v1", _has_own_roles, is_sound=False, is_tried=False),
 )
 """The oldest comes first."""
+RULES_OF_CHECKS = ("role_rules", "record_rules")
+"""These keys change how a trace is judged."""
 
 
 def rules_to_save(run: RunInput, *, is_code: bool = False) -> dict[str, str]:
@@ -106,9 +109,16 @@ def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     scenario = run.scenario.replace(**old) if old else run.scenario
     older = () if has_made_with else older_rules(run._replace(scenario=scenario))
     scenarios = [scenario, *older, *_with_other_groups_asked(scenario)]
-    if "role_rules" in old:  # most runs are the same by today's rules, which a fix has to meet
-        return [*(one.replace(role_rules="v2") for one in scenarios), *scenarios]
+    # Most runs are the same by today's checks, which a fix has to meet.
+    if today := {key: getattr(Scenario, key) for key in RULES_OF_CHECKS if key in old}:
+        return [*(one.replace(**today) for one in scenarios), *scenarios]
     return scenarios
+
+
+def old_rules_of_checks(stated: Collection[str]) -> dict[str, str]:
+    """Return the rules that have judged a trace of a user's roles which states only these keys."""
+    old = {one.key: one.old for one in CORRECTIONS}
+    return {key: old[key] for key in RULES_OF_CHECKS if key not in stated}
 
 
 def _with_other_groups_asked(scenario: Scenario) -> Iterator[Scenario]:

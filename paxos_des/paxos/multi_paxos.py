@@ -49,6 +49,7 @@ from paxos_des.scenario.protocols import register
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import user_modules_of
 from paxos_des.sim.choices import ChoiceSource
+from paxos_des.sim.delays import Constant
 from paxos_des.sim.trace import Conversion, Trace
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.first_release import compat
@@ -272,7 +273,9 @@ class Paxos(ProtocolDefinition):
             reconfiguration_lag=cluster_config(scenario).reconfiguration_lag,
             scarce_slots=scarce_slots(scenario),
             has_own_roles=self.has_own_roles,
+            has_instant_disks=scenario.fsync == Constant(0),
             has_old_role_rules=scenario.role_rules == "v1",
+            has_old_record_rules=scenario.record_rules == "v1",
             has_old_bug=self._has_old_bug(scenario),
             may_apply=scenario.state_machine != "none",
             settings=settings if self.client is None else {},  # else, its roles may ignore them

@@ -110,6 +110,10 @@ class CommonKeys:
     """With `v1`, your own role of Paxos is judged by its stored records and by the time of its
     messages, and its storage is empty in `__init__`.
     """
+    record_rules: Literal["v1", "v2"] = "v2"
+    """With `v1`, the records of your own acceptor are not judged once it has stored anything else.
+    It may also lower a stored promise, and delete a vote before it stores its truncation point.
+    """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0

@@ -82,6 +82,7 @@ _WRITTEN_IF_SET = (
     "mutant_rules",
     "inbox_rules",
     "role_rules",
+    "record_rules",
     "timed_out",
     "clients_ask",
 )

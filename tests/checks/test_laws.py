@@ -252,7 +252,7 @@ def test_such_a_message_tells_of_the_usual_records_and_of_no_other_vote(
     run.propose(FIRST, B, slot=1)
     for name in ACCEPTORS:
         if has_other_data:
-            run.trace.add_write(0, name, (("mine", None, 1, False),))
+            run.trace.add_write(0, name, (("mine", None, (1, FIRST, B), False),))
         run.send(name, LEADERS[0], Own())
     run.learns(B, slot=1)
 

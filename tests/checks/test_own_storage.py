@@ -260,10 +260,14 @@ def test_a_name_that_the_base_class_has_taken_is_explained():
 
 @pytest.mark.parametrize(
     ("rules", "verdict", "check"),
-    [("v1", "ok", "durability"), ("v2", "not checked", "reported-votes")],
+    [
+        ({}, "ok", "durability"),
+        ({"role_rules": "v1"}, "ok", "durability"),
+        ({"record_rules": "v1"}, "not checked", "reported-votes"),
+    ],
 )
 def test_further_data_does_not_hide_a_lost_vote(rules, verdict, check, monkeypatch):
-    scenario = CRASHES.replace(protocol=Counts, role_rules=rules)
+    scenario = CRASHES.replace(protocol=Counts, **rules)
     assert simulate(scenario, seed=0).verdicts["durability"] == verdict
     monkeypatch.setattr(Counts, "bug", "votes")
     assert first_failure(scenario).first_violation.check == check
@@ -279,7 +283,7 @@ def test_an_acceptor_that_stores_no_vote_is_told_so(kind, monkeypatch, tmp_path)
 
 
 LOW, HIGH = Ballot(1, 0), Ballot(2, 1)
-WRITE, VOTE = (DurableEvent, "own", None, 0), Accepted(0, LOW, NOOP)
+WRITE, VOTE = (DurableEvent, "own", None, (0, HIGH, NOOP)), Accepted(0, LOW, NOOP)
 RECORD = (DurableEvent, "votes", 0, Voted(0, LOW, NOOP))
 DELETE = (DurableEvent, "votes", 0, None, True)
 

@@ -97,6 +97,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "mutant_rules",
         "inbox_rules",
         "role_rules",
+        "record_rules",
         "clients_ask",
         "recovery_bound",
         "timed_out",

@@ -10,6 +10,8 @@ votes that it has stored as `Acceptor` does.
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
+from functools import partial
+from math import inf
 from typing import Any, NamedTuple
 
 import msgspec
@@ -19,17 +21,16 @@ from paxos_des.checks.values import describe_value
 from paxos_des.checks.watermark import LowWatermark
 from paxos_des.names import NodeId
 from paxos_des.node.values import same_value
+from paxos_des.paxos.checks.acceptor_disk import NO_BALLOT, AcceptorDisk
 from paxos_des.paxos.checks.acceptor_state import as_ballot
-from paxos_des.paxos.checks.plain_writes import is_plain, is_value, votes_in
+from paxos_des.paxos.checks.plain_writes import is_value, votes_in
 from paxos_des.paxos.checks.quorum_rule import QuorumRule
 from paxos_des.paxos.checks.votes import QuorumsBySlot
-from paxos_des.paxos.messages import KINDS, Accept, Accepted, Promise
+from paxos_des.paxos.messages import KINDS, Accept, Accepted, Prepare, Promise
 from paxos_des.paxos.records import Voted
 from paxos_des.paxos.types import Ballot, Slot, Vote
-from paxos_des.sim.events import DurableEvent, LearnEvent, SendEvent, TraceEvent
+from paxos_des.sim.events import DurableEvent, LearnEvent, RestartEvent, SendEvent, TraceEvent
 
-NO_BALLOT = Ballot(-1, -1)
-"""Lower than every ballot, also of a variant that uses round 0."""
 _KINDS = frozenset(KINDS)
 
 AnyVote = Accept | Accepted | Vote | Voted
@@ -105,7 +106,10 @@ class BallotHistory:
         # acceptor.
         self.last_unread: dict[NodeId, int] = {}
         self.may_miss_proposals = False
-        self.not_plain: set[NodeId] = set()  # see `plain_writes`
+        self.disks: defaultdict[NodeId, AcceptorDisk] = defaultdict(
+            partial(AcceptorDisk, has_old_rules=context.has_old_record_rules)
+        )  # only with a user's roles
+        self._highest_round = 0  # of any `Prepare`
         # Called with a new proposal or vote, and with its slot and ballot.
         self.on_proposal: list[Callable[[TraceEvent, Slot, Ballot], object]] = []
         self.on_vote: list[Callable[[TraceEvent, Slot, Ballot], object]] = []
@@ -128,6 +132,8 @@ class BallotHistory:
         if self._has_own_roles:
             observers |= {
                 SendEvent: self._on_any_data,
+                RestartEvent: self._on_restart,
+                Prepare: self._on_prepare,
                 DurableEvent: self._on_write,
                 LearnEvent: self._on_learn,
             }
@@ -144,10 +150,40 @@ class BallotHistory:
         report = self.highest_for_all.get(node)
         return bound if report is None else max(bound, report.ballot)
 
-    def may_have_voted(self, node: NodeId, since: int) -> bool:
+    def may_have_voted(self, node: NodeId, slot: Slot, ballot: Ballot, since: int) -> bool:
         """Return whether an unread message after this index may have told of an unknown vote."""
-        has_records = node in self._untold and node not in self.not_plain
+        has_records = node in self._untold and not self.may_hold_vote(node, slot, ballot)
         return self.last_unread.get(node, -1) > since and not has_records
+
+    def proposed_at(self, slot: Slot, ballot: Ballot) -> int:
+        """Return the index of an entry before which no acceptor can have voted in a ballot."""
+        proposal = self.slots[slot].proposals.get(ballot) if slot in self.slots else None
+        return -1 if proposal is None or self.may_miss_proposals else proposal.entry.index
+
+    def may_hold_vote(self, node: NodeId, slot: Slot, ballot: Ballot) -> bool:
+        """Return whether a vote may be on a disk in a form of the user's own."""
+        disk, since = self.disks[node], self.proposed_at(slot, ballot)
+        if not disk.is_readable or disk.may_hold_record(slot, ballot, since):
+            return True
+        has_older_vote = (
+            NO_BALLOT < disk.records.voted_in(slot) < ballot
+        )  # which may have the value
+        return has_older_vote and self.may_hold_promise(node, ballot, since)
+
+    def may_hold_promise(self, node: NodeId, ballot: Ballot, since: int = -1) -> bool:
+        """Return the same for a promise. Its round is enough, and may be stored in advance."""
+        # An acceptor may promise one more round after each restart.
+        highest = max(self._highest_round, ballot.round) + self.disks[node].restarts
+        disk = self.disks[node]
+        limit = inf if self.may_miss_proposals else highest
+        return not disk.is_readable or disk.may_hold_number(ballot.round, limit, since)
+
+    def highest_report(self, node: NodeId, slot: Slot | None) -> Report | None:
+        """Return the highest promise of an acceptor for one slot alone, or for all slots."""
+        if slot is None:
+            return self.highest_for_all.get(node)
+        reports = self.slots[slot].reports.get(node, ()) if slot in self.slots else ()
+        return max(reports, key=lambda report: report.ballot, default=None)
 
     def is_quorum(self, slot: Slot, voters: Collection[NodeId]) -> bool:
         acceptors, quorums = self.configurations.at(slot)
@@ -180,6 +216,7 @@ class BallotHistory:
         slot, node, ballot = vote.slot, entry.node, as_ballot(vote.ballot)
         if untold := self._untold.get(node):
             untold.pop((slot, ballot), None)
+        self._look_for_record(node, slot, ballot)
         if slot < self.watermark.slot:
             return
         if not self.is_true(vote):
@@ -200,6 +237,11 @@ class BallotHistory:
                 self._compare(entry, slot, report)
         self._on_new_vote(entry, slot, ballot)
 
+    def _look_for_record(self, node: NodeId, slot: Slot, ballot: Ballot) -> None:
+        disk = self.disks.get(node)
+        if disk is not None and disk.records.voted_in(slot) < ballot and disk.relies_on_records:
+            disk.may_keep_state_elsewhere = self.may_hold_vote(node, slot, ballot)
+
     def _on_new_vote(self, entry: TraceEvent, slot: Slot, ballot: Ballot) -> None:
         history = self.slots[slot]
         is_open = history.chosen_in is None and ballot in history.proposals
@@ -208,6 +250,13 @@ class BallotHistory:
             self.configurations.on_chosen(slot, history.proposals[ballot].value)
         for observer in self.on_vote:
             observer(entry, slot, ballot)
+
+    def _on_restart(self, entry: RestartEvent) -> None:
+        if is_acceptor(entry.node):
+            self.disks[entry.node].restart(entry.index)
+
+    def _on_prepare(self, entry: SendEvent) -> None:
+        self._highest_round = max(self._highest_round, as_ballot(entry.message.ballot).round)
 
     def _on_accept(self, entry: SendEvent) -> None:
         accept = entry.message
@@ -235,6 +284,9 @@ class BallotHistory:
             self.add_vote(entry, vote)
             highest[vote.slot] = max(as_ballot(vote.ballot), highest.get(vote.slot, NO_BALLOT))
         ballot, slot = as_ballot(promise.ballot), promise.slot
+        disk = self.disks.get(node)
+        if disk is not None and disk.records.bound(slot) < ballot and disk.relies_on_records:
+            disk.may_keep_state_elsewhere = self.may_hold_promise(node, ballot)
         if slot is None:
             self._add_for_all(entry, Report(ballot, promise.from_slot or 0, highest, entry.index))
         elif slot >= self.watermark.slot:
@@ -282,10 +334,7 @@ class BallotHistory:
 
     def _on_write(self, entry: DurableEvent) -> None:
         node = entry.node
-        if not is_acceptor(node):
-            return
-        if not is_plain(entry):
-            self.not_plain.add(node)
+        if not (is_acceptor(node) and self.disks[node].add(entry)):
             return
         for vote in votes_in(entry):
             if self.is_true(vote):

@@ -11,8 +11,8 @@ from paxos_des.checks.check import Check, Observers, Verdict
 from paxos_des.checks.values import describe_value
 from paxos_des.names import NodeId, index_of
 from paxos_des.node.values import same_value
+from paxos_des.paxos.checks.acceptor_disk import NO_BALLOT
 from paxos_des.paxos.checks.ballot_history import (
-    NO_BALLOT,
     AnyVote,
     BallotHistory,
     HiddenVote,
@@ -241,7 +241,11 @@ class LearnedIsVoted(_Law):
             unknown = (ballot for ballot in facts.votes if ballot not in facts.proposals)
             proposed_at = dict.fromkeys((*ballots, *unknown, NO_BALLOT), -1)
         for ballot, index in proposed_at.items():
-            unread = (name for name in history.last_unread if history.may_have_voted(name, index))
+            unread = (
+                name
+                for name in history.last_unread
+                if history.may_have_voted(name, slot, ballot, index)
+            )
             if history.is_quorum(slot, {*facts.votes.get(ballot, ()), *unread}):
                 return True
         return False

@@ -1,8 +1,9 @@
 """Tells the writes of `Acceptor` from those in a form of a user's own.
 
-An acceptor is *plain* as long as it has stored nothing but the records of `Acceptor`, each in its
-place. Only then do checks know what its disk holds.
+A write is *plain* if it stores or deletes records of `Acceptor`, each in its place.
 """
+
+from typing import Any
 
 import msgspec
 
@@ -13,6 +14,8 @@ from paxos_des.sim.events import DurableEvent
 
 _RECORDS: dict[str, type[Promised | Voted]] = {"promises": Promised, "votes": Voted}
 """The maps of `Acceptor`, and what they hold."""
+ITEMS = (*_RECORDS, "promised", "truncated_below")
+"""All that `Acceptor` stores."""
 
 
 def is_plain(entry: DurableEvent) -> bool:
@@ -34,10 +37,16 @@ def is_plain(entry: DurableEvent) -> bool:
 
 def votes_in(entry: DurableEvent) -> list[Voted]:
     """Return the votes that a plain write stores."""
-    if entry.item != "votes" or entry.deleted:
+    return stored_records(entry) if entry.item == "votes" else []
+
+
+def stored_records(entry: DurableEvent) -> list[Any]:
+    """Return the records that a plain write stores in one of the maps."""
+    if entry.deleted:
         return []
+    kind = _RECORDS[entry.item]
     records = entry.value.values() if entry.key is None else [entry.value]
-    return [one if isinstance(one, Voted) else msgspec.convert(one, Voted) for one in records]
+    return [one if isinstance(one, kind) else msgspec.convert(one, kind) for one in records]
 
 
 def _is_record(value: object, kind: type[Promised | Voted]) -> bool:

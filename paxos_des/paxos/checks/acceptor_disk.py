@@ -1,0 +1,176 @@
+"""What is on the disk of a user's acceptor: the records of `Acceptor`, and other data.
+
+Checks judge the records. They cannot read other data, so they ask only whether it *may hold* a
+promise, a vote or a truncation point that has no record. In doubt, it may: the check then says
+"not checked", and accuses nobody.
+"""
+
+import re
+from collections.abc import Hashable, Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+import msgspec
+
+from paxos_des.node.values import same_value, value_key
+from paxos_des.node.values.encoding import encodable
+from paxos_des.paxos.checks.acceptor_state import as_ballot
+from paxos_des.paxos.checks.plain_writes import ITEMS, is_plain, stored_records
+from paxos_des.paxos.types import Ballot, Slot
+from paxos_des.sim.events import DurableEvent
+
+NO_BALLOT = Ballot(-1, -1)
+"""Lower than every ballot, also of a variant that uses round 0."""
+_LABEL_BYTES_MAX = 40
+"""A version or a name is at most so long, as JSON. A longer value may be encoded in any way."""
+
+
+@dataclass(slots=True)
+class _OtherValue:
+    """An item that `Acceptor` does not have, or one key of such an item."""
+
+    key: Any
+    value: Any
+    changed_at: int  # the index of the entry
+    is_initial: bool  # it is older than the first record, and has never changed
+    is_counting: bool  # it began at 0 or 1, and has only risen by 1
+
+    @property
+    def is_number(self) -> bool:
+        return self.value is None or isinstance(self.value, int | float)
+
+
+@dataclass(slots=True)
+class Records:
+    """The ballots in the items of `Acceptor`."""
+
+    promised: Ballot = NO_BALLOT
+    promises: dict[Slot, Ballot] = field(default_factory=dict)
+    votes: dict[Slot, Ballot] = field(default_factory=dict)
+
+    def voted_in(self, slot: Slot) -> Ballot:
+        return self.votes.get(slot, NO_BALLOT)
+
+    def bound(self, slot: Slot | None) -> Ballot:
+        """Return the highest ballot that binds a slot, or all slots."""
+        if slot is None:
+            return self.promised
+        return max(self.promised, self.promises.get(slot, NO_BALLOT), self.voted_in(slot))
+
+
+class AcceptorDisk:
+    """Follows the durable writes of one acceptor.
+
+    Attributes
+    ----------
+    is_readable
+        False once an item of `Acceptor` has had another form. With `has_old_rules`, also after any
+        other data.
+    may_keep_state_elsewhere
+        Whether it has told of a promise or a vote that had no record, and may have been in other
+        data. Its records may then be only a copy, which it does not read after a restart.
+    """
+
+    def __init__(self, *, has_old_rules: bool) -> None:
+        self.is_readable = True
+        self.may_keep_state_elsewhere = False
+        self.records, self.records_before_restart = Records(), Records()
+        self.restarts, self.restarted_at = 0, -1  # their number, and the index of the last
+        self.truncated_below: Slot = 0
+        self.replaced = NO_BALLOT  # the ballot of the record that the last plain write has replaced
+        self._has_stored_record = False
+        self._has_old_rules = has_old_rules
+        self._others: dict[tuple[str, Hashable], _OtherValue] = {}
+
+    @property
+    def relies_on_records(self) -> bool:
+        return self.is_readable and not self.may_keep_state_elsewhere
+
+    def add(self, entry: DurableEvent) -> bool:
+        """Apply a write, and return whether it is plain."""
+        if is_plain(entry):
+            self._add_plain(entry)
+            return True
+        if entry.item in ITEMS or self._has_old_rules:
+            self.is_readable = False
+        else:
+            self._add_other(entry)
+        return False
+
+    def _add_plain(self, entry: DurableEvent) -> None:
+        self._has_stored_record = True
+        if entry.item == "truncated_below":
+            self.truncated_below = entry.value
+        elif entry.item == "promised":
+            self.replaced = self.records.promised
+            self.records.promised = NO_BALLOT if entry.deleted else as_ballot(entry.value.ballot)
+        else:
+            ballots = self.records.votes if entry.item == "votes" else self.records.promises
+            if entry.key is None:
+                ballots.clear()
+            elif type(entry.key) is int:
+                self.replaced = ballots.pop(entry.key, NO_BALLOT)
+            for record in stored_records(entry):
+                ballots[record.slot] = as_ballot(record.ballot)
+
+    def _add_other(self, entry: DurableEvent) -> None:
+        place, value = (entry.item, value_key(entry.key)), entry.value
+        old = self._others.get(place)
+        if entry.deleted:
+            if old is not None:  # a late message may tell of it; one stands for all of its item
+                self._others[entry.item, "deleted"] = self._others.pop(place)
+        elif old is None or not same_value(old.value, value):
+            is_initial = old is None and not self._has_stored_record
+            is_counting = type(value) is int and (
+                value in (0, 1) if old is None else old.is_counting and value == old.value + 1
+            )
+            self._others[place] = _OtherValue(
+                entry.key, value, entry.index, is_initial, is_counting
+            )
+
+    def restart(self, index: int) -> None:
+        records = self.records
+        self.restarts, self.restarted_at = self.restarts + 1, index
+        self.records_before_restart = Records(
+            records.promised, {**records.promises}, {**records.votes}
+        )
+
+    def may_hold_record(self, slot: Slot | None, ballot: Ballot, since: int) -> bool:
+        """Return whether other data may hold a whole vote or promise that is later than an entry.
+        A number is too little for that, unless its key is the slot.
+        """
+        for other in self._may_show(ballot.round, since):
+            if not other.is_number or (slot is not None and other.key == slot):
+                return True
+        return False
+
+    def may_hold_number(self, number: int, highest: float, since: int = -1) -> bool:
+        """Return whether other data may hold a round or a slot that is later than an entry.
+
+        `highest` is the highest such number in the run. What has counted beyond the next one is a
+        counter of something else. So is what has not reached the number, unless it replaces the
+        usual promise: it may then count blocks of rounds.
+        """
+        lowest = 0 if self.records.promised == NO_BALLOT else number
+        for other in self._may_show(number, since):
+            if not other.is_counting or lowest <= other.value <= highest + 1:
+                return True
+        return False
+
+    def _may_show(self, number: int, since: int) -> Iterator[_OtherValue]:
+        """Yield what has changed after an entry, except for a label, such as a version, that has
+        only lower numbers.
+        """
+        for other in reversed(self._others.values()):
+            if other.changed_at <= since:
+                continue
+            is_fixed = other.is_initial and self._has_stored_record
+            if not (is_fixed and _is_label_below(other.value, number)):
+                yield other
+
+
+def _is_label_below(value: object, number: int) -> bool:
+    text = msgspec.json.encode(encodable(value), enc_hook=repr)
+    if len(text) > _LABEL_BYTES_MAX:
+        return False
+    return all(int(digits) < number for digits in re.findall(rb"\d+", text))
