@@ -36,7 +36,7 @@ def why_clients_are_missing(cluster: Cluster, wanted: Scenario) -> str | None:
     """Return a sentence if a process waits for requests, although its code did not show that. The
     user's own scenario tells whether they `wanted` a run without clients.
     """
-    node = cluster.roster.awaits_requests
+    node = max(cluster.roster.awaiting_requests, default=None)
     if node is None or cluster.scenario.names_asked:
         return None
     if "requests" in wanted.given_keys or ("clients" in wanted.given_keys and not wanted.clients):

@@ -192,6 +192,11 @@ def _doubts_about_calls(it: Scenario) -> Iterator[Doubt]:
     for group in deaf if others and it.requests else ():
         why = f"it receives only other messages (set clients_ask={others})"
         yield Doubt(f"a request to {group}", why)
+    if it.clients_ask == "auto" and it.requests and len(kinds) > 1:
+        for group in it.definition.groups_with_processes:
+            if group not in it.groups_asked:
+                has_got, why_not = partial(_has_got_request, group), partial(_why_no_request, group)
+                yield Doubt(f"receive(Request) in {group}", "", has_got, why_of=why_not)
 
 
 def _doubts_about_costs(it: Scenario, asked: Asked) -> Iterator[Doubt]:
@@ -303,7 +308,8 @@ def _general_rules(it: Scenario) -> list[_Rule]:
          it.definition.declared.has_programs),
         (("mutant_rules",), "no built-in bug was corrected for these settings",
          it.definition.has_corrected_bug(it)),
-        (("role_rules",), "it needs your own role of Paxos", it.definition.has_own_roles),
+        (("role_rules", "record_rules"), "it needs your own role of Paxos",
+         it.definition.has_own_roles),
         (("inbox_rules",), "no run has failed by the old rule",
          lambda _: False),  # a violation refutes all doubts
         (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),
@@ -394,6 +400,20 @@ def _reads_its_inbox(kind: type, cluster: Cluster) -> bool:
     inboxes = [one.runtime.inbox for one in machines if one.runtime.inbox is not None]
     is_used = any(one.is_used or one.run is not None for one in inboxes)
     return is_used or all(one.is_empty for one in inboxes)
+
+
+def _has_got_request(group: str, cluster: Cluster) -> bool:
+    return not cluster.roster.with_requests.isdisjoint(cluster.scenario.groups[group])
+
+
+def _why_no_request(group: str, cluster: Cluster) -> str:
+    """Return nothing unless a process of the group has waited for a request."""
+    scenario = cluster.scenario
+    if cluster.roster.awaiting_requests.isdisjoint(scenario.groups[group]):
+        return ""
+    return (
+        f"no client asks that group (set clients_ask={','.join((*scenario.groups_asked, group))})"
+    )
 
 
 def _has_sent(cluster: Cluster) -> bool:

@@ -48,6 +48,8 @@ class Inbox:
         """Resume the process that has waited longest for such a message, or else keep it. Return
         False instead of keeping it if the node has written the `handler` for it.
         """
+        if type(message) is Request:
+            self._roster.with_requests.add(self._node.name)
         for timer, (wanted, resume) in self.waiting.items():
             if not wanted.types or isinstance(message, wanted.types):
                 del self.waiting[timer]
@@ -71,7 +73,7 @@ class Inbox:
         """Take out the oldest message that a process wants. If there is none, let it wait."""
         try:
             if isinstance(_REQUEST, wanted.types) and not isinstance((), wanted.types):
-                self._roster.awaits_requests = self._node.name
+                self._roster.awaiting_requests.add(self._node.name)
         except TypeError:
             refuse_argument("receive", "classes of messages", wanted.types)
         self.is_used = True

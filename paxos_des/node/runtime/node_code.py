@@ -3,6 +3,7 @@
 It runs none of that code. So it also counts a path that no run takes.
 """
 
+import builtins
 from collections.abc import Callable, Iterator
 from dis import Instruction
 from functools import cached_property, lru_cache
@@ -18,6 +19,7 @@ from paxos_des.support.references import Reference, Unresolved, outer_variables,
 
 _NODE_VARIABLES = ("self", "node")
 """A variable or attribute with such a name holds the node, unless its value is known."""
+_CALLS = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
 
 
 class _Function(NamedTuple):
@@ -126,9 +128,29 @@ class NodeCode:
         """False if each `receive` lists classes of other messages, or there is none."""
         for function in self._naming("receive"):
             steps = function.references()
-            for _, (name, _, owner) in steps:
+            for step, (name, _, owner) in steps:
                 is_call = name == "receive" and owner and self._may_be_node(owner)
-                if is_call and not _lists_other_classes(steps):
+                if is_call and not self._are_other_classes(_positional_arguments(step, steps)):
+                    return True
+        return False
+
+    def _are_other_classes(self, arguments: list[Reference]) -> bool:
+        """Return whether all arguments of a `receive` are known classes that no request has."""
+        if not arguments or not isinstance(arguments[0].value, type):
+            return False
+        for argument in arguments:
+            if not _names_classes(argument) or self._is_assigned(argument):
+                return False
+            if any(_has(argument, base) for base in Request.__mro__):
+                return False
+        return True
+
+    def _is_assigned(self, reference: Reference) -> bool:
+        """Return whether the code may replace the value of an attribute or a global variable."""
+        store = "STORE_GLOBAL" if reference.owner is None else "STORE_ATTR"
+        for function in self._naming(reference.name):
+            for step, _ in function.references():
+                if (step.opname, step.argval) == (store, reference.name):
                     return True
         return False
 
@@ -159,16 +181,45 @@ def _has(reference: Reference, target: Any) -> bool:  # noqa: ANN401 - a class o
     return reference.stands_for(target)
 
 
-def _lists_other_classes(steps: Iterator[tuple[Instruction, Reference]]) -> bool:
-    """Read the arguments of a `receive`. Return whether they are classes that no request has."""
-    arguments: list[Reference] = []
+def _names_classes(reference: Reference) -> bool:
+    """Return whether something is known to be a class, or several of them."""
+    name, value = reference.name, reference.value
+    if value is Unresolved.IMPORTED:  # only its name is known
+        is_built_in = isinstance(getattr(builtins, name, None), type)
+        return is_built_in or (name[0].isupper() and not name.isupper())
+    if isinstance(value, tuple | list | set | frozenset | dict):
+        return bool(value) and all(isinstance(one, type) for one in value)
+    return isinstance(value, type | UnionType)
+
+
+def _positional_arguments(
+    receive: Instruction, steps: Iterator[tuple[Instruction, Reference]]
+) -> list[Reference]:
+    """Read on to the call of a `receive`. Return what its arguments name, except for `timeout`."""
+    named: list[Reference] = []
+    joined = 0  # so many names share their argument with the one before, as in `Ping | Pong`
+    before = receive
     for step, reference in steps:
-        if step.opname.startswith("CALL"):
+        if step.opname in _CALLS and not _begins_after(step, receive):
+            has_timeout = step.opname == "CALL_KW" or before.opname == "KW_NAMES"
+            return named[: step.argval - 1 + joined] if has_timeout else named
+        if step.opname == "LOAD_CONST" and step.argval == "timeout":  # it follows `*classes`
             break
-        if reference.owner is not None and arguments:
-            arguments.pop()  # only its attribute is an argument
+        if step.opname == "BUILD_TUPLE":
+            joined += step.argval - 1
+        elif step.opname == "BINARY_OP" and step.argrepr == "|":
+            joined += 1
+        if reference.owner is not None and named:
+            named.pop()  # only its attribute is an argument
         if reference.name:
-            arguments.append(reference)
-    if not arguments or not isinstance(arguments[0].value, type):
+            named.append(reference)
+        before = step
+    return named
+
+
+def _begins_after(step: Instruction, other: Instruction) -> bool:
+    """Return whether the source of an instruction begins behind the end of another one."""
+    begin, end = step.positions, other.positions
+    if begin is None or end is None or None in (*begin, *end):
         return False
-    return not any(_has(one, base) for one in arguments for base in Request.__mro__)
+    return (begin.lineno, begin.col_offset) >= (end.end_lineno, end.end_col_offset)

@@ -48,7 +48,8 @@ class Roster:
         self.has_long_timer = False  # a node has set one that a shorter horizon would refuse
         self.has_early_output = False  # a node has sent with `waits=False`
         self.has_recovery = False  # a node has called `begins_recovery`
-        self.awaits_requests: NodeId | None = None  # a node that has called `receive(Request)`
+        self.awaiting_requests: set[NodeId] = set()  # they have called `receive(Request)`
+        self.with_requests: set[NodeId] = set()  # their inbox has had one
         self.restores_early = False  # the `__init__` of a user's role may read the storage
         self.has_old_inboxes = False  # see the key `inbox_rules`
         self.of_programs: Any = None  # only the `ProgramHooks` know what it is
