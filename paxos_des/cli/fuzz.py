@@ -67,6 +67,7 @@ from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
 from paxos_des.search.fuzzing.report import CONFIDENCE, DEFAULT_SEEDS, Bug, FuzzProgress, FuzzReport
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.untried import options_for_deadline
+from paxos_des.search.fuzzing.worker import StuckSchedule
 from paxos_des.sim.describe import MOVED_TIMERS
 from paxos_des.support.time_limit import TimeIsUp, closing_time_s, seconds_left, time_limit
 from paxos_des.testing.pytest_plugin import failure_folder
@@ -296,6 +297,9 @@ def _write(report: FuzzReport, words: Sequence[str]) -> None:
             print_text("", _TAKES_NO_REQUESTS)
         elif spare_nodes(scenario) and None in map(declaration_of, kinds.values()):
             print_text("", _MEANT_TO_WAIT)
+    elif not report.bugs and (command := report.late_command("--out", new_folder())):
+        print_text("")
+        print_command("To shrink and explain the first schedule that was late", command)
 
 
 def _print_next_step(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> None:
@@ -385,6 +389,9 @@ def _verdicts(report: FuzzReport) -> Iterator[Row]:
     if (stuck := report.first_stuck) is not None:
         runs = pluralize(report.stuck, "schedule")
         yield "stuck", f"{runs}, first with seed {stuck.seed}: {stuck.message}"
+    if (late := report.first_late) is not None:
+        runs = f"{pluralize(report.late, 'schedule')} missed the deadline but not a longer one"
+        yield "late", f"{runs}, first with seed {late.seed}: {late.message}"
     for one in report.reasons.values():
         yield "unknown", f"{one}{report.about_seed(one.seed)}"
 
@@ -556,7 +563,9 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "violated": report.violated,
         "unknown": report.unknown,
         "stuck": report.stuck,
-        "first_stuck": _stuck_document(report),
+        "first_stuck": _deadline_document(report.first_stuck, report.stuck_command()),
+        "late": report.late,
+        "first_late": _deadline_document(report.first_late, report.late_command()),
         "undecided": {check: len(seeds) for check, seeds in report.undecided.items()},
         "reasons": list(report.reasons.values()),
         "unanswered": report.unanswered,
@@ -625,10 +634,10 @@ def _five_nodes_document(report: FuzzReport, words: Sequence[str]) -> dict[str, 
     }
 
 
-def _stuck_document(report: FuzzReport) -> dict[str, Any] | None:
-    if (stuck := report.first_stuck) is None:
+def _deadline_document(first: StuckSchedule | None, command: str | None) -> dict[str, Any] | None:
+    if first is None:
         return None
-    return {"seed": stuck.seed, "what": stuck.message, "command": report.stuck_command()}
+    return {"seed": first.seed, "what": first.message, "command": command}
 
 
 def _bug_document(bug: Bug, folder: Path | None, command: str) -> dict[str, Any]:

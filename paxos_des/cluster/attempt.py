@@ -29,3 +29,4 @@ class Attempt:
     situations: Collection[str] = ()  # see `Situations`
     sent: Collection[type] = ()  # the types of its messages
     stall: Violation | None = None  # of a deadline that the search has added, so it does not count
+    late: Violation | None = None  # likewise, but the run meets a longer deadline

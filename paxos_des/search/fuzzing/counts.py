@@ -46,11 +46,15 @@ def count_chunks(report: FuzzReport, chunks: Sequence[Chunk], stop: int) -> Coun
 
 
 def _count_further_findings(report: FuzzReport, chunk: Chunk, stop: int) -> None:
-    """Add what is no violation of the search: being stuck, and violations with five nodes."""
+    """Add what is no violation of the search: missed deadlines, and violations with five nodes."""
     for one in chunk.stuck:
         if one.seed < stop:
             report.stuck += 1
             report.first_stuck = report.first_stuck or one
+    for one in chunk.late:
+        if one.seed < stop:
+            report.late += 1
+            report.first_late = report.first_late or one
     for violation in chunk.with_five_nodes:
         if violation.after_seed < stop:
             report.with_five_nodes = report.with_five_nodes or violation

@@ -14,11 +14,13 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from hashlib import sha256
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any, NoReturn
 
 import msgspec
 
+from paxos_des.cluster.check_selection import checks_of
 from paxos_des.errors import InputError, short_repr
 from paxos_des.scenario.keys import format_keys
 from paxos_des.scenario.user_code import hash_of
@@ -51,7 +53,7 @@ def _header_of(config: FuzzConfig) -> dict[str, Any]:
         keys = {key: keys[key] for key in keys if key in ("protocol", *config.scenario.given_keys)}
     return {
         "format": "paxos-des-fuzz",
-        "version": 11,
+        "version": 12,
         "default search": config.is_default,
         **keys,
         "strategy": config.strategy,
@@ -61,6 +63,30 @@ def _header_of(config: FuzzConfig) -> dict[str, Any]:
         "python": python_version(),
         "code": _hash_of_code(config.scenario.protocol),
     }
+
+
+def _derived_keys(config: FuzzConfig) -> set[str]:
+    """Return the keys of the first line that the user has not set. With another release or other
+    code, the same command may give them other values.
+    """
+    scenario = config.scenario
+    keys = {"varied", *scenario.to_full_dict()} - {"name", "protocol", *scenario.given_keys}
+    return keys | {"checks"} if config.checks == checks_of(scenario) else keys
+
+
+def _difference(name: str, written: object, wanted: object) -> str:
+    """Say how two values differ. Of tables, and of long lists, name the first part that does."""
+    if isinstance(written, dict) and isinstance(wanted, dict):
+        for key in written | wanted:
+            if written.get(key) != wanted.get(key):
+                return _difference(f"{name}.{key}", written.get(key), wanted.get(key))
+    if short_repr(written) != short_repr(wanted):
+        return f"{name} = {short_repr(written)}, not {short_repr(wanted)}"
+    if isinstance(written, list) and isinstance(wanted, list):
+        for index, (old, new) in enumerate(zip_longest(written, wanted)):
+            if old != new:
+                return _difference(f"{name}[{index}]", old, new)
+    return f"{name} = {written!r}, not {wanted!r}"
 
 
 def _hash_of_code(protocol: str) -> str | None:
@@ -88,6 +114,7 @@ class Journal:
         self.folder, self._path = folder, folder / JOURNAL
         self._header = _header_of(config)
         self._fields, self._is_drawn = config.scenario.fields, config.is_drawn
+        self._derived = _derived_keys(config)
         self.chunks: list[Chunk] = []
         self.shrunk: dict[int, ShrinkReport] = {}
         self._drafts: dict[int, dict[str, str]] = {}
@@ -225,10 +252,10 @@ class Journal:
                 self.has_other_code |= written != wanted or wanted is None
             elif name == "version" and written in range(4, self._header["version"]):
                 continue  # other code wrote it, so its results are computed again
-            elif name == "varied" and header.get("code") != self._header["code"]:
-                continue  # likewise: another release may vary other keys
+            elif name in self._derived and header.get("code") != self._header["code"]:
+                continue  # likewise
             elif written != wanted:
-                values = f"{name} = {short_repr(written)}, not {short_repr(wanted)}"
+                values = _difference(name, written, wanted)
                 self._reject(f" was written with {values}: use another folder")
 
     def _reject(self, problem: str) -> NoReturn:

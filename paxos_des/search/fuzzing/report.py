@@ -121,6 +121,8 @@ class FuzzReport:
     needs. They are no violations: the default search has added their deadline."""
     first_stuck: StuckSchedule | None = None
     """The first of these, with its `seed`, the keys of its `scenario`, and a `message`."""
+    late: int = 0  # number of schedules that missed that deadline, but met a longer one
+    first_late: StuckSchedule | None = None  # the first of these
     sizes: dict[str, Counter[int]] = field(default_factory=dict)
     """By group and number of its nodes: number of schedules."""
     runs_with_five_nodes: int = 0  # number of [further runs](fuzzing.md#sizes-of-the-cluster)
@@ -186,10 +188,9 @@ class FuzzReport:
             self.difference,
             self.no_contact,
         ]
-        if self.first_stuck is not None:
-            lines.append(
-                f"stuck, first with seed {self.first_stuck.seed}: {self.first_stuck.message}"
-            )
+        for word, first in (("stuck", self.first_stuck), ("late", self.first_late)):
+            if first is not None:
+                lines.append(f"{word}, first with seed {first.seed}: {first.message}")
         lines += (f"undecided: {one}" for one in self.reasons.values())
         if self.never_reached:
             lines.append(f"never reached: {', '.join(self.never_reached)}")
@@ -311,7 +312,16 @@ class FuzzReport:
         """Return a shell command that shrinks and explains the first schedule that was stuck; None
         if there is none, or if a command could not import the protocol.
         """
-        if (first := self.first_stuck) is None or not is_importable(self.scenario.protocol):
+        return self._deadline_command(self.first_stuck, options)
+
+    def late_command(self, *options: str) -> str | None:
+        """Return the same for the first schedule that was late."""
+        return self._deadline_command(self.first_late, options)
+
+    def _deadline_command(
+        self, first: StuckSchedule | None, options: tuple[str, ...]
+    ) -> str | None:
+        if first is None or not is_importable(self.scenario.protocol):
             return None
         words = words_of_stall(Scenario.from_dict(first.scenario, where="scenario"), first.seed)
         words += ["--strategy", "random-delays", "--seeds", f"{first.seed}:{first.seed + 1}"]

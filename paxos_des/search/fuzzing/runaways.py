@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from paxos_des.checks.check import NoErrors
 from paxos_des.cluster.attempt import Attempt
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import replay
 from paxos_des.sim.choices import Choice
@@ -39,7 +39,7 @@ def scenario_to_save(attempt: Attempt, schedule: tuple[Choice, ...]) -> Scenario
     scenario, violation = attempt.scenario, attempt.violation
     if violation is None or violation.time_us or violation.runaway:
         return scenario
-    with suppress(InputError):  # other keys may need a later horizon
+    with suppress(ScenarioError):  # other keys may need a later horizon
         short = scenario.replace(horizon_us=1, nemesis=None, liveness_deadline_us=None)
         again = replay(short, schedule, violation.check, "nothing").first_violation
         if again is not None and (again.check, again.cause) == (violation.check, violation.cause):

@@ -113,6 +113,7 @@ class Chunk(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="line", t
     behaviours: bytes  # that of each seed, in 8 bytes, little-endian
     findings: list[Finding] = []
     stuck: list[StuckSchedule] = []
+    late: list[StuckSchedule] = []
     with_five_nodes: list[WithFiveNodes] = []
     files: Hashes = {}
     """The hashes of the user's files on which the results depend, without those of earlier chunks
@@ -299,6 +300,7 @@ class Worker:
         behaviours = bytearray()
         findings: list[Finding] = []
         stuck: list[StuckSchedule] = []
+        late: list[StuckSchedule] = []
         with_five: list[WithFiveNodes] = []
         steps = 0
         flags: dict[str, dict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
@@ -325,8 +327,9 @@ class Worker:
             _add_flags(flags, self._flags(attempt), seed)
             self._unsent.note_sent(attempt.sent)
             with_five += self._try_five_nodes(seed, attempt, flags["further runs"])
-            if attempt.stall is not None:
-                stuck.append(StuckSchedule(seed, attempt.stall.message, attempt.scenario.to_dict()))
+            if missed := attempt.stall or attempt.late:
+                schedule = StuckSchedule(seed, missed.message, attempt.scenario.to_dict())
+                (stuck if attempt.stall else late).append(schedule)
             if attempt.verdict != "ok":
                 findings.append(self._finding(seed, attempt))
                 if findings[-1].is_runaway:
@@ -342,6 +345,7 @@ class Worker:
             behaviours=bytes(behaviours),
             findings=findings,
             stuck=stuck,
+            late=late,
             with_five_nodes=with_five,
             flags={subject: _digits(found, seeds) for subject, found in flags.items()},
             exceptions=exceptions,

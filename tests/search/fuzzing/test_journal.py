@@ -302,3 +302,10 @@ def test_a_journal_of_a_release_that_varied_other_keys_is_begun_again(
 
     path.write_bytes(path.read_bytes().replace(b'"code":"', b'"code":"0'))
     assert run().before == 0
+
+
+def test_a_refusal_shows_the_part_of_a_long_value_that_differs(tmp_path):
+    fuzz("crashes", 1, folder=tmp_path, requests=1, **{"nemesis.until": "1s"})
+
+    with pytest.raises(InputError, match=r"nemesis\.until = '1s', not '2s'"):
+        fuzz("crashes", 1, folder=tmp_path, requests=1, **{"nemesis.until": "2s"})

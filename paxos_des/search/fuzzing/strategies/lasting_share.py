@@ -2,7 +2,7 @@
 
 These schedules have the lasting faults and the deadline of the preset `lasting`. The user has not
 asked for that deadline, and a protocol may be meant to wait for all its nodes. So a schedule that
-misses it is no violation: it is only *stuck*.
+misses it is no violation: it is *late* if it meets a longer deadline, and else *stuck*.
 """
 
 from contextlib import suppress
@@ -135,13 +135,13 @@ class LastingShare(Strategy):
         if "violated" in verdicts:
             # A failure must not have the deadline: the replay of its fix would have to meet it.
             return self._run(scenario.replace(liveness_deadline="none"), self._checks, seed)
-        stall = attempt.violation
+        stall, late = attempt.violation, None
         if stall is not None and self._needs_only_time(scenario, stall.check, seed):
-            stall = None
+            stall, late = None, stall
         reasons = {key: why for key, why in attempt.reasons.items() if key not in self._of_progress}
         return replace(
             attempt, verdict="unknown" if "unknown" in verdicts else "ok", violation=None,
-            reasons=reasons, unanswered=0, stall=stall,
+            reasons=reasons, unanswered=0, stall=stall, late=late,
         )  # fmt: skip
 
     def _needs_only_time(self, scenario: Scenario, check: str, seed: int) -> bool:
