@@ -9,7 +9,10 @@ from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.errors import InputError, raise_if_from_outside
+from paxos_des.errors import (
+    RunTooLongError,
+    raise_if_from_outside,
+)
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder
 from paxos_des.report.steps.handler_calls import HandlerCall
 from paxos_des.report.story.story import Story
@@ -100,7 +103,7 @@ def without_each_override(
     """Yield the number of each override, and the story of the run without it."""
     for number in range(len(run.overrides)):
         others = *run.overrides[:number], *run.overrides[number + 1 :]
-        with suppress(InputError):  # the run is too long
+        with suppress(RunTooLongError):  # the run is too long
             yield number, tell(run, others, until_us, from_us=from_us)
 
 

@@ -19,7 +19,11 @@ from typing import Any, NamedTuple
 from uuid import uuid4
 
 from paxos_des.cluster.run import simulate
-from paxos_des.errors import InputError, raise_if_from_outside
+from paxos_des.errors import (
+    InputError,
+    ScenarioError,
+    raise_if_from_outside,
+)
 from paxos_des.scenario.protocols import defining_module, protocol_named, standing_in
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import Hashes, homes_of, is_installed, package_hash
@@ -123,7 +127,7 @@ def _pack(key: str, function: Function, scenarios: Collection[Scenario]) -> Ship
 
 
 def _probe(scenario: Scenario) -> str | None:
-    with suppress(InputError):  # other keys need all requests
+    with suppress(ScenarioError):  # other keys need all requests
         scenario = scenario.replace(requests=min(scenario.requests, PROBE_REQUESTS))
     return simulate(scenario, seed=0, schedule=()).digest
 

@@ -13,6 +13,8 @@ from hypothesis import strategies as st
 from shell import in_process
 
 from paxos_des import InputError, Node, Scenario, simulate
+from paxos_des.cluster.simulation import Simulation
+from paxos_des.errors import SimulatorError
 from paxos_des.paxos.mutants import MUTANTS
 from paxos_des.paxos.mutants.mutant import saved_schedule
 from paxos_des.search.failures import Failure
@@ -177,3 +179,28 @@ def test_the_path_of_a_failure_is_replayed():
 def test_a_mistake_of_the_caller_is_no_verdict(wrong):
     with pytest.raises(InputError):
         verdict.replay_failure(wrong)
+
+
+@pytest.mark.lengthy
+@pytest.mark.own_errors
+def test_a_replay_is_unknown_if_the_simulator_fails_in_any_of_its_runs(monkeypatch):
+    fixed = changed("breaks")
+    varied = fixed.scenario.replace(delay="uniform 1ms 90ms", drop=0.01)
+    delay = next(one for one in simulate(varied, seed=0).schedule if one.key.kind == "delay")
+    fixed = replace(fixed, scenario=varied, schedule=(delay,))
+    finish, finished, broken = Simulation.finish, [], None
+
+    def finish_or_fail(simulation):
+        if simulation.cluster.choices.remembered:  # it repeats a run that has not failed
+            return finish(simulation)
+        finished.append(None)
+        if len(finished) == broken:
+            raise SimulatorError(broken)
+        return finish(simulation)
+
+    monkeypatch.setattr(Simulation, "finish", finish_or_fail)
+    monkeypatch.setattr(verdict, "why_not_reproducible", lambda *_: None)  # it starts a process
+    assert verdict.replay_failure(fixed).verdict == "ok"
+    for broken in range(1, len(finished) + 1):
+        finished.clear()
+        assert verdict.replay_failure(fixed).verdict == "unknown", broken

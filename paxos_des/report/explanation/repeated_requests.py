@@ -12,7 +12,7 @@ from paxos_des.checks.linearizability.search import ClientOperation
 from paxos_des.cluster.check_selection import make_check_context
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.node.runtime import messages
 from paxos_des.node.runtime.logs import log_and_index
 from paxos_des.report.charts.operations_chart import operations_of
@@ -105,7 +105,7 @@ def _acts(call: HandlerCall) -> bool:
 
 
 def _passes_without_retries(run: Run) -> bool:
-    with suppress(InputError), quiet_nodes():  # the setting may not fit the scenario
+    with suppress(ScenarioError), quiet_nodes():  # the setting may not fit the scenario
         scenario = run.scenario.replace(client_retries="off")
         checks = ("linearizability",)
         return (

@@ -359,9 +359,8 @@ class Failure:
         schedule = _parse_schedule(found.schedule, scenario, f"{where}, schedule")
         has_made_with = found.checksum is not None or MADE_WITH in found.found
         scenarios = rules_of_file(RunInput(scenario, schedule), has_made_with=has_made_with)
-        scenario = _scenario_of_digest(scenarios, schedule, violation.check, found.digest)
         failure = cls(
-            scenario=scenario,
+            scenario=scenarios[0],
             check=violation.check,
             message=violation.what,
             time_us=violation.at_us,
@@ -371,6 +370,8 @@ class Failure:
             core=found.core,
             numbers=tuple(item.get("number", 0) for item in found.schedule),
         )
+        scenario = _scenario_of_digest(scenarios, failure)
+        failure = replace(failure, scenario=scenario)
         if is_edited:
             return failure.exactly()
         original = _unpacked(found.original, scenario, f"{where}, original")
@@ -525,10 +526,9 @@ def _unpacked(text: str | None, visible: Scenario, where: str) -> Failure | None
     return Failure.from_dict(document | {"original": None}, where)
 
 
-def _scenario_of_digest(
-    scenarios: list[Scenario], schedule: tuple[Choice, ...], check: str, digest: str
-) -> Scenario:
+def _scenario_of_digest(scenarios: list[Scenario], saved: Failure) -> Scenario:
     """Return the scenario whose rules give a digest or, if the code has changed, fit best."""
+    schedule, check, digest = saved.schedule, saved.check, saved.digest
     runs: list[Run] = []
     for scenario in scenarios if scenarios[1:] else ():
         try:
@@ -541,10 +541,24 @@ def _scenario_of_digest(
             return scenario
     if same := [one.scenario for one in runs if one.digest == digest]:
         return same[0]
-    # Correct code may fail by an unsound rule, so only the digest can select one.
+    # Correct code may fail by an unsound rule, so only the saved violation can select one.
+    if same := [one.scenario for one in runs if _has_saved_violation(one, saved)]:
+        return same[0]
     runs = [one for one in runs if unsound_rules(one.scenario) == unsound_rules(scenarios[0])]
-    runs = [one for one in runs if one.scenario.clients_ask == scenarios[0].clients_ask]
+    # Any protocol misses a deadline if clients ask the wrong group.
+    failing = [one for one in runs if is_same_bug(one.first_violation, saved)]
+    has_bug = failing and not is_final_check(scenarios[0], check)
+    asked = (failing[0].scenario if has_bug else scenarios[0]).clients_ask
+    runs = [one for one in runs if one.scenario.clients_ask == asked]
     return reduce(better_fit, runs).scenario if runs else scenarios[0]
+
+
+def _has_saved_violation(run: Run, saved: Failure) -> bool:
+    """Return whether only the line of a violation has changed, as it does after any edit."""
+    violation = run.first_violation
+    if violation is None or violation.line is None or run.unused_overrides:
+        return False
+    return violation.time_us == saved.time_us and is_same_bug(violation, saved)
 
 
 def _numbered(override: Choice, number: int) -> Choice:

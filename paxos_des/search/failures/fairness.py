@@ -26,7 +26,7 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.faults.effects import Hold
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run, simulate
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.names import group_of, invariant_name
 from paxos_des.scenario.faults import TRUE_RATE_PPM, Fault
 from paxos_des.scenario.scenario import Scenario
@@ -216,7 +216,7 @@ class Fairness:
         return self._fails(calm_scenario(scenario), operations, None)
 
     def _fails_with_control(self, scenario: Scenario, schedule: Schedule) -> bool:
-        with suppress(InputError):
+        with suppress(ScenarioError):
             control = self._control and scenario.replace(protocol=self._control)
             return isinstance(control, Scenario) and self._fails(control, schedule, None)
         return False

@@ -17,7 +17,11 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.idle_keys import Doubt
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.run import simulate
-from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.errors import (
+    InputError,
+    NotSimulatedError,
+    ScenarioError,
+)
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocols import defining_module, module_to_import
 from paxos_des.scenario.scenario import Scenario
@@ -41,7 +45,7 @@ def quote_setting(setting: str) -> str:
     strings get the single quotes of TOML where that means the same.
     """
     literal = setting.replace('"', "'")
-    with suppress(InputError):
+    with suppress(ScenarioError):
         if is_windows() and parse_setting(literal) == parse_setting(setting):
             return quote_word(literal)
     return quote_word(setting)
@@ -108,13 +112,13 @@ def without_subjects(scenario: Scenario, doubts: Iterable[Doubt]) -> Scenario:
     """Return a scenario whose `scenario_words` lack the doubted keys, unless others need them."""
     usual = _usual_keys(scenario)
     keys = {one.subject: usual[one.subject] for one in doubts if one.subject in usual}
-    with suppress(InputError):
+    with suppress(ScenarioError):
         return scenario.replace(**keys)
     # A value of the preset may not fit, such as the name of a node. Nobody doubts a default.
     defaults = Scenario(protocol=scenario.protocol).to_full_dict()
     for key in keys:
         for values in (usual, defaults):
-            with suppress(InputError):
+            with suppress(ScenarioError):
                 scenario = scenario.replace(**{key: values[key]})
                 break
     return scenario

@@ -5,7 +5,6 @@ often the code with the bug does, and `fixes.deadlocks` compares a fix with that
 a few runs, so they are harsh: most deadlocks then show in many of them.
 """
 
-import time
 from contextlib import suppress
 from dataclasses import replace
 from typing import Annotated
@@ -18,7 +17,7 @@ from paxos_des.cluster.run import Run, require_simulated, simulate
 from paxos_des.errors import InputError, NotSimulatedError, ScenarioError
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import DEFAULT_SEARCH, PROGRESS, Failure
-from paxos_des.search.failures.similar_runs import SEARCH_S, as_searched
+from paxos_des.search.failures.similar_runs import Budget, as_searched
 from paxos_des.search.failures.size_limits import limit_trace
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, TimerEvent
 
@@ -104,15 +103,15 @@ def sampled_scenario(scenario: Scenario, *, is_short: bool) -> Scenario:
 def take_sample(searched: Scenario, events: int, *, is_short: bool) -> Sample:
     """Run the first seeds of a scenario, until they have had so many events."""
     scenario = sampled_scenario(searched, is_short=is_short)
-    ends_at_s = time.process_time() + SEARCH_S
+    budget = Budget(events, START_EVENTS)
     seeds, stuck, undecided = 0, [], []
-    while events > 0 and seeds < SEEDS_MAX and time.process_time() < ends_at_s:
+    while not budget.is_spent and seeds < SEEDS_MAX:
         run = run_until_silent(scenario, seeds)
         if run.first_violation is not None:  # a node has raised an exception
             undecided.append(seeds)
         elif is_waiting(run):
             stuck.append(seeds)
-        events -= START_EVENTS + run.stats.events
+        budget.charge(run.stats.events)
         seeds += 1
     return Sample(seeds, stuck, undecided, is_short)
 

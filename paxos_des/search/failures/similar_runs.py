@@ -13,7 +13,7 @@ import msgspec
 from paxos_des.cluster.check_selection import deadline_checks, is_final_check
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.cluster.run import Run
-from paxos_des.errors import InputError
+from paxos_des.errors import FailureError, ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import BEFORE_VARYING, Failure, checks_for_fix, is_same_bug
 from paxos_des.search.failures.possible_runs import is_possible
@@ -26,6 +26,22 @@ EVENTS_PER_START = 300
 """Starting a run takes as long as so many events."""
 SEARCH_S = 10.0
 """The CPU time after which a search ends in any case: events of a hosted library can be slow."""
+
+
+class Budget:
+    """What one loop that tests a fix may spend: some events, and `SEARCH_S` of CPU time."""
+
+    def __init__(self, events: int, events_per_start: int = EVENTS_PER_START) -> None:
+        self._events, self._events_per_start = events, events_per_start
+        self._ends_at_s = time.process_time() + SEARCH_S
+
+    @property
+    def is_spent(self) -> bool:
+        return self._events <= 0 or time.process_time() >= self._ends_at_s
+
+    def charge(self, events: int) -> None:
+        """Count a run with so many events."""
+        self._events -= self._events_per_start + events
 
 
 def with_current_code(failure: Failure, events: int) -> Failure | None:
@@ -47,7 +63,9 @@ def as_searched(failure: Failure) -> Failure:
     found = failure.original or failure
     scenario, keys = found.scenario, failure.found.get(BEFORE_VARYING)
     if isinstance(keys, dict):
-        with suppress(InputError):  # it is too large for a replay, or does not fit `--set`
+        with suppress(
+            FailureError, ScenarioError
+        ):  # it is too large for a replay, or does not fit `--set`
             scenario = with_saved_keys(scenario, keys, BEFORE_VARYING)
     return replace(found, scenario=scenario, schedule=())
 
@@ -60,16 +78,21 @@ class OtherBugs:
     def __init__(self, failure: Failure) -> None:
         scenario = failure.scenario
         self.reached: set[str] = set()  # the marks of those runs
+        self.skipped: set[str] = set()  # the checks that could not judge one of them
         self._others = [one for one in checks_for_fix(failure) if not is_final_check(scenario, one)]
 
     def checks(self, *wanted: str) -> tuple[str, ...]:
         """Return the checks for the next run: all those of safety, until one is violated."""
         return wanted if self.first else tuple(dict.fromkeys((*self._others, *wanted)))
 
+    def note_coverage(self, run: Run) -> None:
+        self.reached.update(run.reached)
+        self.skipped.update(one for one in run.checks if run.verdicts.get(one) == "not checked")
+
     def note(self, run: Run, failure: Failure) -> None:
         """Look at a run that was derived from a failure."""
         violation = run.first_violation
-        self.reached.update(run.reached)
+        self.note_coverage(run)
         if self.first is None and violation is not None and not violation.is_at_end:
             self.first = _failure_of(run, violation.check, failure)
 
@@ -78,14 +101,14 @@ def find_again(failure: Failure, events: int, others: OtherBugs | None = None) -
     """Search for a failure in similar runs, until they have had so many events; None if none has
     it.
     """
-    ends_at_s = time.process_time() + SEARCH_S
+    budget = Budget(events)
     costs: dict[tuple[Schedule, int | None], int] = {}
     for number in count():
-        if events <= 0 or time.process_time() >= ends_at_s:
+        if budget.is_spent:
             break
         schedule, seed = _similar_run(failure, number)
-        if cost := costs.get((schedule, seed)):  # as for a schedule without times
-            events -= cost
+        if (cost := costs.get((schedule, seed))) is not None:  # as for a schedule without times
+            budget.charge(cost)
             continue
         start = partial(failure.simulate, failure.scenario, schedule, seed=seed, record="nothing")
         run = start(checks=others.checks(failure.check) if others else None)
@@ -94,10 +117,10 @@ def find_again(failure: Failure, events: int, others: OtherBugs | None = None) -
             run = start() if run.checks[1:] else run  # another check may have ended it too early
         if similar := similar_failure(run, failure):
             return similar
-        cost = costs[schedule, seed] = run.stats.events + EVENTS_PER_START
-        events -= cost
+        costs[schedule, seed] = run.stats.events
+        budget.charge(run.stats.events)
         if others:
-            others.reached.update(run.reached)
+            others.note_coverage(run)
     return None
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.overrides import fault_of
-from paxos_des.errors import FailureError
+from paxos_des.errors import RunTooLongError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.choices import Choice
 from paxos_des.support.files import reject_file
@@ -35,7 +35,7 @@ def _reject_long_run(entries: int, encoded: int) -> None:
             f"replay: expected a violation within {ENTRIES_MAX:,} trace entries "
             f"and {ENCODED_MAX:,} bytes, got a longer run"
         )
-        raise FailureError(message)
+        raise RunTooLongError(message)
 
 
 def check_size(scenario: Scenario, where: str, schedule: Iterable[Choice] = ()) -> None:

@@ -20,7 +20,10 @@ import msgspec
 
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, require_simulated, simulate
-from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.errors import (
+    RunTooLongError,
+    ScenarioError,
+)
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.drawing.scenario_space import CONTENTION, Aspect
@@ -36,7 +39,7 @@ from paxos_des.search.failures.short_runs import (
     sampled_scenario,
     take_sample,
 )
-from paxos_des.search.failures.similar_runs import EVENTS_PER_START, SEARCH_S
+from paxos_des.search.failures.similar_runs import SEARCH_S, Budget
 from paxos_des.search.failures.size_limits import limit_trace
 from paxos_des.search.fixes.search_again import Searched, SeededRun, searched_scenario
 from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario, fitter_around
@@ -112,7 +115,7 @@ def judge_progress(failure: Failure, searched: Searched, events: int) -> Progres
         return not_judged(f"{scenario.protocol} has no code of yours")
     try:
         return _Judge(failure, searched, events).report()
-    except InputError as error:  # a run is too long
+    except (RunTooLongError, ScenarioError) as error:  # no sample fits the scenario
         return not_judged(str(error))
 
 
@@ -223,12 +226,12 @@ class _Judge:
         fitter = fitter_around(scenario)
         options = [] if fitter.misfit else fitter.space[CONTENTION].options
         options = [option for option in options if "liveness_deadline" in option]
-        events = self._events if options else 0
-        while events > 0:
+        budget = Budget(self._events if options else 0)
+        while not budget.is_spent:
             fitter.space[CONTENTION] = Aspect([options[self._deadline_runs % len(options)]])
             seed, self._deadline_runs = self._deadline_runs, self._deadline_runs + 1
             run = run_until_silent(draw_scenario(fitter, seed), seed)
-            events -= EVENTS_PER_START + run.stats.events
+            budget.charge(run.stats.events)
             if is_waiting(run):
                 yield SeededRun(run.scenario, seed)
 
@@ -243,7 +246,7 @@ class _Judge:
     def _with_control(self, scenario: Scenario) -> Scenario | None:
         if self._control is None:
             return None
-        with suppress(InputError):  # other keys may fit only the variant
+        with suppress(ScenarioError):  # other keys may fit only the variant
             return scenario.replace(protocol=self._control, params={})
         return None
 
@@ -289,7 +292,7 @@ def _repeat(suspect: SeededRun, *, may_wait_for_nodes: bool) -> tuple[Outcome, i
     scenario, seed = suspect
     from_us, events = scenario.horizon_us, 0
     healing = [Fault(from_us, "heal-all")] if may_wait_for_nodes else []
-    with suppress(InputError, NotSimulatedError), quiet_nodes():  # too long, or no deadline fits
+    with suppress(RunTooLongError, ScenarioError), quiet_nodes():  # or no deadline fits
         while True:
             began_s, longer = time.process_time(), _extended(scenario, from_us, healing)
             run = simulate(

@@ -1,6 +1,5 @@
 """Repeats the search that has found a failure, with the code as it is now."""
 
-import time
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import count
@@ -9,19 +8,18 @@ from typing import NamedTuple
 from paxos_des.cluster.attempt import Attempt
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, Failure, is_same_bug
 from paxos_des.search.failures.similar_runs import (
-    EVENTS_PER_START,
-    SEARCH_S,
+    Budget,
     OtherBugs,
     as_searched,
     failure_of_schedule,
 )
 from paxos_des.search.fuzzing.default_search import default_strategy
 from paxos_des.search.fuzzing.runaways import schedule_to_save
-from paxos_des.search.fuzzing.strategies import make_strategy
+from paxos_des.search.fuzzing.strategies import STRATEGIES, make_strategy
 from paxos_des.search.fuzzing.strategies.lasting_share import PATIENCE
 from paxos_des.search.fuzzing.strategies.random_delays import RandomDelays
 from paxos_des.search.fuzzing.strategies.strategy import Strategy
@@ -50,18 +48,18 @@ def search_again(failure: Failure, events: int, others: OtherBugs) -> Searched:
     checks = tuple(dict.fromkeys((*others.checks(failure.check), "liveness")))
     strategy, searched = _strategy_of(failure, checks), Searched()
     watch = SettingsWatch(searched_scenario(failure))  # without one, each run gives its warnings
-    ends_at_s = time.process_time() + SEARCH_S
+    budget = Budget(events)
     for seed in count():
-        if events <= 0 or searched.failure or time.process_time() >= ends_at_s:
+        if searched.failure or budget.is_spent:
             break
         with quiet_nodes(), watch.watching():
             attempt = strategy.attempt(seed)
         searched.schedules += 1
         others.reached.update(attempt.reached)
-        events -= EVENTS_PER_START + attempt.steps
+        # The strategy has repeated a stall for longer.
+        budget.charge(attempt.steps * (1 if attempt.stall is None else 1 + PATIENCE))
         if attempt.stall is not None:
             searched.stalls += 1
-            events -= PATIENCE * attempt.steps  # the strategy has repeated it for longer
         elif attempt.unanswered and attempt.violation is None:
             searched.unanswered.append(SeededRun(attempt.scenario, seed))
         if (violation := attempt.violation) is None:
@@ -93,10 +91,12 @@ def searched_scenario(failure: Failure) -> Scenario:
 
 def _strategy_of(failure: Failure, checks: tuple[str, ...]) -> Strategy:
     scenario = searched_scenario(failure)
-    with suppress(InputError):  # no strategy has found it, or that one cannot run the fix
+    name = str(failure.found.get("strategy"))
+    with suppress(ScenarioError):  # the strategy cannot run the fix
         if isinstance(failure.found.get(DEFAULT_SEARCH), list):
             return default_strategy(scenario, checks)
-        return make_strategy(str(failure.found.get("strategy")), scenario, checks)
+        if name in STRATEGIES:
+            return make_strategy(name, scenario, checks)
     return RandomDelays(scenario, checks)
 
 

@@ -10,12 +10,12 @@ from contextlib import suppress
 import msgspec
 
 from paxos_des.cluster.overrides import fault_of
-from paxos_des.errors import InputError
+from paxos_des.errors import RunTooLongError, ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure, allows_any_timing
 from paxos_des.search.failures.possible_runs import range_of
 from paxos_des.search.failures.similar_runs import (
-    EVENTS_PER_START,
+    Budget,
     OtherBugs,
     Schedule,
     as_searched,
@@ -34,20 +34,20 @@ def find_stretched(failure: Failure, events: int, others: OtherBugs) -> Failure 
     """Search for the bug in stretched runs, until they have had so many events."""
     if failure.scenario.default_seed is not None:  # any protocol misses a deadline in the end
         return None
-    tried = {failure.schedule}
+    tried, budget = {failure.schedule}, Budget(events)
     for scenario, schedule in _stretched_runs(failure):
-        if events <= 0:
+        if budget.is_spent:
             break
         if schedule in tried:
             continue
         tried.add(schedule)
-        with suppress(InputError):  # the run is too long
+        with suppress(RunTooLongError):
             checks = others.checks(failure.check)
             run = failure.simulate(scenario, schedule, checks=checks, record="nothing")
             if similar := similar_failure(run, failure):
                 return similar
             others.note(run, failure)
-            events -= EVENTS_PER_START + run.stats.events
+            budget.charge(run.stats.events)
     return None
 
 
@@ -56,7 +56,7 @@ def _stretched_runs(failure: Failure) -> Iterator[tuple[Scenario, Schedule]]:
     scenario, searched = failure.scenario, as_searched(failure).scenario
     found_us = max(scenario.horizon_us, searched.horizon_us)
     if searched.drop and scenario.transport == "datagram":
-        with suppress(InputError):
+        with suppress(ScenarioError):
             lossy = scenario.replace(drop=searched.drop, horizon_us=found_us)
             yield lossy, tuple(dict.fromkeys(map(_as_loss, failure.schedule)))
     longest_us = 0 if searched.nemesis is None else searched.nemesis.lasts_us[1]

@@ -19,9 +19,12 @@ from paxos_des.cluster.eventually_watch import TOO_FEW_NODES
 from paxos_des.cluster.guard.dropped_calls import watching_calls
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
+from paxos_des.cluster.untested import why_skipped
 from paxos_des.errors import (
     InputError,
     NotSimulatedError,
+    RunTooLongError,
+    ScenarioError,
     raise_if_from_outside,
     short_repr,
 )
@@ -186,7 +189,7 @@ def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
         reason += f", up to its horizon of {format_duration(run.scenario.horizon_us)}"
     if not (has_passed := run.verdicts[check] == "ok"):
         reason += f", but {run.reasons.get(check, 'it had nothing to judge')}"
-    with suppress(InputError):  # the verdict does not depend on the longer run
+    with suppress(RunTooLongError, ScenarioError):  # the verdict does not need the longer run
         longer = run if keeps_horizon else _longer(failure, run)
         if (later := longer.first_violation) is not None:
             horizon, at = (
@@ -382,8 +385,8 @@ def _why_undecided(failure: Failure, run: Run, others: OtherBugs) -> str | None:
             f"{check} is not violated, but the schedule no longer fits the code: the run did not "
             f"use {_unused(failure, run)}"
         )
-    if run.verdicts[check] == "unknown":
-        return f"{check} is no longer violated, but {run.reasons[check]}"
+    if doubt := _why_not_judged(failure, run, others):
+        return doubt
     request = RunRequest.of(run.scenario, schedule=run.unverified_schedule(), checks=(check,))
     with closing(FreshProcess(failure.scenario.protocol)) as process:
         difference = why_not_reproducible(request, process)
@@ -399,6 +402,20 @@ def _why_undecided(failure: Failure, run: Run, others: OtherBugs) -> str | None:
             f"{check} is no longer violated, but clients get no answer to {' or '.join(missing)}, "
             "although no message is lost"
         )
+    return None
+
+
+def _why_not_judged(failure: Failure, run: Run, others: OtherBugs) -> str | None:
+    """Return why a check cannot judge the code where it had failed; None if it can."""
+    check, verdict = failure.check, run.verdicts[failure.check]
+    if verdict == "unknown":
+        return f"{check} is no longer violated, but {run.reasons[check]}"
+    # After a fix, a shrunk run may learn nothing. Calm runs then show whether the code still can.
+    if check in ("agreement", "stable-history") or _has_deadline(failure):
+        return None
+    # After an edit, the saved crash may come when there is nothing to lose.
+    if verdict == "not checked" or (check == "durability" and check in others.skipped):
+        return f"{check} is no longer checked: {why_skipped(check, run.scenario)}"
     return None
 
 

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError, ScheduleError
 from paxos_des.names import NodeId
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
@@ -176,7 +176,7 @@ class _Cut(NamedTuple):
 
     def of_scenario(self, scenario: Scenario) -> Scenario:
         """Return a scenario whose faults do without the period, if it is valid."""
-        with suppress(InputError):
+        with suppress(ScenarioError, ScheduleError):
             return with_changed_faults(
                 scenario, (), lambda one: without_period(one, self.start_us, self.length_us)
             )[0]

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.scheduled_run import round_below
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError, ScheduleError
 from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
@@ -205,7 +205,7 @@ class CalmStarter:
             part = self._part(failing, starts_us, best.at_us, is_late=is_late)
             try:
                 moved = with_changed_faults(_for(part, scenario), kept, part.moved)
-            except InputError:
+            except (ScenarioError, ScheduleError):
                 ends_at -= START_EVENTS
                 continue
             found = self._run(part, *moved, recorded, events_max)

@@ -22,8 +22,10 @@ from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.overrides import check_choice
 from paxos_des.cluster.simulation import Simulation
 from paxos_des.errors import (
-    InputError,
+    FailureError,
     NotSimulatedError,
+    ScenarioError,
+    ScheduleError,
     raise_if_from_outside,
     short_repr,
 )
@@ -175,7 +177,7 @@ class Oracle:
         violation, events = self._simulate(scenario, choices, ENTRIES_MAX)
         if violation is None or not is_same_bug(violation, failure):
             message = f"cannot shrink: the schedule does not violate {short_repr(failure.check)}"
-            raise InputError(message)
+            raise FailureError(message)
         self._cause, self._first = violation.cause, violation
         self._events_max = LONGER_FACTOR * events + LONGER_EVENTS
         # Whether only runs count that could occur in the scenario: see `possible_runs`.
@@ -325,12 +327,12 @@ class Oracle:
         return self._try(scenario, run.choices, self._events_max, run) is not None
 
     def to_failure(self, failing: FailingSchedule) -> Failure:
-        """Repeat a failing schedule with a digest. It is an InputError if it then passes."""
+        """Repeat a failing schedule with a digest. It is a FailureError if it then passes."""
         check = self.failure.check
         failure = Failure.of(failing.scenario, failing.schedule, check, self.failure.found)
         if failure is None:
             message = f"cannot shrink: {check} is violated in one run, and not in the next"
-            raise InputError(message)
+            raise FailureError(message)
         return failure
 
     def core_of(self, failure: Failure, events_max: float) -> Core:
@@ -399,7 +401,7 @@ class Oracle:
                 if override.key.kind in ("fault", "nemesis") and override not in valid:
                     check_choice(override, scenario)
                     valid.add(override)
-        except InputError:
+        except (ScenarioError, ScheduleError):
             return False
         if self._bound is not None and not keeps_bound(scenario, self._bound, schedule):
             return False

@@ -17,7 +17,7 @@ from math import inf
 from typing import NamedTuple
 
 from paxos_des.cluster.check_selection import deadline_checks
-from paxos_des.errors import InputError
+from paxos_des.errors import FailureError, ScenarioError
 from paxos_des.search.shrinking.alignment import FEW_LEFT, Aligner
 from paxos_des.search.shrinking.calm_starts import CalmStarter
 from paxos_des.search.shrinking.cuts import (
@@ -256,7 +256,7 @@ class Shrinker:
             return False
         for share in DEADLINE_SHARES:
             is_long = oracle.best.events > 2 * COSTLY
-            with suppress(InputError):
+            with suppress(ScenarioError, FailureError):  # a short deadline may not fit, or be met
                 if is_long and self._shrink_with(whole_us // share, whole_us):
                     return True
         return False

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.search.failures.possible_runs import WatchedChoices
@@ -111,7 +111,7 @@ class Resampler:
         for shorter in mix.shortening:
             scenario, _ = next(shorter(scenario, ()), (scenario, ()))
         calm = without_nemesis(scenario)
-        with suppress(InputError):
+        with suppress(ScenarioError):
             calm = calm.replace(requests=min(calm.requests, mix.requests * calm.clients))
             keys: dict[str, Any] = {
                 "drop": calm.drop and max(calm.drop, mix.drop),

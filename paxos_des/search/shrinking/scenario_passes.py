@@ -29,7 +29,7 @@ from msgspec.structs import replace
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.cluster.faults.fault_injector import NEMESIS, NOTHING, injection
 from paxos_des.cluster.scheduled_run import ROUND_NUMBERS, round_below
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError, ScheduleError
 from paxos_des.names import NODE_NAME, NodeId, group_of, index_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.groups import declared_sizes
@@ -79,7 +79,7 @@ def schedule_without(schedule: Schedule, name: NodeId, scenario: Scenario) -> Sc
     found: list[Choice] = []
     for override in schedule:
         key, answer = override.key, override.answer
-        with suppress(_RemovedError, InputError):
+        with suppress(_RemovedError, ScenarioError, ScheduleError):
             place = tuple(_renamed(node, name, scenario) for node in key.place)
             what = canonical_json(_renamed(msgspec.json.decode(key.what), name, scenario))
             if isinstance(answer, str) and answer.startswith("{"):
@@ -190,7 +190,7 @@ def with_end(scenario: Scenario, at_us: int) -> Scenario:
     end_us = at_us + at_us // 5
     step_us = 10 ** max(len(str(end_us)) - 2, 0)
     horizon_us = (end_us // step_us + 1) * step_us
-    with suppress(InputError):
+    with suppress(ScenarioError, ScheduleError):
         if horizon_us < scenario.horizon_us:
             return scenario.replace(horizon_us=horizon_us)
     return scenario
@@ -220,7 +220,7 @@ def each_change(
     """Yield the scenario with each of some changes, if that is valid and not the same."""
     for change in changes:
         if any(getattr(scenario, key) != value for key, value in change.items()):
-            with suppress(InputError):
+            with suppress(ScenarioError, ScheduleError):
                 smaller = scenario.replace(**change)
                 yield smaller, schedule_within(schedule, smaller)
 
@@ -296,7 +296,7 @@ def _fewer_of_a_group(scenario: Scenario, schedule: Schedule) -> Iterator[Smalle
         for size in range(1, len(names)):
             if size in sizes:
                 for removed in islice(combinations(names[::-1], len(names) - size), SUBSETS_MAX):
-                    with suppress(InputError):
+                    with suppress(ScenarioError, ScheduleError):
                         yield (
                             reduce(without_node, removed, scenario),
                             reduce(partial(schedule_without, scenario=scenario), removed, schedule),
@@ -307,7 +307,7 @@ def _without_each(
     scenario: Scenario, schedule: Schedule, names: Sequence[NodeId]
 ) -> Iterator[Smaller]:
     for name in reversed(names):
-        with suppress(InputError):
+        with suppress(ScenarioError, ScheduleError):
             yield without_node(scenario, name), schedule_without(schedule, name, scenario)
 
 

@@ -8,7 +8,7 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from paxos_des.cluster.faults.fault_injector import injection
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError, ScheduleError
 from paxos_des.names import NodeId, group_of
 from paxos_des.scenario.faults import Fault
 from paxos_des.scenario.scenario import Scenario
@@ -77,7 +77,7 @@ class ScriptCutter:
     ) -> FailingSchedule | None:
         run = ScriptedRun(scenario, named, script, needs_schedule=True)
         self._oracle.follow(scenario, run)
-        with suppress(InputError):
+        with suppress(ScenarioError, ScheduleError):
             scenario, schedule = _with_faults_in_scenario(scenario, run.overrides(), own)
             return self._oracle.still_fails(with_end(scenario, run.now), schedule)
         return None
@@ -116,7 +116,7 @@ def _with_faults_in_schedule(scenario: Scenario, schedule: Schedule) -> tuple[Sc
     timed = [one for one in scenario.faults if not one.is_scripted]
     if timed and may_come_closer(scenario):
         injected = (injection(-number, one.to_text()) for number, one in enumerate(timed, 1))
-        with suppress(InputError):
+        with suppress(ScenarioError, ScheduleError):
             scripted = tuple(one for one in scenario.faults if one.is_scripted)
             return with_faults(scenario, scripted), (*injected, *schedule)
     return scenario, schedule

@@ -36,7 +36,7 @@ from paxos_des.cluster.faults.fault_injector import NOTHING
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run
-from paxos_des.errors import InputError
+from paxos_des.errors import FailureError
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.search.failures import Failure, fault_of
 from paxos_des.search.failures.answers import with_unanswered_noted
@@ -142,7 +142,7 @@ def shrink(
         small = replace(small, core=tuple(event.to_dict() for event in core) or None)
     except TimeIsUp:
         small, is_minimal = teller.told, False
-    except InputError:
+    except FailureError:
         if not guesses:
             raise
         small, is_minimal = failure, False  # in the smaller run, the loop is slow but finite

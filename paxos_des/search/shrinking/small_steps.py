@@ -5,7 +5,7 @@ They take many runs, so they come when a failure is small. See also `ddmin`.
 
 from contextlib import suppress
 
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.search.shrinking.choice_passes import simpler
 from paxos_des.search.shrinking.ddmin import remove_faults, without
 from paxos_des.search.shrinking.misses import Misses
@@ -35,7 +35,7 @@ def shorten_run(
     """End the run some time after the violation, so that runs that pass end sooner."""
     scenarios = [failing.scenario]
     if not (oracle.is_final or oracle.fairness):  # no run may end before a deadline
-        with suppress(InputError):
+        with suppress(ScenarioError):
             scenarios.insert(0, failing.scenario.replace(liveness_deadline_us=None))
     ended = ((ended_after(one, factor * failing.at_us), failing.schedule) for one in scenarios)
     return oracle.first_failing(ended) or failing

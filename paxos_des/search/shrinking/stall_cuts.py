@@ -8,7 +8,7 @@ run has other times, and may miss the moment that the bug needs.
 from collections.abc import Sequence
 from contextlib import suppress
 
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import fault_of
 from paxos_des.search.shrinking.ddmin import remove_parts, without
@@ -63,7 +63,7 @@ class StallCutter:
         counts = (scenario.clients << power for power in range(scenario.requests.bit_length()))
         fewer = ({"requests": count} for count in counts if count < scenario.requests)
         for keys in ({"clients": 1, "requests": 1}, *fewer) if scenario.requests > 1 else ():
-            with suppress(InputError):
+            with suppress(ScenarioError):
                 if found := self._with_any_seed(scenario.replace(**keys), failing.schedule):
                     return found
         return failing

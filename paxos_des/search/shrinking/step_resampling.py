@@ -11,7 +11,7 @@ from typing import Any
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.director import Director, StepPlan, StepRule, StepType, type_of_step
 from paxos_des.cluster.fault_steps import FaultSteps
-from paxos_des.errors import InputError
+from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.possible_runs import WatchedChoices
 from paxos_des.search.shrinking.cuts import DAMAGING, LONG, without_nemesis
@@ -115,7 +115,7 @@ class StepResampler:
         times that the first one fixes are the defaults of the second, and need no overrides.
         """
         calm = without_nemesis(self._found.scenario)
-        with suppress(InputError):
+        with suppress(ScenarioError):
             calm = calm.replace(requests=min(calm.requests, requests * calm.clients))
             keys: dict[str, Any] = {"fsync": Constant(median_us(calm.fsync))}
             if has_fixed_delay:
