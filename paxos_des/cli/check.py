@@ -1,5 +1,6 @@
 """`paxos-des check`: check a saved trace, or a client history."""
 
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -17,8 +18,8 @@ from paxos_des.cli.console import (
     print_violations,
     verdict_rows,
 )
-from paxos_des.cli.files import choices_of, suite_with_code, suite_without_code
-from paxos_des.cluster.trace_reader import check_lines, read_known_entries, read_trace
+from paxos_des.cli.files import choices_of, judge_trace, suite_with_code, suite_without_code
+from paxos_des.cluster.trace_reader import read_known_entries, read_trace
 from paxos_des.errors import InputError
 from paxos_des.report.charts.operations_chart import OperationsChart, chart_of_violation
 from paxos_des.report.run_overview import Overview
@@ -85,7 +86,7 @@ def _check_trace(
     trust: bool,
     as_json: bool,
 ) -> int:
-    header, lines = read_trace(trace)
+    header, _ = read_trace(trace)
     if timed_out not in (None, header.scenario.get("timed_out", "pending")):
         # The saved verdict of a user's model holds only for the rule of the run.
         keys, own_model = (
@@ -93,11 +94,8 @@ def _check_trace(
             header.own_model and "unknown",
         )
         header = msgspec.structs.replace(header, scenario=keys, own_model=own_model)
-    if trust:
-        scenario, suite = suite_with_code(trace, header, trust=True)
-    else:
-        scenario, suite = suite_without_code(trace, header)
-    count, digest = check_lines(suite, lines)
+    make_suite = partial(suite_with_code, trust=True) if trust else suite_without_code
+    scenario, suite, count, digest = judge_trace(trace, header, make_suite)
     if tla is not None:
         view_of(scenario).write_specification(
             scenario, (entry for _, entry in read_trace(trace)[1]), tla

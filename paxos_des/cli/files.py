@@ -7,17 +7,22 @@ import re
 import signal
 import threading
 from _thread import interrupt_main
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from textwrap import shorten
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import msgspec
 
 from paxos_des.checks.suite import Suite
-from paxos_des.cli.console import print_command
+from paxos_des.cli.console import print_command, print_text
 from paxos_des.cluster.check_selection import make_saved_suite
-from paxos_des.errors import FailureError
+from paxos_des.cluster.corrected_rules import old_rules_of_checks
+from paxos_des.cluster.run import Run
+from paxos_des.cluster.trace_reader import check_lines, read_trace
+from paxos_des.errors import RunTooLongError
 from paxos_des.scenario.keys import parse_setting
 from paxos_des.scenario.protocol_name import protocol_name
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, definition_of, module_to_import
@@ -29,7 +34,12 @@ from paxos_des.search.failures.saved_scenario import (
     scenario_with_code,
     scenario_without_code,
 )
-from paxos_des.search.failures.shell_commands import file_command, path_word, plugin_options
+from paxos_des.search.failures.shell_commands import (
+    file_command,
+    path_word,
+    plugin_options,
+    shell_command,
+)
 from paxos_des.search.failures.trust import IMPORTS
 from paxos_des.sim.trace import TraceHeader
 from paxos_des.support.files import short_path, write_text
@@ -67,6 +77,28 @@ def words_of_scenario(
     if name is not None and name in built_in_bugs().MUTANTS and plugin_options(name) != plugins:
         words += plugin_options(name)
     return [*words, *plugins]
+
+
+def command_of_fuzzed_seed(
+    run: Run, settings: Sequence[str], protocol: str | None, checks: Sequence[str] = ()
+) -> str | None:
+    """For a run without a named scenario, return the command for the run that `fuzz` has with the
+    same options and seed. That one may fail although this one does not.
+    """
+    names_protocol = protocol is not None or any(one.startswith("protocol=") for one in settings)
+    if run.seed is None or run.verdict == "violated" or not names_protocol:
+        return None
+    words = words_of_scenario(None, settings, protocol, run.scenario)
+    words += [word for one in checks for word in ("--check", one)]
+    return shell_command("run", *words, "--seed", str(run.seed), "--strategy", "coverage-guided")
+
+
+def print_run_of_fuzz(command: str | None) -> None:
+    if command is not None:
+        print_text("")
+        print_command(
+            "`fuzz` varies the scenario for each seed. To get its run of this seed", command
+        )
 
 
 def new_folder() -> str:
@@ -122,6 +154,36 @@ def suite_without_code(path: Path, header: TraceHeader) -> tuple[Scenario, Suite
     )
 
 
+class JudgedTrace(NamedTuple):
+    """The checks of a saved trace, after its last entry."""
+
+    scenario: Scenario
+    suite: Suite
+    entries: int
+    digest: str
+
+
+def judge_trace(
+    path: Path,
+    header: TraceHeader,
+    make_suite: Callable[[Path, TraceHeader], tuple[Scenario, Suite]],
+) -> JudgedTrace:
+    """Check a trace by the rules that have made it. If those find nothing, today's rules count."""
+
+    def judge(keys: dict[str, Any]) -> JudgedTrace:
+        scenario, suite = make_suite(path, msgspec.structs.replace(header, scenario=keys))
+        return JudgedTrace(scenario, suite, *check_lines(suite, read_trace(path)[1]))
+
+    today = judge(header.scenario)
+    definition, old = today.scenario.definition, old_rules_of_checks(header.scenario)
+    is_variant = definition.has_own_roles or (
+        definition.laws and definition.name != header.protocol
+    )
+    if old and is_variant and (earlier := judge(header.scenario | old)).suite.violations:
+        return earlier
+    return today
+
+
 load_failure = telling_imports()(as_failure)
 
 
@@ -133,7 +195,7 @@ def limited_time() -> Iterator[None]:
 
     def stop(_: int, __: object) -> None:
         message = f"replay: expected a run of at most {CPU_SECONDS_MAX} s of CPU time"
-        raise FailureError(message)
+        raise RunTooLongError(message)
 
     number = getattr(signal, "SIGVTALRM", signal.SIGABRT)
     with ExitStack() as undo:

@@ -3,7 +3,7 @@
 import os
 import time
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
@@ -25,7 +25,13 @@ from paxos_des.cli.console import (
     reached_rows,
     verdict_rows,
 )
-from paxos_des.cli.files import new_folder, scenario_of, words_of_scenario
+from paxos_des.cli.files import (
+    command_of_fuzzed_seed,
+    new_folder,
+    print_run_of_fuzz,
+    scenario_of,
+    words_of_scenario,
+)
 from paxos_des.cli.run_progress import RunProgress
 from paxos_des.cluster.check_selection import (
     checks_of,
@@ -86,6 +92,7 @@ def run(  # noqa: PLR0913 - one for each option
     if default_schedule and (seed is not None or strategy is not None):
         message = "--default-schedule: it cannot be combined with --seed or --strategy"
         raise InputError(message)
+    may_mean_fuzz = seed is not None and strategy is None and scenario is None
     seed = seed or 0
     seeds = _seeds(seed, strategy, first_seed)
     wanted = _Wanted(given, seed, None, current_checks(given, checks) or checks_of(given))
@@ -116,6 +123,7 @@ def run(  # noqa: PLR0913 - one for each option
         words += [word for one in checks for word in ("--check", one)]
         return shell_command(name, *words, *options)
 
+    of_fuzz = command_of_fuzzed_seed(done, settings, protocol, checks) if may_mean_fuzz else None
     choices = _schedule_words(seeds, strategy, is_default=default_schedule)
     if as_json:
         more: dict[str, object] = {} if strategy is None else {"seed": seed, "strategy": strategy}
@@ -124,6 +132,7 @@ def run(  # noqa: PLR0913 - one for each option
                 "saved": saved and printable(str(saved)),
                 "command": command_for("run", *choices),
             }
+        more |= {} if of_fuzz is None else {"run_of_fuzz": of_fuzz}
         print_json(_document(done, wall_s) | {"verdict": verdict, "difference": difference, **more})
         return EXIT_CODES[verdict]
     which = f"seed {seed}" if strategy is None else f"seed {seed} with --strategy {strategy}"
@@ -139,12 +148,24 @@ def run(  # noqa: PLR0913 - one for each option
     if save is not None:
         _print_what_was_saved(done, save, command_for("run", *choices))
     elif done.verdict == "violated":
-        search = ["--strategy", strategy or "random-delays"]
-        search += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
-        print_text("")
-        command = _shrink_by_token(done) if default_schedule else None
-        print_command("To save and shrink this failure", command or command_for("fuzz", *search))
+        _print_shrink_command(done, command_for, strategy, seeds, is_default=default_schedule)
+    print_run_of_fuzz(of_fuzz)
     return EXIT_CODES[verdict]
+
+
+def _print_shrink_command(
+    done: Run,
+    command_for: Callable[..., str],
+    strategy: str | None,
+    seeds: range,
+    *,
+    is_default: bool,
+) -> None:
+    search = ["--strategy", strategy or "random-delays"]
+    search += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
+    print_text("")
+    command = _shrink_by_token(done) if is_default else None
+    print_command("To save and shrink this failure", command or command_for("fuzz", *search))
 
 
 def _write_files(done: Run, trace: Path | None, page: Path | None, picture: Path | None) -> None:

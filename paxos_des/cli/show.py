@@ -21,7 +21,10 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import (
     choices_of,
+    command_of_fuzzed_seed,
+    judge_trace,
     limited_time,
+    print_run_of_fuzz,
     scenario_of,
     scenario_of_trace,
     suite_with_code,
@@ -33,7 +36,7 @@ from paxos_des.cluster.corrected_rules import RunInput, rules_of_file
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.overrides import read_schedule
 from paxos_des.cluster.run import Run, require_simulated, simulate
-from paxos_des.cluster.trace_reader import check_lines, read_known_entries, read_trace
+from paxos_des.cluster.trace_reader import read_known_entries, read_trace
 from paxos_des.errors import InputError, NotSimulatedError, mismatch, printable
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.explanation.explain import Explanation, explanation_of
@@ -86,11 +89,14 @@ def show(  # noqa: PLR0913 - one for each option
     _refuse_together(
         {"--step": step, "--node": node, "--svg": svg or None, f"--{form}": None if svg else form}
     )
-    run = None
+    run = of_fuzz = None
     command = partial(shell_command, "show")
     if file is None:  # with --seed or --default-schedule
         run, words = _run_of_scenario(scenario, what_if)
         file, command = Path(scenario or run.scenario.name), partial(command, *words)
+        of_fuzz = (
+            None if scenario else command_of_fuzzed_seed(run, what_if.settings, what_if.protocol)
+        )
     _refuse_changed_trace(file, what_if)
     if html is not None or svg is not None:
         if form is not None:
@@ -121,11 +127,13 @@ def show(  # noqa: PLR0913 - one for each option
     if as_json:
         text = picture if form else "\n".join(filter(None, (heading, picture)))
         shown = {"file": printable(str(file)), "violation": violation, form or "text": text}
+        shown |= {} if of_fuzz is None else {"run_of_fuzz": of_fuzz}
         print_json(shown if form else shown | (told or Explanation(())).to_json())
     elif form:
         sys.stdout.write(picture)
     else:
         _print_with_diagram(heading, picture)
+        print_run_of_fuzz(of_fuzz)
     return 0
 
 
@@ -310,16 +318,17 @@ def _warn_of_moves(failure: Failure, run: Run) -> None:
 
 
 def _trace(path: Path, *, trust: bool, has_text: bool) -> Shown:
-    header, lines = read_trace(path)
+    header, _ = read_trace(path)
     try:
-        scenario, suite = suite_with_code(path, header, trust=trust)
+        scenario, suite, *_ = judge_trace(path, header, partial(suite_with_code, trust=trust))
         named = variation(scenario)
+    except NotSimulatedError:
+        raise
     except InputError:
         if trust:
             raise
-        scenario, suite = suite_without_code(path, header)
+        scenario, suite, *_ = judge_trace(path, header, suite_without_code)
         named = f"{scenario.name}, protocol {header.protocol} (not imported: see --trust)"
-    check_lines(suite, lines)
     if suite.gap is not None and not suite.violations:
         raise NotSimulatedError(suite.gap)
     violation = suite.violations[0] if suite.violations else None
