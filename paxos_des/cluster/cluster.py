@@ -29,7 +29,7 @@ from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.protocol.history import LeaderHistory
 from paxos_des.scenario.protocol.topology import Topology
 from paxos_des.scenario.protocols import protocol_named
-from paxos_des.scenario.scenario import Scenario
+from paxos_des.scenario.scenario import RESULT_OF, Scenario
 from paxos_des.sim.choices import ChoiceSource, SeededRandom
 from paxos_des.sim.clock import NodeClock
 from paxos_des.sim.delays import Constant, Delay
@@ -57,7 +57,7 @@ def once_per_scenario(function: Callable[[Scenario], T]) -> Callable[[Scenario],
     """Keep the result of a function in the scenario, like a cached property. `lru_cache` would hash
     the whole scenario at each run.
     """
-    name = f"the result of {function.__name__}"
+    name = RESULT_OF + function.__name__
 
     @wraps(function)
     def find(scenario: Scenario) -> T:

@@ -51,6 +51,10 @@ _CALLERS: list[set[int]] = []
 @contextmanager
 def forbidden_calls(replacements: Sequence[Replacement]) -> Iterator[None]:
     """Replace the forbidden functions for a time."""
+    for names, guards in replacements[len(_FORBIDDEN) :]:
+        for name, guard in tuple(guards.items()):
+            if _original(names.get(name)) is not guard.__wrapped__:  # the user has changed it since
+                guards.pop(name, None)
     # A `Program` counts the references to a function, so they must not change.
     replaced = [
         (names, name, guard.__wrapped__)

@@ -150,7 +150,7 @@ class Node:
         if writes := KEPT_WRITES.get():
             KEPT_WRITES.set(())  # a node that `__init__` makes has no disk
             node.storage.restore(writes)
-        if has_params(cls):  # type: ignore[arg-type] # a class is hashable
+        if has_params(cls):
             node.params = params_of_new_node(cls)
         return node
 

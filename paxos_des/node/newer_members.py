@@ -1,13 +1,14 @@
 """Newer members of `Node`, which give way to a user's attribute of the same name."""
 
 import dis
-from functools import lru_cache
 from inspect import unwrap
 from itertools import pairwise
 from types import CodeType
 from typing import Any, TypeVar, cast
 
+from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import annotated_names
+from paxos_des.support.reachable_code import real_code
 
 T = TypeVar("T")
 
@@ -38,7 +39,7 @@ class _NewerMember:
         return self._member.__get__(node, kind)
 
 
-@lru_cache(maxsize=1024)
+@code_cache(maxsize=1024)
 def _is_own(kind: type, owner: type, name: str) -> bool:
     """Return whether a subclass of `owner` uses a name for something of its own."""
     later = kind.__mro__[kind.__mro__.index(owner) + 1 :]
@@ -50,7 +51,7 @@ def _sets(kind: type, name: str) -> bool:
     if name in annotated_names(kind):
         return True
     codes = (getattr(unwrap(one), "__code__", None) for one in vars(kind).values() if callable(one))
-    return any(_assigns(code, name) for code in codes if code)
+    return any(_assigns(real_code(code), name) for code in codes if code)
 
 
 def _assigns(code: CodeType, name: str) -> bool:

@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping
 from contextvars import ContextVar
-from functools import lru_cache
 from typing import Any
 
 from paxos_des.node.values import copy_of
+from paxos_des.support.code_caches import code_cache
 
 GIVEN_PARAMS: ContextVar[Mapping[str, Any]] = ContextVar("GIVEN_PARAMS")
 """Those of the scenario, while a node is made. So even `__init__` sees them, whoever calls it."""
@@ -47,7 +47,7 @@ class _WatchedParams(_Params):
     )
 
 
-@lru_cache(maxsize=1024)
+@code_cache(maxsize=1024)
 def has_params(kind: Any) -> bool:  # noqa: ANN401 - any class
     """Whether a class declares params. One that uses the name for anything but a dict does not."""
     return isinstance(getattr(kind, "params", None), dict)

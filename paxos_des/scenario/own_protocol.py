@@ -37,6 +37,7 @@ from paxos_des.node.runtime.own_methods import (
     uses_member,
 )
 from paxos_des.node.runtime.roster import further_arguments
+from paxos_des.scenario.code_versions import version_of
 from paxos_des.scenario.parse import BYTES_MAX, reject
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.extras import MissingLibraryError
@@ -175,7 +176,8 @@ def file_named(place: str) -> Path:
 
 def is_loaded(name: str) -> bool:
     """Return whether this process has the class of this name already."""
-    return name in _KINDS or any(one[:2] == (str(Path.cwd()), name) for one in _IN_FILES)
+    places = ("", name), (str(Path.cwd()), name)
+    return name in _KINDS or any(one[:2] in places for one in _IMPORTED)
 
 
 def folders_searched() -> list[str]:
@@ -183,20 +185,26 @@ def folders_searched() -> list[str]:
 
 
 _FOLDERS: list[Path] = []
-_IN_FILES: dict[tuple[str, str, bool], type[Node]] = {}
-"""Classes by the folder in which they were asked for, by their names there, and `is_shared`."""
+_IMPORTED: dict[tuple[str, str, bool], tuple[ModuleType, type[Node]]] = {}
+"""Classes with their modules: by the folder in which they were asked for, by their names there, and
+`is_shared`. The name of a module means the same in any folder."""
 
 
 def _class_named(name: str, *, is_shared: bool) -> type[Node]:
     if name in _KINDS:
         return _KINDS[name]
     place, _, path = name.rpartition(":")
-    if place.lower().endswith(".py"):
-        here = (os.getcwd(), name, is_shared)  # noqa: PTH109 - it is asked for several times in each run
-        if here not in _IN_FILES:
-            _IN_FILES[here] = _class_in(module_in_file(place, is_shared=is_shared), place, path)
-        return _IN_FILES[here]
-    _KINDS[name] = kind = _class_in(_import(place), place, path)
+    is_file = place.lower().endswith(".py")
+    here = (os.getcwd(), name, is_shared) if is_file else ("", name, False)  # noqa: PTH109 - it is asked for several times in each run
+    if here in _IMPORTED:
+        module, kind = _IMPORTED[here]
+        is_defined_again = vars(module).get(path, kind) is not kind
+        if not is_defined_again:
+            return kind
+    else:
+        module = module_in_file(place, is_shared=is_shared) if is_file else _import(place)
+    kind = _class_in(module, place, path)
+    _IMPORTED[here] = module, kind
     return kind
 
 
@@ -233,6 +241,7 @@ def _class_in(module: ModuleType, place: str, path: str) -> type[Node]:
 
 def _check_settings(kind: type[Node]) -> None:
     """Refuse invariants and operations that no run could use."""
+    version_of(kind)  # it may have changed since it was last checked
     if not isinstance(kind.invariants, list | tuple) or not all(map(isfunction, kind.invariants)):
         reject(f"{kind.__name__}.invariants", kind.invariants, "a list of functions")
     _check_eventually(kind)

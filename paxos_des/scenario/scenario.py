@@ -25,6 +25,7 @@ from paxos_des.errors import ScenarioError, describe_input, short_repr
 from paxos_des.names import NodeId, did_you_mean, is_of_package
 from paxos_des.scenario import parse, rules
 from paxos_des.scenario.bandwidth import UNLIMITED
+from paxos_des.scenario.code_versions import version_of
 from paxos_des.scenario.delay_syntax import format_delay
 from paxos_des.scenario.faults import NEEDS_CLOCK, NEEDS_DISK, OF_TIMERS, Fault
 from paxos_des.scenario.giving_way import concession
@@ -87,6 +88,8 @@ _WRITTEN_IF_SET = (
     "clients_ask",
 )
 """Keys that earlier versions cannot read."""
+RESULT_OF = "the result of "
+"""Begins the names under which a scenario keeps the results of `once_per_scenario`."""
 KeyChanges = tuple[str, Mapping[str, object]]
 """Where some keys come from, for error messages, and their values."""
 
@@ -201,7 +204,9 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
 
     def with_given_keys(self, keys: Iterable[str]) -> "Scenario":
         """Return an equal scenario with other `given_keys`."""
-        return self._draft(given_keys=frozenset(keys))
+        scenario = self._draft(given_keys=frozenset(keys))
+        vars(scenario)["_computed_with"] = vars(self).get("_computed_with", (None, None))
+        return scenario
 
     @classmethod
     def names(cls) -> tuple[str, ...]:
@@ -597,6 +602,18 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         vars(scenario).update(self.__getstate__(), **values)
         return scenario
 
+    def _follow_code(self) -> None:
+        """Drop all that was computed from the keys, unless that was with the present code."""
+        definition, values = self.definition, vars(self)
+        versions = [version_of(kind) for kind in definition.classes]
+        old_definition, old_versions = values.get("_computed_with", (None, None))
+        if definition is not old_definition or versions != old_versions:
+            for name in values.keys() - FIELDS.keys() - {"given_keys"}:
+                is_property = isinstance(vars(Scenario).get(name), cached_property)
+                if is_property or name.startswith(RESULT_OF):
+                    values.pop(name, None)
+            values["_computed_with"] = definition, versions
+
     def with_users_keys(self, *changes: KeyChanges) -> "Scenario":
         """Return this scenario with some keys changed. If its preset contradicts them, that gives
         way as far as it can, and a warning says how.
@@ -719,6 +736,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         values, given = vars(self), self.parse(keys, where)
         values |= {name: value for name, value in given.items() if name in FIELDS}
         values["given_keys"] |= {name.removesuffix("_us") for name in given}
+        self._follow_code()
         protocol = self.definition
         declared, settings = declared_keys(protocol.settings_type), vars(self.settings) | given
         values["settings"] = protocol.settings_type(
@@ -736,6 +754,7 @@ def as_scenario(
     name = os.fspath(given) if isinstance(given, os.PathLike) else given
     if isinstance(name, Scenario):
         scenario = name
+        scenario._follow_code()
     elif isinstance(name, str) and name in Scenario.names():
         scenario = Scenario.named(name)
     elif isinstance(name, str) and names_file(name):

@@ -8,16 +8,17 @@ import gc
 import sys
 from collections.abc import Hashable, Iterator
 from contextlib import suppress
-from functools import cached_property, lru_cache, partial, partialmethod
+from functools import cached_property, partial, partialmethod
 from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import find_spec, resolve_name
 from pathlib import Path
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from paxos_des.errors import INSTALLED
+from paxos_des.errors import INSTALLED, STUB_FILE
 from paxos_des.names import is_of_package
 from paxos_des.program_hooks import program_hooks
+from paxos_des.support.code_caches import code_cache
 
 _HOLDERS = (
     tuple, list, dict, set, frozenset, CellType, MethodType, staticmethod, classmethod, property,
@@ -180,7 +181,7 @@ class ReachableCode:
         return [*parts, function.__defaults__, function.__kwdefaults__]
 
 
-_remembered = lru_cache(maxsize=256)(ReachableCode)
+_remembered = code_cache(maxsize=256)(ReachableCode)
 
 
 def code_of(root: object) -> ReachableCode:
@@ -245,6 +246,13 @@ def _spec_of(name: str) -> ModuleSpec | None:
 
 def _parent_of(module: str) -> str:
     return module.rpartition(".")[0]
+
+
+def real_code(code: CodeType) -> CodeType:
+    """Return the code that a stub of `FirstCalls` stands for. Other code is returned as it is."""
+    while code.co_filename == STUB_FILE:
+        code = code.co_consts[-1]
+    return code
 
 
 def names_used_by(code: CodeType) -> list[str]:

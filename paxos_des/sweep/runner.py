@@ -26,6 +26,7 @@ from paxos_des.scenario import parse
 from paxos_des.scenario.scenario import Scenario, pluralize, with_keywords
 from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.search.failures import Failure
+from paxos_des.search.fuzzing.unused_functions import UnusedMethods, never_ran_sentences
 from paxos_des.support.files import format_json
 from paxos_des.sweep.cautions import cautions, lacks_requests
 from paxos_des.sweep.measured_time import planned_points, window_of
@@ -54,6 +55,7 @@ RUNS_PER_TASK = 25
 LISTED = 10
 _DOUBTS = "doubts about settings"
 """In the first row of a task, until it is stored: see `SettingsWatch`."""
+_NEVER_RAN = "methods that never ran"  # likewise
 
 OnProgress = Callable[[int, int, int], object]
 """Called with the number of finished runs, of all runs, and of violated ones."""
@@ -164,6 +166,7 @@ def sweep(
     tasks = {_key(point, wanted, code): _tasks(point, wanted, functions) for point in points}
     todo = [(key, task) for key, its in tasks.items() if key not in store for task in its]
     watches = {key: SettingsWatch(its[0].scenario) for key, its in tasks.items()}
+    unused = [(its[0].scenario.protocol, ()) for key, its in tasks.items() if key in store]
     for key in tasks.keys() - dict(todo):  # nothing is known about the runs of an earlier sweep
         watches[key].keep(())
     idle = IdleSettings(watches.values())
@@ -176,6 +179,7 @@ def sweep(
             rows: list[Row] = []
             for _, found in group:
                 watches[key].keep(found[0].pop(_DOUBTS, ()))
+                unused.append((tasks[key][0].scenario.protocol, found[0].pop(_NEVER_RAN, ())))
                 rows += found
                 done += len(found)
                 violated += sum(row["verdict"] == "violated" for row in found)
@@ -185,7 +189,7 @@ def sweep(
     idle.warn()
     table = store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
     _require_requests(table, points[0].scenario, wanted)
-    for sentence in cautions(points, table, wanted, extend):
+    for sentence in (*never_ran_sentences(unused), *cautions(points, table, wanted, extend)):
         warnings.warn(sentence, UntestedWarning, stacklevel=2)
     return table
 
@@ -292,9 +296,9 @@ def _run_sent(functions: UserFunctions, fields: dict[str, Any]) -> list[Row]:
 
 def run_task(task: Task) -> list[Row]:
     """Run a task, and return a row for each run."""
-    watch = SettingsWatch(task.scenario)
+    watch, unused = SettingsWatch(task.scenario), UnusedMethods(task.scenario)
     runs: list[_Measured] = []
-    with watch.watching():
+    with watch.watching(), unused.watching():
         for seed in task.seeds:
             with watching_calls("start" if task.is_first and not runs else "nothing"):
                 runs.append(_run(task, seed))
@@ -303,6 +307,8 @@ def run_task(task: Task) -> list[Row]:
     rows = [row | trials.columns(row, down) | own | task.cells for row, own, down in runs]
     if watch.open:
         rows[0][_DOUBTS] = watch.sentences
+    if unused.names:
+        rows[0][_NEVER_RAN] = unused.names
     return rows
 
 

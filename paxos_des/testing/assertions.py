@@ -2,8 +2,9 @@
 
 import warnings
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
-from functools import cached_property, lru_cache
+from contextlib import closing, contextmanager
+from dataclasses import replace
+from functools import cached_property
 
 from paxos_des.checks.check import Violation
 from paxos_des.checks.suite import FINAL_CHECKS
@@ -25,12 +26,15 @@ from paxos_des.sim.choices import Choice
 from paxos_des.testing.engine import is_in_test, is_trial, untimed
 from paxos_des.testing.needed_keys import with_needed_keys
 from paxos_des.testing.pytest_plugin import failure_folder
-from paxos_des.testing.tally import current_tally
+from paxos_des.testing.tally import Tally, current_tally
 
 HISTORY_CHECKS = ("agreement", "no-exceptions")
 """What `assert_histories_agree` reports. Only these end a run that Hypothesis draws."""
 REPORTED = "reported violation"
 """What a drawn run notes among its used attributes if an error has reported a violation of it."""
+SHRINKING_ENDED = "Shrinking has ended with an error"
+_ERROR = "error of shrinking"
+"""The key in `Failure.found` for the text of that error."""
 
 
 class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
@@ -46,6 +50,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         self.verdict = run.verdict  # the verdict of that run
         vars(run).get("_used", set()).add(REPORTED)
         self.violation = violation  # the `Violation` that the error reports
+        self._tally = current_tally()  # the message may be read outside of any example
 
     def __str__(self) -> str:
         violation = f"{self.violation.check} is violated: {self.violation.message}"
@@ -59,7 +64,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         """The failure; None if the schedule alone does not reproduce it, as after changes by
         `extend`.
         """
-        return failure_of_run(self.run, self.violation.check)
+        return failure_of_run(self.run, self.violation.check, self._tally)
 
     @cached_property
     def details(self) -> str:
@@ -78,6 +83,8 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         is_same = self.run.seed is None and len(failure.schedule) == len(self.run.overrides)
         if not (is_same and failure.message == self.violation.message):
             text += "Shrinking has made the run smaller.\n"
+        if _ERROR in failure.found:
+            text += f"{SHRINKING_ENDED}: {failure.found[_ERROR]}\n"
         text += f"\nreplay     {file_command('replay', str(file), run.scenario.protocol)}\n"
         if SHRINKING in failure.found:
             command = file_command("shrink", str(file), run.scenario.protocol)
@@ -188,7 +195,7 @@ def _agreement_run(run: Run) -> Run:
         )  # fmt: skip
 
 
-def failure_of_run(run: Run, check: str) -> Failure | None:
+def failure_of_run(run: Run, check: str, tally: Tally) -> Failure | None:
     """Return the failure of a run; None if its schedule alone does not violate the check.
 
     It is shrunk if the run is that of a seed, or was drawn. A schedule that was given is kept.
@@ -196,17 +203,25 @@ def failure_of_run(run: Run, check: str) -> Failure | None:
     known: Failure | None = vars(run).get("_failure")
     if known is not None and known.check == check:
         return known
+    find = tally.cached(_failure)  # Hypothesis asks several times
     is_drawn = "_used" in vars(run)
     if run.seed is None and not is_drawn:
-        return _failure(run.scenario, run.overrides, check, run.checks, is_kept=True)
+        return find(run.scenario, run.overrides, check, run.checks, is_kept=True)
     with recognising_loops("same moment"):
-        failure = _failure(
-            run.scenario, run.unverified_schedule(), check, run.checks, is_kept=False
-        )
-    return with_needed_keys(failure, run.scenario.given_keys) if failure and is_drawn else failure
+        failure = find(run.scenario, run.unverified_schedule(), check, run.checks, is_kept=False)
+    if failure is None or not is_drawn:
+        return failure
+    try:
+        return with_needed_keys(failure, run.scenario.given_keys)
+    except NotSimulatedError as error:
+        return _with_error(failure, error)
 
 
-@lru_cache(maxsize=8)  # Hypothesis asks several times
+def _with_error(failure: Failure, error: InputError) -> Failure:
+    """Return a failure whose message also has an error. To raise that would hide the violation."""
+    return replace(failure, found=failure.found | {_ERROR: str(error)})
+
+
 def _failure(
     scenario: Scenario,
     schedule: tuple[Choice, ...],
@@ -216,12 +231,15 @@ def _failure(
     is_kept: bool,
 ) -> Failure | None:
     failure = Failure.of(scenario, schedule, check, {"strategy": "a test"} | note_on_checks(checks))
-    if failure is not None:
-        with suppress(InputError):
-            shrunk = shrink(failure, runs_max=0) if is_kept else shrink_within_budget(failure)[1]
-            if shrunk.was_interrupted:
-                raise KeyboardInterrupt
-            # Even without runs, it may turn default times into overrides: see `fairness`.
-            if not is_kept or len(shrunk.failure.schedule) <= len(failure.schedule):
-                return shrunk.failure
+    if failure is None:
+        return None
+    try:
+        shrunk = shrink(failure, runs_max=0) if is_kept else shrink_within_budget(failure)[1]
+    except InputError as error:
+        return _with_error(failure, error)
+    if shrunk.was_interrupted:
+        raise KeyboardInterrupt
+    # Even without runs, it may turn default times into overrides: see `fairness`.
+    if not is_kept or len(shrunk.failure.schedule) <= len(failure.schedule):
+        return shrunk.failure
     return failure

@@ -1,7 +1,6 @@
 """`scenarios`: legal scenarios that Hypothesis draws, around the keys that the user has fixed."""
 
-from collections.abc import Callable
-from functools import cache, lru_cache
+from functools import cache
 from operator import itemgetter
 from typing import TypeVar
 
@@ -12,6 +11,7 @@ from hypothesis.errors import FailedHealthCheck
 from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.fitter import Fitter
+from paxos_des.search.drawing.scenario_space import Keys
 from paxos_des.support.first_release import compat
 from paxos_des.testing.engine import skip_own_constants, untimed
 from paxos_des.testing.tally import current_tally
@@ -30,16 +30,8 @@ def scenarios(**fixed: object) -> st.SearchStrategy[Scenario]:
     if fixed.keys() & {"acceptors_max", "leaders_max"}:
         fixed = compat("old_strategies").without_maximums(fixed)
     drawn = {key: one for key, one in fixed.items() if isinstance(one, st.SearchStrategy)}
-    fitters: dict[str, Fitter] = {}
-
-    def make(**values: object) -> Fitter:
-        fitter = fitters.get(repr(values)) or Fitter(fixed | values)
-        if fitter.misfit or not values:  # it takes long to find that nothing fits
-            fitters[repr(values)] = fitter
-        return fitter
-
     skip_own_constants()
-    return independent(_scenarios(drawn, make))
+    return independent(_scenarios(drawn, fixed))
 
 
 def independent(strategy: st.SearchStrategy[Value]) -> st.SearchStrategy[Value]:
@@ -53,14 +45,17 @@ def independent(strategy: st.SearchStrategy[Value]) -> st.SearchStrategy[Value]:
 
 @st.composite
 def _scenarios(
-    draw: st.DrawFn, drawn: dict[str, st.SearchStrategy[object]], make: Callable[..., Fitter]
+    draw: st.DrawFn, drawn: dict[str, st.SearchStrategy[object]], fixed: Keys
 ) -> Scenario:
-    fitter = _draw_fitting(draw, drawn, make)
+    fitter = _draw_fitting(draw, drawn, fixed)
     with untimed():
         skip_own_constants()
         indexes = fitter.draw_indexes(lambda count: draw(_indexes(count)))
-        assume(current_tally().admits(indexes))  # fitting takes longer than drawing
-        return _fitted(fitter, indexes)
+        tally = current_tally()
+        assume(tally.admits(indexes))  # fitting takes longer than drawing
+        scenario = tally.cached(_fitted)(fitter, indexes)
+        tally.watch_methods(scenario)
+        return scenario
 
 
 class NoFitError(ScenarioError, FailedHealthCheck):
@@ -68,20 +63,18 @@ class NoFitError(ScenarioError, FailedHealthCheck):
 
 
 def _draw_fitting(
-    draw: st.DrawFn, drawn: dict[str, st.SearchStrategy[object]], make: Callable[..., Fitter]
+    draw: st.DrawFn, drawn: dict[str, st.SearchStrategy[object]], fixed: Keys
 ) -> Fitter:
     """Draw the user's keys until they fit. A value that is wrong in itself is an error."""
     fits = current_tally().fits[tuple(drawn)]
     for _ in range(_DRAWS_MAX):
         values = {key: draw(strategy) for key, strategy in drawn.items()}
         with untimed():
-            fitter = make(**values)
+            fitter = fits.add(fixed, values)
         if fitter.misfit is None:
-            fits.has_fitted = True
             return fitter
         if not drawn:
             raise ScenarioError(fitter.misfit)
-        fits.reason = f"scenarios: no draw of {', '.join(drawn)} fits: {fitter.misfit}"
     fits.rejected += 1
     if fits.rejected >= _REJECTED_MAX and not fits.has_fitted:
         raise NoFitError(fits.reason)
@@ -93,6 +86,5 @@ def _indexes(count: int) -> st.SearchStrategy[int]:
     return st.sampled_from(range(count))
 
 
-@lru_cache(maxsize=4)  # while Hypothesis shrinks a run, the scenario often stays
 def _fitted(fitter: Fitter, indexes: tuple[int, ...]) -> Scenario:
     return fitter.nearest(fitter.picks_at(indexes))

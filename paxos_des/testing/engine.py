@@ -1,45 +1,80 @@
-"""Everything that relies on the internals of Hypothesis. Nothing here imports it."""
+"""Everything that relies on the internals of Hypothesis. Nothing here imports it.
+
+A later version may lack any of these names. A test must then still pass or fail rightly, although
+it may be slower, less well shrunk, or lack its warnings.
+"""
 
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from inspect import currentframe
 from time import perf_counter
 from typing import Any, TypeVar
+from weakref import WeakKeyDictionary
 
 from paxos_des.names import is_of_package
 
 State = TypeVar("State")
-_FAILED: dict[object, Any] = {}
-"""The latest test, if it has failed, with its object of `per_test`."""
+_STATES: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
+"""The objects of `per_test`, by `_execution`."""
 
 
-def _context() -> Any:  # noqa: ANN401 - a `BuildContext`, or None
-    control: Any = sys.modules.get("hypothesis.control")
-    if control is None or not control.currently_in_test_context():
-        return None
-    return control.current_build_context()
+def _internal(module: str, name: str) -> Any:  # noqa: ANN401 - any object, or None
+    return getattr(sys.modules.get(f"hypothesis.{module}"), name, None)
 
 
 def is_in_test() -> bool:
-    return _context() is not None
+    ask = getattr(sys.modules.get("hypothesis"), "currently_in_test_context", None)  # it is public
+    return ask is not None and bool(ask())
+
+
+def _context() -> Any:  # noqa: ANN401 - a `BuildContext`, or None
+    current = _internal("control", "current_build_context")
+    return current() if current is not None and is_in_test() else None
+
+
+def _execution() -> Any:  # noqa: ANN401 - a `StateForActualGivenExecution`, or None
+    """Return the object that stands for this call of the running test."""
+    frame = currentframe()
+    while frame is not None:
+        is_of_engine = frame.f_code.co_name in ("execute_once", "run_engine")
+        if is_of_engine and frame.f_globals.get("__name__", "").startswith("hypothesis."):
+            return frame.f_locals.get("self")
+        frame = frame.f_back
+    return None
 
 
 def is_trial() -> bool:
     """Return whether Hypothesis is trying an example that it does not show."""
-    return is_in_test() and not _context().is_final
+    return is_in_test() and not getattr(_context(), "is_final", False)
+
+
+def at_end_of_example(function: Callable[[], object]) -> bool:
+    """Call a function when this example ends. Return False if that cannot be arranged."""
+    tasks = getattr(_context(), "tasks", None)
+    add = _internal("control", "cleanup") if tasks is None else tasks.append
+    if add is not None:
+        with suppress(AttributeError):  # `cleanup` uses `tasks`, too
+            add(function)
+            return True
+    return False
+
+
+def _is_failure(error: BaseException) -> bool:
+    """Return whether an exception fails an example, and does not reject, skip or interrupt it."""
+    failed = getattr(sys.modules.get("_pytest.outcomes"), "Failed", ())  # of `pytest.fail`
+    is_rejection = isinstance(error, _internal("errors", "UnsatisfiedAssumption") or ())
+    return isinstance(error, (Exception, SystemExit, GeneratorExit, failed)) and not is_rejection
 
 
 def after_example(
     on_pass: Callable[[], object], on_failure: Callable[[BaseException], object]
-) -> None:
+) -> bool:
     """Call a function when the test has passed or failed this example, unless it rejects it. An
-    exception in `on_pass` fails the example.
+    exception in `on_pass` fails the example. Return False if neither will be called.
     """
     outer = sys.exception()
-    rejection = sys.modules["hypothesis.errors"].UnsatisfiedAssumption
-    failures = sys.modules["hypothesis.core"].failure_exceptions_to_catch()  # also `pytest.fail`
 
     def call() -> None:
         __tracebackhide__ = True
@@ -47,57 +82,64 @@ def after_example(
         if error is outer:
             try:
                 on_pass()
-            except failures as late:
+            except Exception as late:
                 on_failure(late)
                 raise
-        elif error is not None and isinstance(error, failures) and not isinstance(error, rejection):
+        elif error is not None and _is_failure(error):
             on_failure(error)
 
-    _context().tasks.append(call)
+    return at_end_of_example(call)
 
 
-@dataclass(frozen=True)
 class FailingExample:
-    """An example that Hypothesis is about to show."""
+    """An example that Hypothesis is about to show. It is an AttributeError if Hypothesis lacks
+    anything that a repetition needs.
+    """
 
-    execution: Any  # a `StateForActualGivenExecution`
-    result: Any  # a `ConjectureResult`
-
-    @property
-    def key(self) -> str:
-        """The `example_key` while it is repeated or shown."""
-        return repr(tuple(self.result.choices))
+    def __init__(self, execution: Any, result: Any) -> None:  # noqa: ANN401 - a `ConjectureResult`
+        core: Any = sys.modules.get("hypothesis.core")
+        self._execute, self._data_for = execution.execute_once, core.ConjectureData.for_choices
+        self._choices, self._origin = result.choices, result.interesting_origin
+        self._origin_of = core.InterestingOrigin.from_exception
+        self._ends = (sys.modules["hypothesis.errors"].StopTest, *core.skip_exceptions_to_reraise())
+        self._failures = core.failure_exceptions_to_catch()
+        self.key = repr(tuple(self._choices))  # the `example_key` while it is repeated or shown
 
     def error(self) -> BaseException | None:
         """Call the test again with the same draws. Return its error if that is of the same class,
         and from the same line.
         """
-        core, errors = sys.modules["hypothesis.core"], sys.modules["hypothesis.errors"]
         try:
-            self.execution.execute_once(core.ConjectureData.for_choices(self.result.choices))
-        except (errors.StopTest, *core.skip_exceptions_to_reraise()):
+            self._execute(self._data_for(self._choices))
+        except self._ends:
             return None
-        except core.failure_exceptions_to_catch() as error:
-            if core.InterestingOrigin.from_exception(error) == self.result.interesting_origin:
+        except self._failures as error:
+            if self._origin_of(error) == self._origin:
                 return sys.exception()
         return None
 
 
 def example_key() -> str:
     """Return what tells the running example from others, if it is a repetition."""
-    return repr(tuple(_context().data.prefix or ()))
+    data = getattr(_context(), "data", None)
+    return repr(tuple(getattr(data, "prefix", None) or ()))
 
 
-def _examples_to_shrink() -> list[FailingExample]:
+def _examples_to_shrink(execution: Any) -> list[FailingExample]:  # noqa: ANN401 - see `_execution`
     """Return the failures of the test that is ending, unless its settings forbid shrinking."""
-    core, frame = sys.modules["hypothesis.core"], currentframe()
-    while frame is not None and frame.f_code.co_name != "run_engine":
-        frame = frame.f_back
-    execution = frame and frame.f_locals["self"]
-    if not execution or core.Phase.shrink not in execution.settings.phases:
-        return []
-    results = execution._runner.interesting_test_cases.values()
-    return [FailingExample(execution, one) for one in results]
+    with suppress(AttributeError):
+        if sys.modules["hypothesis"].Phase.shrink in execution.settings.phases:
+            results = execution._runner.interesting_test_cases.values()
+            return [FailingExample(execution, one) for one in results]
+    return []
+
+
+def _has_passed(execution: Any, statistics: Any) -> bool:  # noqa: ANN401 - as above
+    """Return whether it is known that no example has failed."""
+    with suppress(AttributeError):
+        return not execution._runner.interesting_test_cases
+    phases = [one for name, one in statistics.items() if name.endswith("-phase")]
+    return bool(phases) and all(phase.get("distinct-failures") == 0 for phase in phases)
 
 
 def per_test(
@@ -105,20 +147,23 @@ def per_test(
     on_pass: Callable[[State], object],
     shrink: Callable[[State, FailingExample], object],
 ) -> State:
-    """Return an object that all trials of the running test share. `on_pass` gets it after the last
-    one, if none has failed. Otherwise, `shrink` gets it with each failure, and the examples that
-    are shown share it too.
+    """Return an object that all trials share in one call of a test. `on_pass` gets it after the
+    last one, if none has failed. Otherwise, `shrink` gets it with each failure, and the examples
+    that are shown share it too.
     """
-    test = getattr(_context(), "wrapped_test", None)
-    if not is_trial():
-        return _FAILED[test] if test in _FAILED else make()
-    collector = sys.modules["hypothesis.statistics"].collector
-    found = collector.value
-    if not isinstance(found, _EndOfTest) or found.test is not test:
-        # One of another test is left if that test was aborted.
-        previous = found.previous if isinstance(found, _EndOfTest) else found
-        found = collector.value = _EndOfTest(test, make(), on_pass, shrink, previous)
-    state: State = found.state
+    execution = _execution() if is_in_test() else None
+    if execution is None or not (execution in _STATES or is_trial()):
+        return make()
+    if execution not in _STATES:
+        _STATES[execution] = make()
+    collector = _internal("statistics", "collector")
+    if is_trial() and hasattr(collector, "value"):
+        found = collector.value
+        if not isinstance(found, _EndOfTest) or found.execution is not execution:
+            # One of another test is left if that test was aborted.
+            previous = found.previous if isinstance(found, _EndOfTest) else found
+            collector.value = _EndOfTest(execution, on_pass, shrink, previous)
+    state: State = _STATES[execution]
     return state
 
 
@@ -126,27 +171,22 @@ def per_test(
 class _EndOfTest:
     """Receives the statistics of a test: this is the only call that Hypothesis makes at its end."""
 
-    test: object
-    state: Any
+    execution: Any
     on_pass: Callable[[Any], object]
     shrink: Callable[[Any, FailingExample], object]
     previous: Callable[[Any], object] | None
 
     def __call__(self, statistics: dict[str, Any]) -> None:
-        phases = (one for name, one in statistics.items() if name.endswith("-phase"))
-        has_failed = any(phase["distinct-failures"] for phase in phases)
+        is_own = _execution() in (self.execution, None)  # not if its test was aborted
         try:
-            for example in _examples_to_shrink() if has_failed else ():
-                self.shrink(self.state, example)
+            for example in _examples_to_shrink(self.execution) if is_own else ():
+                self.shrink(_STATES[self.execution], example)
         finally:
-            sys.modules["hypothesis.statistics"].collector.value = self.previous
+            _internal("statistics", "collector").value = self.previous
         if self.previous is not None:
             self.previous(statistics)
-        _FAILED.clear()
-        if not has_failed:
-            self.on_pass(self.state)
-        elif self.test is not None:
-            _FAILED[self.test] = self.state
+        if is_own and _has_passed(self.execution, statistics):
+            self.on_pass(_STATES.pop(self.execution))
 
 
 @contextmanager
@@ -157,12 +197,27 @@ def untimed() -> Iterator[None]:
     Hypothesis excludes only the time of garbage collections. So other time is added to that.
     """
     module: Any = sys.modules.get("hypothesis.internal.conjecture.junkdrawer")
-    before_s, start_s = getattr(module, "_gc_cumulative_time", 0.0), perf_counter()
+    before_s, start_s = getattr(module, "_gc_cumulative_time", None), perf_counter()
     try:
         yield
     finally:
-        if module is not None:
+        if before_s is not None:
             module._gc_cumulative_time = before_s + perf_counter() - start_s
+        elif is_in_test():
+            _lift_time_limits()
+
+
+def _lift_time_limits() -> None:
+    hypothesis, execution = sys.modules["hypothesis"], _execution()
+    too_slow = hypothesis.HealthCheck.too_slow
+    owners: tuple[Any, ...] = execution, getattr(execution, "_runner", None)
+    for owner in owners:
+        old = getattr(owner, "settings", None)
+        if old is not None and (old.deadline or too_slow not in old.suppress_health_check):
+            suppressed = [*old.suppress_health_check, too_slow]
+            owner.settings = hypothesis.settings(
+                old, deadline=None, suppress_health_check=suppressed
+            )
 
 
 def skip_own_constants() -> None:
@@ -181,7 +236,8 @@ def stop_tracing() -> None:
 
     These would be lines of the simulator, and it takes long to find them.
     """
-    if sys.modules["hypothesis.internal.observability"].observability_enabled():
+    is_observed = _internal("internal.observability", "observability_enabled")
+    if is_observed is not None and is_observed():
         return  # the same tracer finds the coverage that the user has asked for
     if type(getattr(sys.gettrace(), "__self__", None)).__module__.startswith("hypothesis."):
         sys.settrace(None)

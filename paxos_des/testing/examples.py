@@ -1,8 +1,6 @@
 """The example of a seed: a run of a short search that violates a check, or else the plain run."""
 
 import warnings
-from contextlib import suppress
-from functools import lru_cache
 from itertools import count
 from typing import NamedTuple
 
@@ -13,7 +11,6 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.scheduled_run import limit_requests
 from paxos_des.cluster.untested import UntestedWarning
-from paxos_des.errors import NotSimulatedError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.fuzzing.runaways import schedule_to_save
 from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
@@ -43,27 +40,21 @@ class Example(NamedTuple):
 
 
 def example_of(scenario: Scenario, seed: int, checks: tuple[str, ...] = CHECKS) -> Example:
-    """Search as `fuzz` does. A violation may be in a variant, which has the same given keys."""
-    return _search(scenario, scenario.given_keys, seed, checks) or Example(scenario, seed)
+    """Search as `fuzz` does. A violation may be in a variant, which has the same given keys.
 
-
-@lru_cache(maxsize=16)  # equal scenarios may differ in their given keys
-def _search(
-    scenario: Scenario, _: frozenset[str], seed: int, checks: tuple[str, ...]
-) -> Example | None:
-    found = None
+    It is a NotSimulatedError if any run of the search has a gap: the plain run may not get there.
+    """
     with (
         warnings.catch_warnings(action="ignore", category=UntestedWarning),
         SettingsWatch(scenario).watching(),  # only examples count for the warnings of a test
         quiet_nodes(),
     ):
-        with suppress(NotSimulatedError):  # plain runs report it
-            found, spent = _first_failure(scenario, checks, seed, SEARCH_EVENTS)
-            if found is not None and "agreement" in checks and _may_lead_to_disagreement(found):
-                events = FURTHER_EVENTS + FURTHER_FACTOR * spent
-                found = _first_failure(scenario, HISTORY_CHECKS, seed, events)[0] or found
+        found, spent = _first_failure(scenario, checks, seed, SEARCH_EVENTS)
         if found is None:
-            return None
+            return Example(scenario, seed)
+        if "agreement" in checks and _may_lead_to_disagreement(found):
+            events = FURTHER_EVENTS + FURTHER_FACTOR * spent
+            found = _first_failure(scenario, HISTORY_CHECKS, seed, events)[0] or found
         # A scheduler does without the pump. Unless an override says so, a pump delays nothing.
         variant = found.scenario.replace(pump=scenario.pump).with_given_keys(scenario.given_keys)
         return Example(variant, None, schedule_to_save(found))

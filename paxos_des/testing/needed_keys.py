@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.guard.guard import quiet_nodes
-from paxos_des.errors import InputError, NotSimulatedError
+from paxos_des.errors import FailureError, ScenarioError, ScheduleError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 
@@ -27,7 +27,8 @@ def with_needed_keys(failure: Failure, given_keys: AbstractSet[str]) -> Failure:
     drawn = scenario.changes.keys() - kept
     for name, field in scenario.fields.items():
         if name.removesuffix("_us") in drawn:
-            with suppress(InputError, NotSimulatedError):
+            # Another key or an override may need the key, or the run gets too long without it.
+            with suppress(ScenarioError, ScheduleError, FailureError):
                 simpler = scenario.replace(**{name: field.default})
                 same = Failure.of(simpler, failure.schedule, failure.check)
                 if same and (same.digest, same.schedule) == (failure.digest, failure.schedule):

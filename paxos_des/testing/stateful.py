@@ -95,6 +95,7 @@ class ClusterMachine(RuleBasedStateMachine):
     @initialize(changes=_one_of(lambda machine: machine._variations))
     def start(self, changes: Table | None = None) -> None:
         scenario = self.scenario.replace(**changes or {})
+        current_tally().watch_methods(scenario)
         self.cluster = LiveCluster(scenario, seed=self.seed, checks=self.selected_checks)
 
     @rule(ms=st.sampled_from(_TIMES_MS))

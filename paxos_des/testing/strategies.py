@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import partial
 from pathlib import Path
 from time import process_time
 from typing import Any, NamedTuple
@@ -19,7 +19,14 @@ from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import SettingsWatch
 from paxos_des.cluster.result import Stats
 from paxos_des.cluster.run import Run
-from paxos_des.errors import InputError, SimulatorError, mismatch
+from paxos_des.errors import (
+    InputError,
+    NotSimulatedError,
+    ScenarioError,
+    ScheduleError,
+    SimulatorError,
+    mismatch,
+)
 from paxos_des.scenario.scenario import Scenario, as_scenario, with_keywords
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import note_on_checks
@@ -30,6 +37,7 @@ from paxos_des.support.first_release import compat, old_attributes
 from paxos_des.testing.assertions import (
     HISTORY_CHECKS,
     REPORTED,
+    SHRINKING_ENDED,
     SafetyViolation,
     add_to_tally,
     failure_of_run,
@@ -46,7 +54,7 @@ from paxos_des.testing.engine import (
     stop_tracing,
     untimed,
 )
-from paxos_des.testing.examples import example_of
+from paxos_des.testing.examples import Example, example_of
 from paxos_des.testing.needed_overrides import needed_overrides
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.testing.tally import Tally, current_tally
@@ -114,20 +122,24 @@ def _watched_run(
             _, scenario, seed = draw(parts)
             scenario = as_scenario(scenario)
             draws = _Draws(scenario, seed, current_checks(scenario, checks))
+            tally.watch_methods(scenario)
             run = _run_of(draws, tally)
             add_to_tally(run)
         skip_own_constants()  # a run may have imported further modules
         tally.idle.watches.append(run._watch)
         refuse_gap(run)
-    except SimulatorError:
+    except NotSimulatedError:
         tally.is_settled = True  # there is nothing to shrink
         raise
     for violation in run._violations:
         if violation.check == "no-exceptions" and run._failure is None:
             note(f"The run ended with an exception in {violation.message}")
+    if run._shrinking_error is not None:
+        note(f"{SHRINKING_ENDED}: {run._shrinking_error}")
     run._used.clear()
     on_failure = partial(_on_failure, run, draws, tally) if is_trial() else partial(_explain, run)
-    after_example(partial(_on_pass, run, tally), on_failure)
+    if not after_example(partial(_on_pass, run, tally), on_failure):
+        _on_pass(run, Tally())  # nothing tells what the test reads, so an exception fails it now
     return run
 
 
@@ -150,15 +162,19 @@ def _shrink(
     """Choose the run that is shown for some draws. The test has failed with it in the same way."""
 
     def fails(other: DrawnRun) -> bool:
+        if other._own_error is not None:
+            raise SimulatorError(other._own_error)
         tally.shown[example.key, draws] = other
         return example.error() is not None
 
     small, violation = None, _violation_behind(run, error)
-    with suppress(InputError):  # for example, the run is not reproducible
+    try:
         if violation is not None:
-            small = _shrunk_by_check(run, violation.check, fails)
+            small = _shrunk_by_check(run, violation.check, fails, tally)
         if small is None and not any(one.runaway for one in run._violations):
             small = _shrunk_by_test(run, error, fails)
+    except InputError as cause:  # it is shown beside the failure of the test, and does not hide it
+        run._shrinking_error = str(cause)
     tally.shown[example.key, draws] = small or run
 
 
@@ -173,10 +189,10 @@ def _violation_behind(run: "DrawnRun", error: BaseException) -> Violation | None
 
 
 def _shrunk_by_check(
-    run: "DrawnRun", check: str, fails: Callable[["DrawnRun"], bool]
+    run: "DrawnRun", check: str, fails: Callable[["DrawnRun"], bool], tally: Tally
 ) -> "DrawnRun | None":
     """Return the smallest run that violates a check, if this violation fails the test."""
-    failure = failure_of_run(run, check)
+    failure = failure_of_run(run, check, tally)
     if failure is None:
         return None
     rest = None, failure.schedule, "digest", (check,), None
@@ -188,7 +204,7 @@ def _shrunk_by_check(
     if small._used <= _VERDICTS or REPORTED in small._used:
         return small
     # In so short a run, a test that counts answers fails also without the violation.
-    with suppress(InputError):
+    with suppress(ScenarioError, ScheduleError):  # the horizon is too short for them
         if not fails(DrawnRun(failure.scenario.replace(horizon_us=failure.time_us - 1), *rest)):
             return small
     return None
@@ -200,9 +216,7 @@ def _shrunk_by_test(
     """Return a run with only the overrides that the test needs, unless a seed is easier to read."""
 
     def failing_run(scenario: Scenario, schedule: tuple[Choice, ...]) -> DrawnRun | None:
-        other = _simulate.__wrapped__(
-            scenario, None, schedule, run.checks
-        )  # it may get a `_failure`
+        other = _simulate(scenario, None, schedule, run.checks)
         return other if fails(other) else None
 
     scenario, schedule = needed_overrides(run, failing_run)
@@ -260,13 +274,17 @@ def _run_of(draws: _Draws, tally: Tally) -> "DrawnRun":
     shown: DrawnRun | None = tally.shown.get((example_key(), draws)) if tally.shown else None
     if shown is not None:
         return shown
-    example = example_of(*draws)
+    example = tally.cached(_example)(draws, draws.scenario.given_keys)
     recognising = recognising_loops("same moment" if example.seed is None else "same run")
     with recognising, watching_calls("nothing" if tally.idle.watches else "start"):
-        return _simulate(*example, draws.checks)
+        return tally.cached(_simulate)(*example, draws.checks)
 
 
-@lru_cache(maxsize=4)  # while it shrinks, Hypothesis often changes choices that have no effect
+def _example(draws: _Draws, _given_keys: frozenset[str]) -> Example:
+    """Take the given keys for the sake of the cache: equal scenarios may differ in them."""
+    return example_of(*draws)
+
+
 def _simulate(
     scenario: Scenario, seed: int | None, schedule: tuple[Choice, ...], checks: tuple[str, ...]
 ) -> "DrawnRun":
@@ -285,6 +303,7 @@ class DrawnRun(Run):
     def __init__(self, *given: Any) -> None:  # noqa: ANN401 - as in `Run`
         self._used: set[str] = set()
         self._failure: Failure | None = None  # if the run is the result of shrinking
+        self._shrinking_error: str | None = None
         with untimed():
             self._watch = SettingsWatch(given[0])
             with self._watch.watching():

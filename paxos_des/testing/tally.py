@@ -1,10 +1,13 @@
 """Watches the examples of a Hypothesis test, and says what a test that passes has not tested."""
 
+import re
 import warnings
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Mapping
+from contextlib import ExitStack
 from dataclasses import dataclass, field
-from typing import Any
+from functools import lru_cache
+from typing import Any, TypeVar, cast
 
 from paxos_des.checks.check import Verdict, Violation
 from paxos_des.cluster.check_selection import make_check_context
@@ -16,21 +19,20 @@ from paxos_des.node.runtime.roster import ENDS_RECOVERY, never_recovers
 from paxos_des.scenario.nemesis_config import NemesisConfig
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.fuzzing.untried import lacks_lasting_faults
-from paxos_des.testing.engine import FailingExample, per_test
+from paxos_des.search.fuzzing.unused_functions import UnusedMethods, never_ran_sentences
+from paxos_des.testing.engine import FailingExample, at_end_of_example, is_trial, per_test
+from paxos_des.testing.refused_values import Fits
 
 _SAY_NOTHING = ("no-exceptions", "something-chosen", "liveness")
 """Checks that pass whatever the nodes decide."""
 _FIXED_SHARE = 0.25
 """A setting that fewer examples have is one of many that a strategy draws."""
+_CLASS_NUMBER = re.compile(r"#\d+")
+"""Tells apart the classes that one function makes, perhaps one for each example."""
+_RESULTS_KEPT = 16
+"""While it shrinks, Hypothesis often changes choices that have no effect."""
 
-
-@dataclass
-class Fits:
-    """Whether the values that a user's strategies have drawn made a scenario, and why not."""
-
-    has_fitted: bool = False
-    rejected: int = 0
-    reason: str = ""
+Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 @dataclass
@@ -76,6 +78,25 @@ class Tally:
     """One for each run of the latest example, if that has failed."""
     shown: dict[tuple[str, Hashable], Any] = field(default_factory=dict)
     """The runs that replace drawn ones, by `example_key` and draws."""
+    _caches: dict[object, Any] = field(default_factory=dict)
+    _methods: dict[str, UnusedMethods] = field(default_factory=dict)
+    """By protocol."""
+    _watches: ExitStack = field(default_factory=ExitStack)
+
+    def cached(self, function: Function) -> Function:
+        """Return a function that keeps its latest results. Another test may run other code under
+        the same name, so it gets none of them.
+        """
+        if function not in self._caches:
+            self._caches[function] = lru_cache(_RESULTS_KEPT)(function)
+        return cast("Function", self._caches[function])
+
+    def watch_methods(self, scenario: Scenario) -> None:
+        """Notice which methods of a variant run from now to the end of this example."""
+        if is_trial() and at_end_of_example(self._watches.close):
+            if scenario.protocol not in self._methods:
+                self._methods[scenario.protocol] = UnusedMethods(scenario)
+            self._watches.enter_context(self._methods[scenario.protocol].watching())
 
     def shrink(self, example: FailingExample) -> None:
         """Repeat an example to see which runs it draws, and replace each by a smaller one."""
@@ -130,12 +151,19 @@ class Tally:
         for fits in self.fits.values():
             if fits.rejected and not fits.has_fitted:
                 raise ScenarioError(fits.reason)
+            for sentence in fits.sentences():
+                warnings.warn(sentence, UntestedWarning, stacklevel=1)
         self.warn()
 
     def warn(self) -> None:
         if not self.unused:  # there was no run
             return
         sentences = sorted(set().union(*self.unused.values()))
+        sentences += never_ran_sentences(
+            (_CLASS_NUMBER.sub("", protocol), methods.names)
+            for protocol, methods in self._methods.items()
+            if protocol in self.unused  # it had a run
+        )
         sentences += self.idle.sentences(share=_FIXED_SHARE)
         if not self.has_learned and (self.compares_histories or not self.has_other_results):
             sentences.append("nothing was learned in any run, so no histories were compared")

@@ -219,11 +219,10 @@ def test_hypothesis_counts_the_time_that_it_excludes_from_deadlines():
 @pytest.mark.parametrize(
     "name",
     [
-        "control:currently_in_test_context",
+        "control:cleanup",
         "control:current_build_context",
         "core:ConjectureData.for_choices",
         "core:InterestingOrigin.from_exception",
-        "core:Phase.shrink",
         "core:StateForActualGivenExecution.execute_once",
         "core:StateForActualGivenExecution.run_engine",
         "core:failure_exceptions_to_catch",
@@ -246,7 +245,7 @@ def test_hypothesis_has_the_private_attributes_that_repeat_a_failing_example():
     @settings(database=None, derandomize=True, phases=[Phase.generate, Phase.shrink])
     @given(strategies.booleans())
     def fails(_):
-        tests.add(engine._context().wrapped_test)
+        tests.add(engine._execution().wrapped_test)
         engine.per_test(list, bool, lambda _, example: errors.append(example.error()))
         engine.after_example(bool, bool)
         raise KeyError(engine.example_key())

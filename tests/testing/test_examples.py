@@ -3,7 +3,6 @@
 import pytest
 
 from paxos_des import Scenario, simulate
-from paxos_des.testing import examples
 from paxos_des.testing.examples import Example, example_of
 
 DUEL = Scenario.named("duel")
@@ -20,7 +19,6 @@ def test_without_a_violation_it_is_the_plain_run():
 def test_it_depends_only_on_the_scenario_and_the_seed():
     broken = DUEL.replace(protocol="accept-below-promise")
     first = found_in(broken, 2)
-    examples._search.cache_clear()
 
     assert first[0] != first[1]
     assert [example_of(broken, seed) for seed in (1, 0)] == first[::-1]

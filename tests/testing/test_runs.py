@@ -25,6 +25,7 @@ from paxos_des.testing import (
     strategies,
 )
 from paxos_des.testing.examples import Example
+from paxos_des.testing.tally import Tally
 
 DUEL = Scenario.named("duel")
 BROKEN = DUEL.replace(protocol="ignores-accepted-values")
@@ -142,7 +143,10 @@ def test_only_the_run_that_is_shown_is_shrunk(monkeypatch: pytest.MonkeyPatch) -
         assert run.verdict != "violated", f"{run!r} is not safe"
 
     monkeypatch.setattr(assertions, "shrink_within_budget", shrink_within_budget)
-    monkeypatch.setattr(assertions, "_failure", assertions._failure.__wrapped__)
+    cached, uncached = Tally.cached, assertions._failure
+    monkeypatch.setattr(
+        Tally, "cached", lambda it, one: one if one is uncached else cached(it, one)
+    )
     failure_of(runs(BROKEN), is_safe)
 
     assert len(shrunk) == 1

@@ -26,6 +26,7 @@ from paxos_des.node import Node
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.support.call_sites import CallSite, SourceFile, Use, source_file
+from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import code_of, nested_code
 
 CALL_AT = "the call at "
@@ -144,7 +145,7 @@ class CallWatch:
             sys.setprofile(None)
 
 
-@lru_cache(maxsize=256)
+@code_cache(maxsize=256)
 def _budget_of_start(_scenario_hash: int) -> _Budget:
     """Return the budget that the runs of a scenario share: a loop over seeds is a search, too."""
     return _Budget(START_ACTIONS)
@@ -156,10 +157,10 @@ def may_drop_calls(classes: tuple[type[Node], ...]) -> bool:
 
 
 def _suspects(classes: tuple[type[Node], ...]) -> list[_Suspect]:
-    return [suspect for kind in classes if (suspect := _suspect_of(kind))]  # type: ignore[arg-type] # a class is hashable
+    return [suspect for kind in classes if (suspect := _suspect_of(kind))]
 
 
-@lru_cache(maxsize=256)
+@code_cache(maxsize=256)
 def _suspect_of(kind: type) -> _Suspect | None:
     if is_of_package(kind) or program_hooks().is_program(kind):
         return None

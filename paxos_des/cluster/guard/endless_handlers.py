@@ -11,6 +11,7 @@ from paxos_des.cluster.guard.frames import loop_line, users_frames
 from paxos_des.errors import describe_calls
 from paxos_des.program_hooks import program_hooks
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.support.code_caches import ON_CODE_CHANGE
 from paxos_des.support.signals import package_of
 
 SAMPLES_MIN = 5
@@ -33,6 +34,7 @@ class Occasion(NamedTuple):
 Recognition = Literal["same run", "same moment", "anywhere"]
 _recognition: ContextVar[Recognition] = ContextVar("recognition", default="same run")
 _known_loops: dict[tuple[CodeType, int | None], list[Occasion]] = {}
+ON_CODE_CHANGE.append(_known_loops.clear)
 present_recognition = _recognition.get
 
 

@@ -21,11 +21,13 @@ from paxos_des.hosting.isolation.shared_packages import (
     is_watched,
     with_imports,
 )
+from paxos_des.support.code_caches import ON_CODE_CHANGE
 from paxos_des.support.text import warn_about_input
 
 _CONFIRMED: WeakKeyDictionary[type, set[tuple[int, tuple[str, ...]]]] = WeakKeyDictionary()
 """By adapter, the bugs that have stayed violations, each with the hash of its scenario. A search
 meets each many times."""
+ON_CODE_CHANGE.append(_CONFIRMED.clear)
 
 
 def gap_of_sharing(

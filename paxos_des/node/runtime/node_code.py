@@ -6,13 +6,14 @@ It runs none of that code. So it also counts a path that no run takes.
 import builtins
 from collections.abc import Callable, Iterator
 from dis import Instruction
-from functools import cached_property, lru_cache
+from functools import cached_property
 from inspect import isfunction, unwrap
 from pathlib import Path
 from types import CodeType, FunctionType, UnionType
 from typing import Any, NamedTuple, get_args
 
 from paxos_des.node import Request
+from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import annotated_names
 from paxos_des.support.reachable_code import ReachableCode, nested_code
 from paxos_des.support.references import Reference, Unresolved, outer_variables, references
@@ -155,7 +156,7 @@ class NodeCode:
         return False
 
 
-node_code: Callable[..., NodeCode] = lru_cache(maxsize=256)(NodeCode)
+node_code: Callable[..., NodeCode] = code_cache(maxsize=256)(NodeCode)
 
 
 def _methods_of(classes: list[type]) -> dict[FunctionType, tuple[type, str]]:

@@ -8,7 +8,6 @@ Only the code tells that. Where it leaves a doubt, the answer is the one that te
 from collections.abc import Callable, Mapping
 from collections.abc import Set as AbstractSet
 from dis import opmap
-from functools import lru_cache
 from inspect import iscoroutinefunction, isfunction, isgeneratorfunction
 from typing import NamedTuple, cast
 
@@ -16,6 +15,7 @@ from paxos_des.names import is_of_package
 from paxos_des.node import Node, Request, wake_loop
 from paxos_des.node.runtime.events import PrimaryEvent
 from paxos_des.node.runtime.node_code import MemberUse, node_code
+from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import signature_of
 from paxos_des.support.reachable_code import code_of, nested_code
 
@@ -27,7 +27,7 @@ class OwnMethods(NamedTuple):
     has_on_request: bool
 
 
-@lru_cache(maxsize=256)
+@code_cache(maxsize=256)
 def own_methods(kind: type) -> OwnMethods:
     return OwnMethods(
         has_run=_has_method(kind, "run", 0) and not _is_run_a_helper(kind),
@@ -58,13 +58,13 @@ def wakes_loops(kind: type) -> bool:
     return _refers_to(kind, wake_loop)
 
 
-@lru_cache(maxsize=1024)
+@code_cache(maxsize=1024)
 def _refers_to(kind: type, target: Callable[..., object]) -> bool:
     """Return whether the code of a class names a class or a function."""
     return node_code(kind).names(target)
 
 
-@lru_cache(maxsize=1024)
+@code_cache(maxsize=1024)
 def _uses(kind: type, name: str) -> list[MemberUse]:
     return node_code(kind).uses(name)
 

@@ -92,7 +92,7 @@ class Runtime:
             self.has_made_node = self._has_run = self._opens_requests = True
             node = node.__new__(node)
         elif not self.is_ours:
-            self._has_run, self._opens_requests = own_methods(type(node))  # type: ignore[arg-type] # it is hashable
+            self._has_run, self._opens_requests = own_methods(type(node))
         node.name, node.host = self.name, self
         if self.has_made_node or not hasattr(node, "nodes"):
             node.nodes = roster.names

@@ -7,7 +7,6 @@ from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Context, Decimal
 from enum import Enum
-from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
@@ -15,6 +14,7 @@ import msgspec
 
 from paxos_des.node.values.classes import fields_of
 from paxos_des.node.values.equality import TYPE, name_of_class
+from paxos_des.support.code_caches import code_cache
 from paxos_des.support.reachable_code import code_of
 
 
@@ -84,7 +84,7 @@ def _object_of(kind: Any, fields: dict[str, Any]) -> object:
     return made
 
 
-@lru_cache(maxsize=256)
+@code_cache(maxsize=256)
 def _class_named(name: str, fields: frozenset[str], reader: object) -> type | None:
     """Return a class with this name and these fields. Of several, it is one that the reader's code
     names, or else one of its module, or else the newest.

@@ -6,7 +6,6 @@ process and with every version of Python.
 
 from collections import deque
 from enum import Enum
-from functools import lru_cache
 from inspect import ismethod
 from numbers import Integral
 from typing import Any
@@ -19,6 +18,7 @@ from paxos_des.errors import (
     short_repr,
 )
 from paxos_des.node.values.classes import fields_of
+from paxos_des.support.code_caches import code_cache
 
 NUMBER_BYTES = 8
 FRAME_BYTES = 4
@@ -46,7 +46,7 @@ def wire_size_of(value: Any) -> int:  # noqa: PLR0911 - one for each kind of dat
     return NUMBER_BYTES
 
 
-@lru_cache(maxsize=1024)
+@code_cache(maxsize=1024)
 def _declares_size(kind: type) -> bool:
     return hasattr(kind, "wire_size") or "wire_size" in (fields_of(kind)[0] or ())
 

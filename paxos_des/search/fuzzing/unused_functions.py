@@ -10,9 +10,13 @@ from contextlib import contextmanager
 from functools import lru_cache, partial
 from types import CellType, CodeType, FunctionType
 
+from paxos_des.errors import STUB_FILE
+from paxos_des.names import is_of_package
+from paxos_des.node import Node
 from paxos_des.node.runtime.own_methods import eventually_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.user_code import is_installed, user_modules
+from paxos_des.support.reachable_code import ReachableCode, code_of, real_code
 
 _ARGUMENTS = {"VAR_POSITIONAL": "*{0}", "KEYWORD_ONLY": "{0}={0}", "VAR_KEYWORD": "**{0}"}
 _IS_ASYNC = inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
@@ -22,27 +26,27 @@ class FirstCalls:
     """Knows which of some functions have not been called."""
 
     def __init__(self, functions: Iterable[FunctionType]) -> None:
-        self._codes = {function: function.__code__ for function in functions}
+        self._uncalled = dict.fromkeys(functions)
 
     @property
     def uncalled(self) -> Collection[FunctionType]:
-        return self._codes.keys()
+        return self._uncalled.keys()
 
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Notice the calls in this context. After it, all functions are as they were."""
-        codes = dict(self._codes)
+        codes = {function: function.__code__ for function in self._uncalled}
         try:
             for function, code in codes.items():
                 function.__code__ = _stub_for(code, partial(self._on_call, function, code))
             yield
         finally:
-            for function, code in codes.items():
-                function.__code__ = code
+            for function in self._uncalled:
+                function.__code__ = codes[function]
 
     def _on_call(self, function: FunctionType, code: CodeType) -> FunctionType:
-        self._codes.pop(function, None)
-        function.__code__ = code
+        function.__code__ = code  # it may be the stub of an outer context
+        self._uncalled.pop(function, None)
         return function
 
 
@@ -52,35 +56,109 @@ class UnusedFunctions(FirstCalls):
     """
 
     def __init__(self, scenario: Scenario) -> None:
-        files = user_modules(scenario.protocol)
-        found: set[FunctionType] = set()
-        todo: list[object] = []
-        for kind in scenario.definition.classes if scenario.has_user_code else ():
-            todo += [inspect.getattr_static(kind, name) for name in dir(kind) if name[:2] != "__"]
-            todo += (*kind.invariants, *eventually_of(kind))
-        while todo:
-            one = todo.pop()
-            if isinstance(one, staticmethod | classmethod):
-                todo.append(one.__func__)
-            elif isinstance(one, property):
-                todo += one.fget, one.fset
-            elif isinstance(one, FunctionType) and one not in found:
-                code = one.__code__
-                is_users = code.co_filename in files or not is_installed(code.co_filename)
-                if hasattr(one, "__wrapped__"):
-                    todo.append(one.__wrapped__)
-                elif is_users and not code.co_flags & _IS_ASYNC:
-                    found.add(one)
-                    todo += map(one.__globals__.get, code.co_names)
-        super().__init__(found)
+        super().__init__(self._watched(scenario) if scenario.has_user_code else ())
+
+    def _watched(self, scenario: Scenario) -> Iterable[FunctionType]:
+        roots = _members(scenario)
+        for kind in scenario.definition.classes:
+            roots += (*kind.invariants, *eventually_of(kind))
+        return _users_functions(roots, scenario, follows_names=True)
 
     @property
     def names(self) -> list[str]:
         return sorted({function.__qualname__ for function in self.uncalled})
 
 
+class UnusedMethods(UnusedFunctions):
+    """Those of them that a test or a sweep warns of: the methods of a variant of Paxos. Where one
+    never runs, the built-in code was tested in its place. What only checks use does not count.
+    """
+
+    def _watched(self, scenario: Scenario) -> Iterable[FunctionType]:
+        if scenario.definition.kinds:
+            return
+        checks = []
+        for kind in scenario.definition.classes:
+            declared = filter(None, (*kind.invariants, *eventually_of(kind), kind.model))
+            checks += [ReachableCode(check, follows_classes=False) for check in declared]
+        members = _members(scenario, skips_factories=True)
+        for method in _users_functions(members, scenario, follows_names=False):
+            if not any(_is_used_by(check, method) for check in checks):
+                yield method
+
+
+def _is_used_by(check: ReachableCode, method: FunctionType) -> bool:
+    return method in check.functions or check.may_use(method.__name__)
+
+
+def never_ran_sentences(watches: Iterable[tuple[str, Collection[str]]]) -> Iterator[str]:
+    """Yield a warning for each protocol with methods that ran in none of its watches. A watch is
+    given as its protocol and its `names`.
+    """
+    by_protocol: dict[str, set[str]] = {}
+    for protocol, unused in watches:
+        by_protocol.setdefault(protocol, set(unused)).intersection_update(unused)
+    for names in filter(None, by_protocol.values()):
+        pronoun = "it" if len(names) == 1 else "them"
+        yield (
+            f"{', '.join(sorted(names))} never ran, so the result says nothing about {pronoun}: "
+            f"check the spelling, and that the scenario needs {pronoun}"
+        )
+
+
+def _members(scenario: Scenario, *, skips_factories: bool = False) -> list[object]:
+    """Return the members of the nodes. In a variant, add those of their parts, such as a subclass
+    of a proposer.
+    """
+    kinds: list[type] = [*scenario.definition.classes]
+    for role in () if scenario.definition.kinds else scenario.definition.classes:
+        reachable = code_of(role).classes
+        bases = {base for kind in reachable for base in kind.__bases__}
+        for part in reachable:
+            is_part = any(map(is_of_package, part.__mro__)) and not issubclass(part, Node)
+            if is_part and part not in bases:
+                kinds.append(part)
+    members = []
+    for kind in kinds:
+        for name in dir(kind):
+            if name[:2] != "__" and not (skips_factories and _may_be_factory(kind, name)):
+                members.append(inspect.getattr_static(kind, name))  # noqa: PERF401 - it is plainer
+    return members
+
+
+def _may_be_factory(kind: type, name: str) -> bool:
+    """Return whether a method needs no node and overrides nothing, so it may run before any run."""
+    is_of_class = isinstance(inspect.getattr_static(kind, name), staticmethod | classmethod)
+    return is_of_class and not any(
+        name in vars(base) for base in filter(is_of_package, kind.__mro__)
+    )
+
+
+def _users_functions(
+    todo: list[object], scenario: Scenario, *, follows_names: bool
+) -> set[FunctionType]:
+    """Return the user's functions behind some members, and perhaps the global ones they name."""
+    files = user_modules(scenario.protocol)
+    found: set[FunctionType] = set()
+    while todo:
+        one = todo.pop()
+        if isinstance(one, staticmethod | classmethod):
+            todo.append(one.__func__)
+        elif isinstance(one, property):
+            todo += one.fget, one.fset
+        elif isinstance(one, FunctionType) and one not in found:
+            code = real_code(one.__code__)
+            is_users = code.co_filename in files or not is_installed(code.co_filename)
+            if hasattr(one, "__wrapped__"):
+                todo.append(one.__wrapped__)
+            elif is_users and not code.co_flags & _IS_ASYNC:
+                found.add(one)
+                todo += map(one.__globals__.get, code.co_names if follows_names else ())
+    return found
+
+
 def _stub_for(code: CodeType, restore: Callable[[], FunctionType]) -> CodeType:
-    stub = _template(code)
+    stub = _template(real_code(code))
     constants = (restore if one == "?" else one for one in stub.co_consts)
     return stub.replace(co_consts=(*constants, code))  # `ReachableCode` finds the real code there
 
@@ -101,7 +179,7 @@ def _template(real: CodeType) -> CodeType:
         f"  def stub{signature}:\n"
         f"    return ({delegate}'?'.__call__()({arguments}))\n"
         f"    ({names})\n",
-        __file__,
+        STUB_FILE,
         "exec",
     )
     while code.co_name != "stub":
