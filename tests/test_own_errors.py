@@ -338,7 +338,7 @@ def test_hypothesis_does_not_shrink_our_error(monkeypatch):
 
     with pytest.raises(NotSimulatedError, match=OURS):
         test()
-    assert len(seeds) == 2  # of one example: the first run of its search, and the plain run
+    assert len(seeds) == 1  # the first run in the search of one example
 
 
 def test_a_model_that_returns_no_pair_is_wrong_input():
