@@ -37,15 +37,17 @@ class CodeVersion:
         self._lists = [(value, tuple(value)) for value in values if type(value) is list]
 
     def _counts(self, name: str, member: object) -> bool:
+        if name.startswith("__") and name != "__init__":  # each dataclass has a dozen of them
+            return False
         is_code = callable(member) or isinstance(member, property | classmethod)
-        return is_code or (name in self._declarations and not name.startswith("__"))
+        return is_code or name in self._declarations
 
     def is_current(self) -> bool:
         for space, name, number in self._ids:
             if id(space.get(name)) != number and not _is_replaced_by_run(space.get(name)):
                 return False
         for members, names in self._classes:
-            for added in members.keys() - names:
+            for added in () if names.issuperset(members) else members.keys() - names:
                 if self._counts(added, members[added]):
                     return False
         return all(len(now) == len(old) and all(map(is_, now, old)) for now, old in self._lists)
