@@ -123,6 +123,7 @@ def with_sweep(kind, **more):
 
 
 @pytest.mark.parametrize("use", [with_runs, with_scenarios, with_machine, with_sweep])
+@pytest.mark.lengthy
 def test_a_method_that_never_ran_is_named(use, recwarn):
     code = Misspelled.on_accept.__code__
 
