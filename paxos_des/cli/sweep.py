@@ -38,9 +38,14 @@ from paxos_des.support.text import csv_cell
 from paxos_des.sweep.advice import likewise, open_arrivals, percent, set_keys, with_cells
 from paxos_des.sweep.cautions import (
     has_clients_share,
+    has_late_requests,
     primary_fault,
     remark_on_throughput,
     spares_primary,
+)
+from paxos_des.sweep.client_downtime import (
+    CLIENTS_DOWN,
+    NO_CLIENT,
 )
 from paxos_des.sweep.intervals import (
     LEADER_CHANGES,
@@ -280,7 +285,7 @@ def _earlier(out: Path | None) -> set[str]:
 
 
 def _notes(table: "pd.DataFrame", wanted: dict[str, Any]) -> Iterator[str]:
-    late = table.index[table["availability"].astype(float) < 1]
+    late = table.index[has_late_requests(table)]
     scenarios = scenarios_of(provenance_of(table))
     if any(is_closed_loop(one) and one.get("fsync", "0us") != "0us" for one in scenarios):
         yield (
@@ -366,11 +371,14 @@ def _columns(
         points = points.assign(protocol=points["protocol"].map(protocol_names(points["protocol"])))
     first = sorted((points["violated"] == 0).sort_values(kind="stable").index[:most])
     shown = dict(zip(first, points.loc[first].to_dict("records"), strict=True))
+    has_clients_down = is_measured(table, CLIENTS_DOWN) and points[CLIENTS_DOWN].any()
+    has_outages = any(one.get(key) for one in scenarios for key in RANDOM_OUTAGES)
     matters = {
         "violated": points["violated"].any(),
         PRIMARY: PRIMARY in points and points[PRIMARY].notna().any(),
         "late_by_timeout": has_clients_share(table),
-        "quorum_up": any(one.get(key) for one in scenarios for key in RANDOM_OUTAGES),
+        CLIENTS_DOWN: has_clients_down,
+        "quorum_up": has_outages or has_clients_down,
         NO_ANSWER: not is_measured(table, NO_ANSWER),  # a user's metric; else the maximum is shown
         "no_answer_max_us": is_measured(table, NO_ANSWER),
         LEADER_CHANGES: _has_other_leaders(table),
@@ -378,7 +386,7 @@ def _columns(
     columns = [
         [name.replace("_", " "), *(str(one[name]) for one in shown.values())] for name in varied
     ]
-    for name in ("runs", "violated", "cluster_size", PRIMARY, *NUMBERS):
+    for name in ("runs", "violated", "cluster_size", PRIMARY, CLIENTS_DOWN, *NUMBERS):
         if name in points and name not in varied and matters.get(name, True):
             intervals = {at: _interval(name, one, scenarios[at]) for at, one in shown.items()}
             title = TITLES.get(name, name.removesuffix("_us").replace("_", " "))
@@ -403,7 +411,8 @@ def _interval(name: str, point: dict[str, Any], scenario: dict[str, Any]) -> str
     if name not in NUMBERS or end_key(name, "low") not in point:
         return ""
     is_lower_bound = name in point["lower_bounds"]
-    if is_lower_bound and not point.get("availability"):  # no run has answered in time
+    is_dead = not point.get("availability")  # no run has answered in time
+    if is_lower_bound and (is_dead or name == "throughput"):
         return ""
     value, low, high = point[name], point[end_key(name, "low")], point[end_key(name, "high")]
     is_luck = name in SHARES and fails_by_chance(scenario)
@@ -428,6 +437,13 @@ def _remark(name: str, point: dict[str, Any]) -> str:
     """Return what a reader has to know who quotes this number."""
     if name == "runs" and (empty := point["runs_without_requests"]):
         return f" ({empty} without requests)"
+    if name == CLIENTS_DOWN and point[name] > 0:
+        all_us = point.get(NO_CLIENT)
+        if all_us == point[name]:
+            return " (all)"
+        return f" (all for {_time(all_us, round)})" if all_us else " (some)"
+    if name.startswith("latency") and point[name] > 0 and "availability" in point["lower_bounds"]:
+        return " while clients were up"
     return f" {remark_on_throughput(point)}".rstrip() if name == "throughput" else ""
 
 
@@ -437,14 +453,28 @@ def _cell(name: str, point: dict[str, Any]) -> str:
         return "-"
     if name == PRIMARY:
         return f"in {pluralize(int(value), 'run')}" if value else "never"
+    if name == CLIENTS_DOWN and not value:
+        return "never"
+    if name in point["lower_bounds"]:
+        return _lower_bound(name, value)
+    return _number(name, value)
+
+
+def _lower_bound(name: str, value: float) -> str:
+    if not value:
+        return "unknown"
+    if name.endswith("_us"):
+        return f"over {_time(value, floor)}"
+    return f"at least {_number(name, value)}"
+
+
+def _number(name: str, value: float) -> str:
     if name in SHARES:
         return f"{percent(value)}%"
     if name == "throughput":
         return f"{value:,.1f}/s" if value >= 1 else f"{value:.2g}/s"
     if name.endswith("_us"):
-        return (
-            f"over {_time(value, floor)}" if name in point["lower_bounds"] else _time(value, round)
-        )
+        return _time(value, round)
     return f"{value:,.4g}/run" if name == LEADER_CHANGES else str(value)
 
 

@@ -8,14 +8,23 @@ import numpy as np
 import pandas as pd
 
 from paxos_des.cluster.cluster import Cluster
+from paxos_des.scenario.protocol.definition import hooks_of
+from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.delays import quantile_function
 from paxos_des.sweep.advice import (
+    key_words,
     likewise,
     open_arrivals,
     rounded_time,
     set_keys,
     time_to_set,
     where,
+)
+from paxos_des.sweep.client_downtime import (
+    CLIENTS_DOWN,
+    NO_CLIENT,
+    STOPPED_CLIENTS,
+    UNOBSERVED,
 )
 from paxos_des.sweep.late_requests import (
     BEFORE_TIMEOUT,
@@ -25,10 +34,11 @@ from paxos_des.sweep.late_requests import (
 )
 from paxos_des.sweep.measured_time import window_of
 from paxos_des.sweep.outages import NO_ANSWER
+from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.plan import Point, Settings
-from paxos_des.sweep.provenance import is_measured
+from paxos_des.sweep.provenance import is_measured, measured_numbers
 from paxos_des.sweep.service import BIASES
-from paxos_des.sweep.sweep_hooks import Keys
+from paxos_des.sweep.sweep_hooks import Keys, Row, SweepHooks
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT, Trial
 
 MISSED_MAX = 0.2
@@ -41,6 +51,9 @@ WARM_UP_MAX = 0.75
 """An advised warm-up that takes more than this share of the time needs a later horizon."""
 MEASURED_US = 1_000_000
 """An advised horizon leaves this time for requests that count, after a fault or a warm-up."""
+OVERLOADED_MIN = 0.5
+"""A point is overloaded if the queue grows in this share of the runs that answer."""
+KEEP_CLIENTS_UP = "use fail, which spares the clients of a region, or add a client that stays up"
 _COLUMNS = [
     "availability", "deadline_us", "simulated_us", "measured_from_us", "measured_until_us",
     "late_fault_us", "start_up_bias", "quorum_up", "messages", "measured_requests", "throughput",
@@ -64,6 +77,8 @@ def cautions(
     measured = table if is_measured(table, "throughput") else table.assign(throughput=None)
     numbers = measured[_COLUMNS].astype(float).assign(seed=table["seed"], verdict=table["verdict"])
     numbers["latency_us"] = table["latency_us"].map(_median)
+    for column in (UNOBSERVED, CLIENTS_DOWN, NO_CLIENT, QUEUE_GROWS):
+        numbers[column] = measured_numbers(table, column)
     places = np.arange(len(table)) // settings.replications
     runs = numbers.groupby(places)
     means, counts = runs.mean(numeric_only=True), runs.count()
@@ -71,6 +86,14 @@ def cautions(
     is_always_late = counts["late_fault_us"] == counts["simulated_us"]
     means["late_fault_us"] = runs["late_fault_us"].max().where(is_always_late)
     live = numbers.where(numbers["availability"] > 0, axis=0)  # dead runs have no start-up
+    if means[CLIENTS_DOWN].any() and is_measured(table, STOPPED_CLIENTS):
+        yield from _clients_down(points, means, table[STOPPED_CLIENTS].groupby(places).agg(set))
+    growing = numbers[QUEUE_GROWS].where(numbers["throughput"] > 0).groupby(places).mean()
+    if overloaded := list(growing.index[growing >= OVERLOADED_MIN]):
+        at = means["latency_us"][overloaded].fillna(0).idxmax()
+        trial = Trial(points[at].scenario, window_of(points[at].scenario, settings), extend)
+        row = numbers.loc[runs[QUEUE_GROWS].idxmax()[at]].to_dict()
+        yield _overload(points[at], trial, row) + likewise(len(overloaded) - 1)
     for its_means, column, find in (
         (means, "late_fault_us", _late_fault),
         (means, "simulated_us", _short_run),
@@ -94,16 +117,31 @@ def cautions(
 
 def remark_on_throughput(means: Mapping[Any, Any]) -> str:
     """Return why the throughput of a point is not that of a long run; or nothing."""
-    for column, remark in BIASES.items():
+    growing = means.get(QUEUE_GROWS)
+    is_overloaded = isinstance(growing, float) and growing >= OVERLOADED_MIN
+    remarks = ["queue grows"] if is_overloaded else []
+    for column in ["start_up_bias"] if is_overloaded else BIASES:
         bias = means.get(column)
         if isinstance(bias, float) and abs(bias) > START_UP_MAX:
-            return remark
-    return ""
+            return ", ".join([*remarks, BIASES[column]])
+    return "".join(remarks)
+
+
+def has_late_requests(table: pd.DataFrame) -> pd.Series:
+    """Return for each run whether some request is known to be late."""
+    best = table["availability"].astype(float) + measured_numbers(table, UNOBSERVED)
+    return (best < 1) & ~np.isclose(best, 1, rtol=0)
 
 
 def has_clients_share(table: pd.DataFrame) -> bool:
     """Whether some late requests are in time with a short timeout."""
     return is_measured(table, LATE_BY_TIMEOUT) and bool((table[LATE_BY_TIMEOUT] > 0).any())
+
+
+def have_clients_finished(means: Means) -> bool:
+    """Whether the measured time ends with the load, and not one deadline before the run does."""
+    rest_us = means["simulated_us"] - means["measured_until_us"]
+    return bool(rest_us == 0 or np.round(rest_us) > means["deadline_us"])
 
 
 def lacks_requests(table: pd.DataFrame) -> pd.Series:
@@ -129,6 +167,60 @@ def primary_fault(trial: Trial, row: dict[str, Any]) -> str | None:
     return f'{{at="{at}",fail="primary"}}' if again and again["primary_failed"] else None
 
 
+def _clients_down(points: Sequence[Point], means: pd.DataFrame, names: pd.Series) -> Iterator[str]:
+    """Yield a sentence on the points that lose all clients, and one on those that lose some."""
+    lacks_all = (means[NO_CLIENT] > 0) & (means[UNOBSERVED] > 0)
+    without_all = (
+        "no client was up for {} per run, so availability, throughput and no answer max are "
+        f"lower bounds, and latencies leave that time out ({KEEP_CLIENTS_UP})"
+    )
+    without_some = "requests are missing from throughput and latencies for {} per run"
+    for times_us, effect in (
+        (means[NO_CLIENT][lacks_all], without_all),
+        (means[CLIENTS_DOWN][~lacks_all & (means[CLIENTS_DOWN] > 0)], without_some),
+    ):
+        if len(times_us):
+            at = times_us.idxmax()
+            of_runs = [one.split(", ") for one in names[at] if isinstance(one, str) and one]
+            stopped = ", ".join(sorted(set().union(*of_runs)))
+            yield (
+                f"{where(points[at])}a fault stops {stopped}: "
+                f"{effect.format(rounded_time(times_us[at]))}{likewise(len(times_us) - 1)}"
+            )
+
+
+def _overload(point: Point, trial: Trial, row: Row) -> str:
+    """Say that the queue grows, and name the first limit without which a run keeps up."""
+    sentence = (
+        f"{where(point)}requests arrive faster than they are answered, so the queue grows, and "
+        "availability and latency get worse for as long as the load lasts"
+    )
+    requests = 10 ** len(str(int(row["measured_requests"])))  # a round number above all of them
+    limits = list(_wide_limits(point.scenario, requests))
+    if len(limits) > 1:
+        limits.append({key: value for keys in limits for key, value in keys.items()})
+    for keys in limits:
+        again = trial.repeat(row, keys).row
+        if again and not again[QUEUE_GROWS] and (again["throughput"] or 0) > row["throughput"]:
+            return (
+                f"{sentence}; the throughput is limited by {' and '.join(keys)} "
+                f"(with {key_words(keys)}, seed {row['seed']} keeps up)"
+            )
+    return f"{sentence} (lower the load)"
+
+
+def _wide_limits(scenario: Scenario, requests: int) -> Iterator[Keys]:
+    """Yield the keys that lift each limit on the throughput."""
+    if scenario.max_in_flight != "all":
+        yield {"max_in_flight": "all"}
+    hooks: SweepHooks = hooks_of(scenario.definition, "sweep")
+    yield from hooks.wide_limits(scenario, requests)
+    given, defaults = scenario.to_full_dict(), Scenario().to_full_dict()
+    for names in (("receive_cost", "send_cost"), ("bandwidth",), ("fsync",)):
+        if keys := {name: defaults[name] for name in names if given[name] != defaults[name]}:
+            yield keys
+
+
 def _late_fault(point: Point, means: Means) -> str | None:
     if not means["late_fault_us"] > 0:
         return None
@@ -138,7 +230,7 @@ def _late_fault(point: Point, means: Means) -> str | None:
     if scenario.horizon_us < until_us + means["deadline_us"]:
         keys["horizon"] = time_to_set(until_us + means["deadline_us"])
     per_second = means["throughput"]
-    is_finished = means["measured_until_us"] == means["simulated_us"]
+    is_finished = have_clients_finished(means)
     is_waiting = means["availability"] < 1 or at_us < means["measured_until_us"]
     is_stopped = is_waiting and not is_finished
     asks_all_at_once = scenario.max_in_flight == "all"  # further requests would arrive no later
@@ -191,9 +283,10 @@ def _median(latencies: object) -> float:
 def _start_up(point: Point, means: Means) -> str | None:
     """Say if a cluster that keeps up with a lasting, open load seems not to."""
     latency_us = means["latency_us"]
-    is_lasting = means["measured_until_us"] < means["simulated_us"]
+    is_lasting = not have_clients_finished(means)
     is_long = means["start_up_bias"] < -START_UP_MAX
-    if not (is_lasting and is_long and means["availability"] > KEEPS_UP):
+    keeps_up = means["availability"] > KEEPS_UP and means[QUEUE_GROWS] < OVERLOADED_MIN
+    if not (is_lasting and is_long and keeps_up):
         return None
     warm_up_us = 1.5 * latency_us
     advice = f"set a warm-up of {time_to_set(warm_up_us, digits=2)}"

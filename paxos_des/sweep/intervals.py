@@ -3,8 +3,13 @@ other.
 
 A mean has Student's t interval. The side to which the runs are skewed is longer by the first term
 of the Cornish-Fisher expansion (N. J. Johnson, "Modified t Tests and Confidence Intervals for
-Asymmetrical Populations", 1978). The other side is not shorter: few runs look skewed by chance. If
-each run has either 0 or 1, the share of ones has Wilson's interval for binomial proportions.
+Asymmetrical Populations", 1978). The other side is not shorter: few runs look skewed by chance.
+
+A share, such as the availability, is often alike in most runs and far lower in a few. Student's
+interval misses the truth if those few are not among the runs. But the mean of a share is the
+integral, over all levels from 0 to 1, of the probability that a run is above the level. Each end of
+its interval is that integral with the exact binomial (Clopper-Pearson) bound for each probability.
+So neither end rises if a run gets worse.
 
 A quantile is that of all requests of all runs. Its interval has the quantiles at both ends of an
 interval for the share of requests below it (R. S. Woodruff, "Confidence Intervals for Medians and
@@ -20,19 +25,33 @@ end depends on how long an unanswered request would have taken.
 
 import warnings
 from collections.abc import Sequence
+from itertools import compress
 from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
-from scipy.special import bdtrik, ndtri, stdtrit  # scipy.stats takes a second to import
+from scipy.special import bdtrik, betaincinv, stdtrit  # scipy.stats takes a second to import
 
 from paxos_des.errors import InputError, short_repr
 from paxos_des.names import did_you_mean
 from paxos_des.scenario.parse import reject
+from paxos_des.scenario.scenario import pluralize
 from paxos_des.sweep.cautions import lacks_requests
-from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
-from paxos_des.sweep.provenance import cluster_sizes, is_measured, point_keys, varied_columns
+from paxos_des.sweep.client_downtime import (
+    CLIENTS_DOWN,
+    NO_CLIENT,
+    UNOBSERVED,
+)
+from paxos_des.sweep.outages import ENDS_IN_OUTAGE, NO_ANSWER, NO_ANSWER_IS_OPEN
+from paxos_des.sweep.overload import QUEUE_GROWS
+from paxos_des.sweep.provenance import (
+    cluster_sizes,
+    is_measured,
+    measured_numbers,
+    point_keys,
+    varied_columns,
+)
 from paxos_des.sweep.service import BIASES
 from paxos_des.sweep.trials import LATE_BY_TIMEOUT, TIMEOUT_WAIT
 
@@ -47,6 +66,7 @@ NUMBERS = {name: (name, "mean") for name in (*SHARES, "throughput", NO_ANSWER)} 
     LEADER_CHANGES: (LEADER_CHANGES, "mean"),
 }
 """The estimates of a point, each with its column of the table and its statistic."""
+_DOUBT = "reason for a lower bound"
 
 Floats = NDArray[np.float64]
 
@@ -103,6 +123,7 @@ def summarize(
     found = estimates(table, column, keys, statistic)
     if statistic == "mean":
         warn_of_unanswered(table, column)
+    _warn_of_no_client(table, column)
     return found.drop(columns="is_lower_bound")
 
 
@@ -119,8 +140,9 @@ def column_and_statistic(table: pd.DataFrame, name: str, statistic: str) -> tupl
 
 
 def service_points(table: pd.DataFrame, by: Sequence[str]) -> pd.DataFrame:
-    """Return what clients see at each point. `lower_bounds` names the times that depend on
-    requests without an answer, and `varying_estimates` those in which the runs differ.
+    """Return what clients see at each point. `lower_bounds` names the numbers that depend on
+    requests without an answer or on time without a client, and `varying_estimates` those in which
+    the runs differ.
     """
     check_columns(table, *by, "verdict", "deadline_us")
     points = _grouped(table, by)
@@ -140,9 +162,9 @@ def service_points(table: pd.DataFrame, by: Sequence[str]) -> pd.DataFrame:
             if statistic != "max":
                 varies[name] = [differ(runs[column], statistic) for _, runs in points]
                 found |= {end_key(name, end): one[end] for end in ("low", "high")}
-    for bias in BIASES:
-        if is_measured(table, bias):
-            found[bias] = [runs[bias].astype(float).mean() for _, runs in points]
+    for column in (*BIASES, QUEUE_GROWS, CLIENTS_DOWN, NO_CLIENT, UNOBSERVED):
+        if is_measured(table, column):
+            found[column] = [runs[column].astype(float).mean() for _, runs in points]
     if is_measured(table, "primary_failed"):
         failed = (runs["primary_failed"].astype(float) for _, runs in points)
         found["runs_with_failed_primary"] = [one.sum(min_count=1) for one in failed]
@@ -164,35 +186,63 @@ def _grouped(table: pd.DataFrame, by: Sequence[str]) -> list[tuple[tuple[Any, ..
 
 def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: str) -> pd.DataFrame:
     """Return what `summarize` does, and the column `is_lower_bound`: whether the estimate would
-    grow if the unanswered requests waited longer.
+    grow if the unanswered requests waited longer, or might if a client had always been up.
     """
     check_columns(table, column, *by)
     share = _share_of(statistic)
-    has_unit = column in ("throughput", LEADER_CHANGES) or column.endswith("_us")
+    table = _with_doubts(table, column)
     rows = []
     for key, runs in _grouped(table, by):
         values = [_numbers(one, column) for one in runs[column]]
         if column in (LATE_BY_TIMEOUT, TIMEOUT_WAIT) and _lacks_trials(runs, column):
             values = []  # the runs that are left would be mostly those without late requests
-        found = _mean(values, has_unit=has_unit) if share is None else _quantile(values, share)
+        found = _mean(values, column) if share is None else _quantile(values, share)
         is_lower_bound = False
         longest = _without_limit(runs, values) if column == "latency_us" else []
         if column == NO_ANSWER:
             is_cut_off = _is_cut_off(runs, column)
-            if statistic == "max":  # it is a lower bound if the wait that it shows is one
-                is_cut_off &= runs[column] == runs[column].max()
+            if statistic == "max":  # a healthy run, too, may end during its longest wait
+                is_cut_off &= (runs[column] == runs[column].max()) | (runs[_DOUBT] > 0)
             pairs = zip(values, is_cut_off, strict=True)
             longest = [one + (np.inf if is_open else 0) for one, is_open in pairs]
         if any(np.isinf(one).any() for one in longest):
             most = Estimate(np.inf, high=np.inf) if share is None else _quantile(longest, share)
             is_lower_bound = most.estimate > found.estimate
             found = found._replace(high=np.inf if np.isinf(most.estimate) else most.high)
+        if column in ("availability", "throughput") and runs[_DOUBT].any():
+            is_lower_bound, high = True, np.inf
+            if column == "availability":
+                pairs = zip(values, runs[_DOUBT], strict=True)
+                best = [np.minimum(one + unobserved, 1) for one, unobserved in pairs]
+                high = (_mean(best, column) if share is None else _quantile(best, share)).high
+            found = found._replace(high=high)
         if statistic == "max":
             found = found._replace(low=np.nan, high=np.nan)
         if found.low < 0 and column.endswith("_us") and all((one >= 0).all() for one in values):
             found = found._replace(low=0.0)
         rows.append((*key, *found, is_lower_bound))
     return pd.DataFrame(rows, columns=[*by, *Estimate._fields, "is_lower_bound"])
+
+
+def _with_doubts(table: pd.DataFrame, column: str) -> pd.DataFrame:
+    """Add a column that is above 0 in the runs whose value may be far too low."""
+    reasons = {
+        "availability": [UNOBSERVED],
+        "throughput": [NO_CLIENT],
+        NO_ANSWER: [NO_CLIENT, ENDS_IN_OUTAGE],
+    }.get(column)
+    if reasons is None:
+        return table
+    return table.assign(**{_DOUBT: sum(measured_numbers(table, one).to_numpy() for one in reasons)})
+
+
+def _warn_of_no_client(table: pd.DataFrame, column: str) -> None:
+    if column in ("availability", "throughput", "latency_us", NO_ANSWER):
+        reason = UNOBSERVED if column == "availability" else NO_CLIENT
+        if count := int((measured_numbers(table, reason) > 0).sum()):
+            effect = "leaves that time out" if column == "latency_us" else "is a lower bound"
+            text = f"in {pluralize(count, 'run')}, no client was up for a time"
+            warnings.warn(f"{text}, so {column} {effect}; see {reason}", stacklevel=3)
 
 
 def _lacks_trials(runs: pd.DataFrame, column: str) -> bool:
@@ -233,7 +283,7 @@ def _is_cut_off(runs: pd.DataFrame, column: str) -> pd.Series:
 def warn_of_unanswered(table: pd.DataFrame, column: str, *, is_figure: bool = False) -> None:
     """Warn of a mean that is too short. A figure marks the points without any answer instead."""
     if column == NO_ANSWER and (count := int(_is_cut_off(table, column).sum())):
-        text = f"the mean time without an answer is too short: {count:,} runs ended during it"
+        text = f"the mean time without an answer is too short: {count:,} runs did not see its end"
         warnings.warn(f"{text}; see {NO_ANSWER_IS_OPEN}", stacklevel=3)
     if column == "latency_us" and {"unanswered", "availability"} <= set(table):
         runs = table[table["availability"] > 0] if is_figure else table
@@ -265,14 +315,32 @@ def compare(table: pd.DataFrame, column: str, by: str, base: object) -> pd.DataF
         message = f"compare: no run with {by} = {base!r} has a value of {column}"
         raise InputError(message)
     warn_of_unanswered(table, column)
+    _warn_of_no_client(table, column)
     cut_off = set(table.loc[_is_cut_off(table, column), by])
+    best = wide
+    if column == "availability":
+        means["mean"] += measured_numbers(table, UNOBSERVED).to_numpy()
+        best = means.pivot_table(index=["seed", *others], columns=by, values="mean")
+    elif column == "throughput":
+        cut_off = set(table.loc[measured_numbers(table, NO_CLIENT) > 0, by])
     rows = []
     for other in wide.columns.drop(base):
-        differences = (wide[other] - wide[base]).dropna().groupby(level="seed").mean().to_numpy()
-        low, high = _widened_t(differences) if len(differences) > 1 else (np.nan, np.nan)
+        differences = _by_seed(wide[other] - wide[base])
+        if len(differences) <= 1:
+            low, high = np.nan, np.nan
+        elif _are_shares(list(compress(numbers, table[by].isin([base, other]))), column):
+            low = _least_mean(_by_seed(wide[other] - best[base]), floor=-1)
+            high = -_least_mean(_by_seed(wide[base] - best[other]), floor=-1)
+        else:
+            low, high = _widened_t(differences)
         interval = -np.inf if base in cut_off else low, np.inf if other in cut_off else high
         rows.append((other, np.mean(differences), *interval, len(differences)))
     return pd.DataFrame(rows, columns=[by, *Estimate._fields])
+
+
+def _by_seed(differences: pd.Series) -> Floats:
+    found: Floats = differences.dropna().groupby(level="seed").mean().to_numpy()
+    return found
 
 
 def check_columns(table: pd.DataFrame, *names: str) -> None:
@@ -320,8 +388,21 @@ def _share_of(statistic: str) -> float | None:
     return share
 
 
-def _mean(values: Sequence[Floats], *, has_unit: bool = False) -> Estimate:
-    """Values from 0 to 1 are taken for shares, unless they have a unit."""
+def _has_unit(column: str) -> bool:
+    return column in ("throughput", LEADER_CHANGES) or column.endswith("_us")
+
+
+def _are_shares(values: Sequence[Floats], column: str) -> bool:
+    """Return whether each run has a share. In a column of the user, only 0 and 1 show that."""
+    if _has_unit(column) or any(len(one) > 1 for one in values):
+        return False
+    every = np.concatenate(values)
+    fits = (every >= 0) & (every <= 1) if column in SHARES else np.isin(every, (0, 1))
+    return bool(fits.all())
+
+
+def _mean(values: Sequence[Floats], column: str) -> Estimate:
+    """Keep the interval of values from 0 to 1 in that range, unless they have a unit."""
     values = [one for one in values if len(one)]
     if not values:
         return Estimate()
@@ -331,21 +412,20 @@ def _mean(values: Sequence[Floats], *, has_unit: bool = False) -> Estimate:
     runs = len(values)
     if runs == 1:
         return Estimate(mean, runs=1)
-    if not has_unit and np.isin(sums, (0, 1)).all() and (sizes == 1).all():
-        return Estimate(mean, *_wilson(mean, runs), runs)
+    if _are_shares(values, column):
+        return Estimate(mean, _least_mean(sums), 1 - _least_mean(1 - sums), runs)
     # The mean of all requests is a ratio. These are its linear parts, one for each run.
     low, high = _widened_t(mean + (sums - mean * sizes) / sizes.mean())
     if least >= 0:
-        low, high = max(low, 0), high if has_unit or most > 1 else min(high, 1)
+        low, high = max(low, 0), high if _has_unit(column) or most > 1 else min(high, 1)
     return Estimate(mean, low, high, runs)
 
 
-def _wilson(share: float, runs: int) -> tuple[float, float]:
-    """Return Wilson's interval of a binomial proportion."""
-    square = ndtri(TAIL) ** 2 / runs
-    centre, half = share + square / 2, np.sqrt(square * (share * (1 - share) + square / 4))
-    low, high = (centre - half) / (1 + square), (centre + half) / (1 + square)
-    return 0.0 if share == 0 else low, 1.0 if share == 1 else high  # whatever was rounded
+def _least_mean(values: Floats, floor: float = 0) -> float:
+    """Return the lower end of the interval for the mean of values that cannot be below a floor."""
+    steps = np.diff(np.sort(values), prepend=floor)
+    runs_above = np.arange(len(values), 0, -1)
+    return float(floor + (steps * betaincinv(runs_above, len(values) + 1 - runs_above, TAIL)).sum())
 
 
 def _widened_t(values: Floats) -> tuple[float, float]:

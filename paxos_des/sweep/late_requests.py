@@ -23,6 +23,9 @@ from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.scenario import pluralize
 from paxos_des.sweep.advice import key_words, likewise, percent, rounded_time, set_keys, where
+from paxos_des.sweep.client_downtime import (
+    UNOBSERVED,
+)
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.plan import Point
 from paxos_des.sweep.sweep_hooks import Keys, Row, SweepHooks
@@ -54,6 +57,11 @@ class LatePoint(NamedTuple):
     @property
     def late_share(self) -> float:
         return _late_share(self.rows)
+
+    @property
+    def is_observed(self) -> bool:
+        """Whether the availability is known, so that advice can promise a better one."""
+        return not any(row[UNOBSERVED] for row in self.rows)
 
     @property
     def clients_share(self) -> float:
@@ -122,7 +130,7 @@ def share_before_timeout(latencies_us: NDArray[np.int64], unanswered: int, trial
 def causes_of_late_requests(points: Sequence[LatePoint]) -> Iterator[str]:
     """Yield at most one sentence each about second runs that failed, clients, and the cluster."""
     failed = [one for one in points if isnan(one.clients_share)]
-    known = [one for one in points if not isnan(one.clients_share)]
+    known = [one for one in points if one.is_observed and not isnan(one.clients_share)]
     known.sort(key=attrgetter("clients_share"), reverse=True)
     by_clients = _blame_timeout(known) or _blame_hidden_recovery(known)
     known.sort(key=attrgetter("clusters_share"), reverse=True)
@@ -271,7 +279,7 @@ def _repeat_all(trial: Trial, rows: Sequence[Row], keys: Keys) -> list[Row] | No
     found = []
     for row in rows:
         again = trial.repeat(row, keys)
-        if again.row is None:
+        if again.row is None or again.row[UNOBSERVED]:
             return None
         found.append(again.row | {"seed": row["seed"], "verdict": again.verdict})
     return found

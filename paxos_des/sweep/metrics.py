@@ -8,6 +8,7 @@ from paxos_des.scenario.protocol.definition import hooks_of
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL, protocol_named
 from paxos_des.sim.events import CompleteEvent
 from paxos_des.support.lazy_imports import lazy_getattr
+from paxos_des.sweep.client_downtime import UNOBSERVED
 from paxos_des.sweep.late_faults import FaultTimes
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.quorum_time import QuorumTime
@@ -21,7 +22,14 @@ _OF_CLIENTS = (Request, Reply, Redirect)
 
 COLUMNS = {
     "measured_requests": "number of requests that count",
-    "availability": "share of them that were answered before the deadline",
+    "availability": "share of them that were answered before the deadline; see "
+    "[clients that are down](sweeps.md#clients-that-are-down)",
+    "unobserved": "share of the load whose outcome is not known because no client was up; the "
+    "true availability can be higher by this much",
+    "clients_down_us": "part of the time of `throughput` in which a client with requests left was "
+    "crashed or paused",
+    "no_client_us": "part of that time in which no client was up",
+    "stopped_clients": "names of the clients that were down in that time",
     "late_by_timeout": "availability that the same seed gains with a `request_timeout` of a "
     "twentieth of the deadline; 0 if it gains none",
     "unanswered": "number of them without an answer; they are the last ones in each list",
@@ -35,9 +43,14 @@ COLUMNS = {
     "first answers come after the warm-up",
     "burst_bias": "share by which `throughput` differs from an open load, as far as one burst of "
     "answers more or less explains it",
+    "queue_grows": "whether latencies grow steadily, because an open load is more than the cluster "
+    "can answer",
     "no_answer_us": "longest time after the warm-up in which clients waited and none of them got "
     "an answer; time in which no client waits is left out",
-    "no_answer_is_open": "whether that is a lower bound, because the run ended before an answer",
+    "no_answer_is_open": "whether that is a lower bound, because the run ended during that time or "
+    "in an outage, or no client was up for a time",
+    "ends_in_outage": "whether clients wait at the end without a quorum or a primary, or for much "
+    "longer than usual",
     "timeout_wait_us": "time by which that short timeout shortens `no_answer_us`; 0 if no request "
     "is late",
     "utilisation": "share of the time of `throughput` in which the busiest processor "
@@ -104,12 +117,17 @@ class Meter:
         requests = None
         if self._service is not None:
             requests = self._service.requests(run)
-            found |= self._service.row(run, requests)
+            lacks_leader = bool(self._nodes.elections) and not self._nodes.leaders
+            ends_down = lacks_leader or not self._quorum.is_up
+            found |= self._service.row(run, requests, ends_down=ends_down)
             found["measured_until_us"] = last_us = self._service.last_us(end_us)
             deadline_us = self._window.deadline_us
-            ends_us = (one.end_us(deadline_us) for one in requests)
+            ends_us = [one.end_us(deadline_us) for one in requests]
+            if found[UNOBSERVED]:  # a longer run would bring no client back
+                ends_us.append(last_us)
             found["late_fault_us"] = self._faults.first_after(max(ends_us, default=last_us))
-        found |= self._utilisation_until_idle if self._is_idle else self._utilisation(end_us)
+        until_idle = self._utilisation_until_idle if self._is_idle else {}
+        found |= until_idle or self._utilisation(end_us)
         messages = sum(
             count for kind, count in self._network.sent_by_type.items() if kind not in _OF_CLIENTS
         )

@@ -5,50 +5,46 @@ some client runs and has a request without an answer: idle clients miss nothing.
 begins at the end of the warm-up, and the last one ends with the run.
 """
 
-from collections import defaultdict
-from typing import Any
+from collections.abc import Sequence
 
-from paxos_des.names import NodeId
-from paxos_des.sweep.leadership import Nodes
+import numpy as np
+
+from paxos_des.sweep.client_downtime import Span
 
 NO_ANSWER, NO_ANSWER_IS_OPEN = "no_answer_us", "no_answer_is_open"
+ENDS_IN_OUTAGE = "ends_in_outage"
+OUTAGE_MIN = 10
+"""A wait of so many usual ones is an outage. A few lost requests in a row explain a shorter one."""
 
 
-class OutageMeter:
-    """Is told of the requests of all clients."""
+def times_without_answer(
+    waits: Sequence[Span], answers_us: Sequence[int], from_us: int, end_us: int
+) -> list[int]:
+    """Return for how long some client waited before each answer, and after the last one."""
+    if not waits:
+        return [0]
+    starts_us, ends_us = np.maximum(sorted(waits), from_us).T
+    # Cut off what earlier waits cover, so that no time counts twice.
+    ends_us = np.maximum.accumulate(ends_us)
+    starts_us[1:] = np.maximum(starts_us[1:], ends_us[:-1])
+    totals_us = np.cumsum(ends_us - starts_us)
+    times_us = np.maximum([*answers_us, end_us], starts_us[0])
+    latest = np.searchsorted(starts_us, times_us, side="right") - 1
+    waited_us = totals_us[latest] - np.maximum(ends_us[latest] - times_us, 0)
+    found: list[int] = np.diff(waited_us, prepend=0).tolist()
+    return found
 
-    def __init__(self, nodes: Nodes, warm_up_us: int) -> None:
-        self._nodes = nodes
-        self._open: defaultdict[NodeId, set[int]] = defaultdict(set)  # only clients that have any
-        self._is_waiting = False
-        self._counted_us = warm_up_us  # up to this time
-        self._length_us = self._longest_us = 0  # since the last answer; and before it
-        nodes.on_change.append(self._look)
 
-    def begin(self, client: NodeId, sequence: int, now_us: int) -> None:
-        """Note that a client waits for a request. It may be known already."""
-        self._open[client].add(sequence)
-        if not self._is_waiting:
-            self._look(now_us)
+def is_outage(wait_us: int, answered: Sequence[Span], deadline_us: int) -> bool:
+    """Return whether a time without an answer is too long for the cluster that gave these answers.
 
-    def end(self, client: NodeId, sequence: int, now_us: int, *, is_answered: bool) -> None:
-        """Note that a request is answered, given up or lost."""
-        self._open[client].discard(sequence)
-        if not self._open[client]:
-            del self._open[client]
-        self._look(now_us)
-        if is_answered:
-            self._longest_us, self._length_us = max(self._longest_us, self._length_us), 0
-
-    def row(self, end_us: int) -> dict[str, Any]:
-        """Return the columns. The longest time is open if no answer has ended it."""
-        self._look(end_us)
-        is_open = self._length_us > self._longest_us
-        return {NO_ANSWER: max(self._longest_us, self._length_us), NO_ANSWER_IS_OPEN: is_open}
-
-    def _look(self, now_us: int) -> None:
-        """Count the time up to now, and note whether a client waits from now on."""
-        if now_us > self._counted_us:
-            self._length_us += (now_us - self._counted_us) * self._is_waiting
-            self._counted_us = now_us
-        self._is_waiting = any(map(self._nodes.is_up, self._open))
+    A healthy run may end during a wait, too. If answers come in batches, that wait can be twice the
+    median latency. The usual latency is the lower quartile, which earlier outages hardly change.
+    """
+    if not (wait_us and answered):
+        return wait_us > 0
+    latencies_us = sorted(end - start for start, end in answered)
+    quartile_us, median_us = latencies_us[len(answered) // 4], latencies_us[len(answered) // 2]
+    mean_gap_us = answered[-1][1] / len(answered)
+    is_unusual = wait_us > OUTAGE_MIN * max(quartile_us, mean_gap_us)
+    return is_unusual or wait_us >= max(deadline_us, 2 * median_us)

@@ -95,6 +95,8 @@ RESERVED = (
 NEWEST = (
     NO_ANSWER, NO_ANSWER_IS_OPEN, "late_by_timeout", "timeout_wait_us", "measured_from_us",
     "measured_until_us", "late_fault_us", "primary_failed", "start_up_bias", "burst_bias",
+    "unobserved", "clients_down_us", "no_client_us", "stopped_clients", "queue_grows",
+    "ends_in_outage",
 )  # fmt: skip
 """Programs for earlier releases may give a metric such a name. It replaces the measured column."""
 REPLACEABLE = ("throughput", "client_wait_us", "utilisation", *NEWEST)

@@ -7,6 +7,7 @@ string, because pandas copies `attrs` deeply in each operation.
 import json
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from fnmatch import fnmatchcase
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
@@ -20,11 +21,12 @@ if TYPE_CHECKING:
 
 FAILED = ("failed_nodes", "failed_acceptors", "failed_leaders")
 ATTRIBUTE = "paxos_des"
-FORMAT_VERSION = 6
+FORMAT_VERSION = 7
 """Tables of version 1 have no provenance, and count a request's time from when it was sent. In
 version 2, `warm_up` is always a time. Up to version 3, points have no `group_sizes`. Up to
 version 4, `late_by_timeout` and `timeout_wait_us` are inferred from one run, and `client_retry_us`
 includes the wait for earlier slots. Up to version 5, latencies include the client's own disk.
+Up to version 6, the numbers of a run are wrong if a client is down.
 """
 
 
@@ -86,6 +88,25 @@ def fails_by_chance(keys: Mapping[str, Any]) -> bool:
         or keys.get("nemesis", "none") != "none"
         or keys.get("random_failures")
     )
+
+
+def may_stop_clients(keys: Mapping[str, Any]) -> bool:
+    """Whether a scenario may crash or pause a client, as far as its keys tell."""
+    targets = [one.get("node") for one in keys.get("random_failures", ())]
+    for fault in keys.get("faults", ()):
+        targets += [fault[kind] for kind in ("crash", "pause") if kind in fault]
+    regions = keys.get("regions", ())
+    rules = regions.items() if isinstance(regions, dict) else regions
+    names = [f"client-{number}" for number in range(keys.get("clients", 1))]
+    names += [region for nodes, region in rules if any(fnmatchcase(it, nodes) for it in names)]
+    is_named = any(fnmatchcase(name, str(target)) for name in names for target in targets)
+    return is_named or keys.get("nemesis", "none") != "none"
+
+
+def measured_numbers(table: "pd.DataFrame", column: str) -> "pd.Series":
+    """Return a column as numbers. It has 0 where it was not measured, as in an older table."""
+    measured = table if is_measured(table, column) else table[[]]
+    return measured.reindex(columns=[column])[column].astype(float).fillna(0)
 
 
 def cluster_sizes(table: "pd.DataFrame", keys: Sequence[str]) -> dict[tuple[Any, ...], str]:

@@ -71,6 +71,11 @@ class QuorumTime:
         length_us = end_us - self._warm_up_us
         return {"quorum_up": up_us / length_us} if length_us > 0 else {}
 
+    @property
+    def is_up(self) -> bool:
+        """Whether enough voters are up now."""
+        return self._is_up(self._periods[-1])
+
     def _is_up(self, period: _Period) -> bool:
         if not period.has_quorum:
             return False

@@ -28,7 +28,11 @@ from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.unused_functions import UnusedMethods, never_ran_sentences
 from paxos_des.support.files import format_json
-from paxos_des.sweep.cautions import cautions, lacks_requests
+from paxos_des.sweep.cautions import KEEP_CLIENTS_UP, cautions, have_clients_finished, lacks_requests
+from paxos_des.sweep.client_downtime import (
+    STOPPED_CLIENTS,
+    UNOBSERVED,
+)
 from paxos_des.sweep.measured_time import planned_points, window_of
 from paxos_des.sweep.metrics import COLUMNS, Meter, Row, Window
 from paxos_des.sweep.outages import NO_ANSWER, NO_ANSWER_IS_OPEN
@@ -43,7 +47,7 @@ from paxos_des.sweep.plan import (
     common_scenario,
     warn_of_replaced_keys,
 )
-from paxos_des.sweep.provenance import provenance_text
+from paxos_des.sweep.provenance import measured_numbers, provenance_text
 from paxos_des.sweep.service import refuse_empty
 from paxos_des.sweep.store import ResultStore
 from paxos_des.sweep.trials import TimeoutTrials, Trial
@@ -196,9 +200,15 @@ def sweep(
 
 def _require_requests(table: pd.DataFrame, first: Scenario, settings: Settings) -> None:
     """Refuse a sweep in which no request counts, unless the cluster has stopped answering."""
+    if (measured_numbers(table, UNOBSERVED) == 1).all():
+        message = (
+            f"nothing to measure: a fault stops {table[STOPPED_CLIENTS][0]}, and no other client "
+            f"makes a request in the measured time; {KEEP_CLIENTS_UP}"
+        )
+        raise InputError(message)
     if lacks_requests(table).all() and not table[NO_ANSWER_IS_OPEN].any():
         end_us, window = int(table["simulated_us"][0]), window_of(first, settings)
-        is_finished = table["measured_until_us"][0] == end_us
+        is_finished = have_clients_finished(table.iloc[0].to_dict())
         refuse_empty(first, settings.seed, end_us, window, is_finished=is_finished)
 
 

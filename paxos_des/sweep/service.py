@@ -7,8 +7,12 @@ see `client_queues`. In a closed loop, a request arrives when it is sent.
 A request counts if it arrives after the warm-up, and at least the deadline before the end of the
 run, whatever becomes of it. If the clients have finished all their requests, none has to be left
 out at the end.
+
+A request waits only while its client is up. If the client stops during the wait, the request counts
+only if it is late even so. See `client_downtime` for the requests that such a client does not make.
 """
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any, NamedTuple, NoReturn
 
@@ -17,6 +21,7 @@ import numpy as np
 from paxos_des.cluster.client_queues import ClientQueues
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.run import Run
+from paxos_des.cluster.workload import count_of
 from paxos_des.errors import InputError
 from paxos_des.names import NodeId
 from paxos_des.node.runtime.client import ARRIVAL_TIMER
@@ -31,8 +36,21 @@ from paxos_des.sim.events import (
     TimerEvent,
 )
 from paxos_des.sweep.bursts import largest_burst, rate_between_bursts
+from paxos_des.sweep.client_downtime import (
+    UNOBSERVED,
+    ClientDowntime,
+    Outcome,
+    Span,
+)
 from paxos_des.sweep.leadership import Nodes
-from paxos_des.sweep.outages import OutageMeter
+from paxos_des.sweep.outages import (
+    ENDS_IN_OUTAGE,
+    NO_ANSWER,
+    NO_ANSWER_IS_OPEN,
+    is_outage,
+    times_without_answer,
+)
+from paxos_des.sweep.overload import QUEUE_GROWS, does_queue_grow
 
 FIRST_REQUESTS = 15
 """They show how long an answer takes before queues have grown."""
@@ -61,10 +79,12 @@ class MeasuredRequest(NamedTuple):
     latency_us: int
     is_answered: bool
     client: NodeId = ""
+    down_us: int = 0  # for so long, its client was down; that is no part of the other times
 
     def end_us(self, deadline_us: int) -> int:
         """Return the time of its answer. If there is none, return when its deadline has passed."""
-        return self.arrived_us + (self.latency_us if self.is_answered else deadline_us)
+        wait_us = self.latency_us if self.is_answered else deadline_us
+        return self.arrived_us + self.down_us + wait_us
 
 
 class ServiceMeter:
@@ -72,16 +92,23 @@ class ServiceMeter:
 
     def __init__(self, cluster: Cluster, window: Window, nodes: Nodes) -> None:
         self._window = window
-        self._outages = OutageMeter(nodes, window.warm_up_us)
         self._scenario = cluster.scenario
         self._clients = {name: cluster.machines[name] for name in cluster.scenario.client_names}
         self._queued: dict[RequestId, int] = {}  # when each arrived
-        self._lost: list[tuple[RequestId, int]] = []  # the same, if a crash took it from the queue
+        self._crashed_us: dict[RequestId, int] = {}  # when a crash hit one of those
+        self._lost: list[tuple[NodeId, Span]] = []  # how long each was queued before a crash
         self._sent: dict[RequestId, tuple[int, int]] = {}  # when each arrived, and was sent
-        self._given_up: set[RequestId] = set()
+        self._given_up: dict[RequestId, int] = {}  # when
         self._answered: list[MeasuredRequest] = []
+        self._in_slots: list[MeasuredRequest] = []  # those of them whose answer names a slot
+        self._ended: Counter[NodeId] = Counter()
         self._queues = ClientQueues(cluster)
         self._operators = frozenset(cluster.scenario.operator_names)
+        clients = [name for name in self._clients if name not in self._operators]
+        asking = [name for name in clients if count_of(self._scenario, name)]
+        self._downtime = ClientDowntime(
+            clients if self._scenario.scripted_requests else asking, nodes, self._has_finished
+        )
         cluster.trace.observe(TimerEvent, self._on_timer)
         cluster.trace.observe(CrashEvent, self._on_crash)
         cluster.trace.observe(InvokeEvent, self._on_invoke)
@@ -97,13 +124,8 @@ class ServiceMeter:
         """
         end_us = run.stats.simulated_us
         warm_up_us, last_us = self._window.warm_up_us, self.last_us(end_us)
-        unanswered = self._unanswered(end_us)
-        found = [
-            one
-            for one in self._answered + unanswered
-            if warm_up_us <= one.arrived_us <= last_us and one.client not in self._operators
-        ]
-        is_stuck = any(one.arrived_us < warm_up_us <= last_us for one in unanswered)
+        found = [one for one in self._measured(end_us) if self._is_known(one)]
+        is_stuck = any(one.arrived_us < warm_up_us <= last_us for one in self._unanswered(end_us))
         had_time = self._is_finished or warm_up_us < last_us
         if not (found or had_time or is_stuck or self._is_blocked(end_us)):
             refuse_empty(run.scenario, run.seed, end_us, self._window, is_finished=False)
@@ -111,10 +133,16 @@ class ServiceMeter:
 
     def last_us(self, end_us: int) -> int:
         """Return the last time at which a request may arrive, and still count."""
+        if self._downtime.is_idle:  # the run goes on only for a client that is down
+            return self._downtime.changed_us
         return end_us if self._is_finished else end_us - self._window.deadline_us
 
-    def row(self, run: Run, requests: Sequence[MeasuredRequest]) -> dict[str, Any]:
-        """Return the columns that say how these requests were served."""
+    def row(
+        self, run: Run, requests: Sequence[MeasuredRequest], *, ends_down: bool = False
+    ) -> dict[str, Any]:
+        """Return the columns that say how these requests were served. A cluster `ends_down` if it
+        lacks a quorum or a leader at the end.
+        """
         end_us, deadline_us = run.stats.simulated_us, self._window.deadline_us
         found: dict[str, Any] = {
             "measured_requests": len(requests),
@@ -123,9 +151,17 @@ class ServiceMeter:
             "latency_us": np.array([one.latency_us for one in requests], dtype=np.int64),
             "client_wait_us": np.array([one.client_wait_us for one in requests], dtype=np.int64),
             **self._throughput(end_us),
-            **self._outages.row(end_us),
+            **self._outages(end_us, ends_down=ends_down),
+            **self._downtime.row((self._window.warm_up_us, self._busy_until_us(end_us))),
+            QUEUE_GROWS: self._does_queue_grow(),
+            UNOBSERVED: 0.0,
         }
-        if requests:
+        if "burst_bias" in found and (found[QUEUE_GROWS] or found[ENDS_IN_OUTAGE]):
+            found["burst_bias"] = 0.0  # no further burst would make up for the missing answers
+        if self._downtime.stopped and (requests or not self._is_blocked(end_us)):
+            measured = self._window.warm_up_us, self._busy_until_us(self.last_us(end_us))
+            found |= self._downtime.availability(self._outcomes(end_us), measured, deadline_us)
+        elif requests:
             found["availability"] = float((found["latency_us"] < deadline_us).mean())
         elif self._is_blocked(end_us):
             found["availability"] = 0.0  # a mean over runs must not leave out the worst ones
@@ -138,44 +174,142 @@ class ServiceMeter:
 
     @property
     def _is_finished(self) -> bool:
-        """Whether the clients wait for nothing, and have nothing left to ask."""
+        """Whether the clients that are up wait for nothing, and have nothing left to ask."""
+        if self._downtime.is_idle:
+            return True
         is_waiting = self._queued or len(self._sent) > len(self._given_up)
         ended = len(self._answered) + len(self._given_up)
         return not is_waiting and ended >= self._scenario.total_requests
+
+    def _has_finished(self, client: NodeId) -> bool:
+        if self._ended[client] < count_of(self._scenario, client):
+            return False
+        return all(name in self._given_up for name in self._sent if name[0] == client)
+
+    def _busy_until_us(self, end_us: int) -> int:
+        """Return the time of the last answer if the rest of the run is idle, or else `end_us`."""
+        for one in reversed(self._answered) if self.is_all_answered else ():
+            if one.client not in self._operators:
+                return _span(one)[1]
+        return end_us
+
+    def _measured(self, end_us: int) -> list[MeasuredRequest]:
+        warm_up_us, last_us = self._window.warm_up_us, self.last_us(end_us)
+        return [
+            one
+            for one in self._answered + self._unanswered(end_us)
+            if warm_up_us <= one.arrived_us <= last_us and one.client not in self._operators
+        ]
+
+    def _is_known(self, request: MeasuredRequest) -> bool:
+        """Whether its client was up for long enough to tell if the cluster answers it in time."""
+        is_whole = request.is_answered and not request.down_us
+        return is_whole or request.latency_us >= self._window.deadline_us
+
+    def _outcomes(self, end_us: int) -> list[Outcome]:
+        found = []
+        for one in self._measured(end_us):
+            is_in_time = one.latency_us < self._window.deadline_us if self._is_known(one) else None
+            found.append(Outcome(one.client, one.arrived_us, is_in_time))
+        return found
 
     def _is_blocked(self, end_us: int) -> bool:
         """Whether a closed loop waited for a late request of the warm-up all the time."""
         warm_up_us, deadline_us = self._window
         return self._scenario.arrivals == "closed" and any(
-            one.arrived_us < warm_up_us <= end_us - deadline_us <= one.arrived_us + one.latency_us
+            one.arrived_us < warm_up_us <= end_us - deadline_us <= _span(one)[1]
             for one in self._answered + self._unanswered(end_us)
             if one.latency_us >= deadline_us
         )
 
     def _unanswered(self, end_us: int) -> list[MeasuredRequest]:
-        def waited_us(arrived_us: int) -> int:
-            # A request that a client has lost or given up is late, however soon the run ends.
-            return max(end_us - arrived_us, self._window.deadline_us)
+        found = []
+        for name, (at_us, sent_us) in self._sent.items():
+            until_us = self._given_up.get(name, end_us)
+            if not self._is_interrupted(name[0], (at_us, until_us)):
+                # A request that a client has given up is late, however soon the run ends.
+                wait_us = max(end_us - at_us, self._window.deadline_us)
+                found.append(MeasuredRequest(name, at_us, sent_us - at_us, wait_us, False, name[0]))  # noqa: FBT003
+            else:
+                found.append(self._request(name[0], name, (at_us, until_us), sent_us))
+        queued = [
+            (name[0], (at_us, self._crashed_us.get(name, end_us)))
+            for name, at_us in self._queued.items()
+        ]
+        for client, span in self._lost + queued:
+            found.append(self._request(client, None, span, sent_us=span[1]))
+        return found
 
-        sent = [
-            MeasuredRequest(name, at_us, sent_us - at_us, waited_us(at_us), False, name[0])  # noqa: FBT003
-            for name, (at_us, sent_us) in self._sent.items()
-        ]
-        return sent + [
-            MeasuredRequest(None, at_us, waited_us(at_us), waited_us(at_us), False, name[0])  # noqa: FBT003
-            for name, at_us in (*self._lost, *self._queued.items())
-        ]
+    def _is_interrupted(self, client: NodeId, span: Span) -> bool:
+        return client in self._downtime.stopped and self._downtime.down_us(client, span) > 0
+
+    def _request(
+        self,
+        client: NodeId,
+        sent_as: RequestId | None,
+        span: Span,
+        sent_us: int,
+        *,
+        is_answered: bool = False,
+    ) -> MeasuredRequest:
+        """Return a request that was open for a time, less the time that its client was down."""
+        at_us, until_us = span
+        queued_us, down_us = sent_us - at_us, 0
+        if client in self._downtime.stopped:
+            queued_us -= self._downtime.down_us(client, (at_us, sent_us))
+            down_us = self._downtime.down_us(client, span)
+        latency_us = until_us - at_us - down_us
+        return MeasuredRequest(sent_as, at_us, queued_us, latency_us, is_answered, client, down_us)
+
+    def _outages(self, end_us: int, *, ends_down: bool) -> dict[str, Any]:
+        """Return the columns about the time without an answer. A request that was never sent adds
+        nothing: it waited behind one that was, or for the client's own disk.
+        """
+        warm_up_us, deadline_us = self._window
+        answered, waits = [], []
+        for one in self._answered:
+            if one.client not in self._operators:
+                answered.append(span := _span(one))
+                waits += self._downtime.spans_up(one.client, span) if one.down_us else [span]
+        for name, (at_us, _) in self._sent.items():
+            if name[0] not in self._operators:
+                waits += self._downtime.spans_up(name[0], (at_us, self._given_up.get(name, end_us)))
+        answers_us = [at_us for _, at_us in answered]
+        *earlier_us, last_us = times_without_answer(waits, answers_us, warm_up_us, end_us)
+        longest_us = max(earlier_us, default=0)
+        is_lasting = (ends_down and last_us > 0) or is_outage(last_us, answered, deadline_us)
+        is_unobserved = self._downtime.no_client_us((warm_up_us, end_us)) > 0
+        return {
+            NO_ANSWER: max(longest_us, last_us),
+            NO_ANSWER_IS_OPEN: last_us > longest_us or is_lasting or is_unobserved,
+            ENDS_IN_OUTAGE: is_lasting,
+        }
+
+    def _does_queue_grow(self) -> bool:
+        """Leave out reads without a slot, which pass the queue. With `max_in_flight`, each client
+        has a queue of its own.
+        """
+        if self._scenario.arrivals == "closed":
+            return False
+        has_own_queue = self._scenario.max_in_flight != "all"
+        queues: dict[NodeId, list[Span]] = {}
+        for one in self._in_slots or self._answered:
+            if not one.down_us and one.client not in self._operators:
+                queues.setdefault(one.client if has_own_queue else "", []).append(_span(one))
+        return any(does_queue_grow(one, self._window.warm_up_us) for one in queues.values())
 
     def _throughput(self, end_us: int) -> dict[str, float | None]:
         """Return the answers per second after the warm-up, whenever their requests arrived."""
         warm_up_us = self._window.warm_up_us
         answers = (one for one in self._answered if one.client not in self._operators)
-        times_us = [one.arrived_us + one.latency_us for one in answers]
-        if self.is_all_answered and times_us:
-            end_us = times_us[-1]
-        if end_us <= warm_up_us:
+        times_us = [one.arrived_us + one.down_us + one.latency_us for one in answers]
+        end_us = self._busy_until_us(end_us)
+        idle_us = self._downtime.idle_us((warm_up_us, end_us))
+        if (busy_us := end_us - warm_up_us - idle_us) <= 0:
             return {"throughput": None}
-        found = sum(at_us >= warm_up_us for at_us in times_us) * 1e6 / (end_us - warm_up_us)
+        found = sum(at_us >= warm_up_us for at_us in times_us) * 1e6 / busy_us
+        if idle_us or self._downtime.no_client_us((warm_up_us, end_us)):
+            return {"throughput": found}  # a pause of the clients is none between bursts
         # If clients have all their requests at the start, the whole time that they take counts.
         is_one_job = self.is_all_answered and self._scenario.arrivals == "closed" and not warm_up_us
         steady = rate_between_bursts(
@@ -221,32 +355,39 @@ class ServiceMeter:
             client: Any = self._clients[entry.node].node
             name = entry.node, client.arrived
             if name in self._queued:  # the client has crashed, and uses the number again
-                self._lost.append((name, self._queued[name]))
+                crashed_us = self._crashed_us.pop(name, entry.time_us)
+                self._lost.append((entry.node, (self._queued[name], crashed_us)))
             self._queued[name] = entry.time_us
-            self._outages.begin(*name, entry.time_us)
 
     def _on_crash(self, entry: CrashEvent) -> None:
         for name in self._queued if entry.node in self._clients else ():
             if name[0] == entry.node:
-                self._outages.end(*name, entry.time_us, is_answered=False)
+                self._crashed_us.setdefault(name, entry.time_us)
 
     def _on_invoke(self, entry: InvokeEvent) -> None:
         name = request_id(entry.command)
         self._queued.pop(name, None)
         self._sent[name] = entry.time_us - self._queues.waited_us(entry), entry.time_us
-        if name not in self._given_up:  # while it waited for the client's disk
-            self._outages.begin(*name, entry.time_us)
 
     def _on_complete(self, entry: CompleteEvent) -> None:
         name = request_id(entry.command)
-        self._outages.end(*name, entry.time_us, is_answered=entry.outcome == "ok")
-        if entry.outcome != "ok":
-            self._given_up.add(name)
-            return
-        at_us, sent_us = self._sent.pop(name)
-        self._answered.append(
-            MeasuredRequest(name, at_us, sent_us - at_us, entry.time_us - at_us, True, name[0])  # noqa: FBT003
-        )
+        if entry.outcome == "ok":
+            at_us, sent_us = self._sent.pop(name)
+            request = self._request(
+                name[0], name, (at_us, entry.time_us), sent_us, is_answered=True
+            )
+            self._answered.append(request)
+            if entry.slot is not None:
+                self._in_slots.append(request)
+        else:
+            self._given_up[name] = entry.time_us
+        self._ended[name[0]] += 1
+        if self._downtime.stopped:
+            self._downtime.update(entry.time_us)
+
+
+def _span(request: MeasuredRequest) -> Span:
+    return request.arrived_us, request.arrived_us + request.down_us + request.latency_us
 
 
 def request_id(command: Command) -> RequestId:

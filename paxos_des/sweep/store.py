@@ -1,6 +1,7 @@
 """The folder of a sweep: its finished points, its table, and the results of earlier sweeps."""
 
 import json
+import warnings
 from collections.abc import Iterable
 from io import BytesIO
 from itertools import count
@@ -14,8 +15,11 @@ import pyarrow.parquet as pq
 
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.support.files import reject_os_errors, short_path, write_bytes, write_text
+from paxos_des.sweep.client_downtime import (
+    UNOBSERVED,
+)
 from paxos_des.sweep.metrics import Row
-from paxos_des.sweep.provenance import ATTRIBUTE
+from paxos_des.sweep.provenance import ATTRIBUTE, may_stop_clients, provenance_of, scenarios_of
 
 TABLE, POINTS, FAILURES = "table.parquet", "points", "failures"
 FIGURE, EARLIER = "service", "earlier"
@@ -118,6 +122,9 @@ def load_table(path: str | Path) -> pd.DataFrame:
         raise InputError(message) from None
     found = _with_whole_lists(table)
     found.attrs = json.loads((table.schema.metadata or {}).get(b"PANDAS_ATTRS", "{}"))
+    if UNOBSERVED not in found and any(map(may_stop_clients, scenarios_of(provenance_of(found)))):
+        text = "an earlier version made this table, and its numbers are wrong if a client was down"
+        warnings.warn(f"{where}: {text}; run the sweep again", stacklevel=2)
     return found
 
 

@@ -23,6 +23,8 @@ class SweepHooks(NamedTuple):
     short_timers: Callable[[Scenario, int], Iterable[Keys]] = lambda *_: ()
     """For each timer that requests may wait for, the keys that shorten it to about this many µs.
     The first key names the timer."""
+    wide_limits: Callable[[Scenario, int], Iterable[Keys]] = lambda *_: ()
+    """For each limit on the requests in progress, the keys that raise it to this many."""
 
 
 PLAIN_SWEEP = SweepHooks()

@@ -6,6 +6,7 @@ without an answer that it saves is its `timeout_wait_us`.
 """
 
 from collections.abc import Callable, Mapping
+from math import isclose
 from typing import Any, NamedTuple
 
 from paxos_des.checks.suite import CHECKS
@@ -18,6 +19,9 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.messages import Request
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.scenario import Scenario
+from paxos_des.sweep.client_downtime import (
+    UNOBSERVED,
+)
 from paxos_des.sweep.leadership import Nodes
 from paxos_des.sweep.outages import NO_ANSWER
 from paxos_des.sweep.service import ServiceMeter, Window
@@ -128,7 +132,8 @@ class TimeoutTrials:
         if availability is None:
             return {}
         is_dead = availability == 0 and row["quorum_up"] == 0
-        if availability == 1 or not keys or (is_dead and down in self._too_many_down):
+        is_none_late = isclose(availability + row[UNOBSERVED], 1)
+        if is_none_late or not keys or (is_dead and down in self._too_many_down):
             return no_gain
         if self._has_given_up:
             return {}

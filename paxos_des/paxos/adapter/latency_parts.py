@@ -137,6 +137,8 @@ class PaxosMeter:
         else:
             until_us = max(end_us, request.arrived_us + request.latency_us)
             parts = self._since_sent(self._open[request.sent_as], until_us, is_answered=False)
+        if request.down_us:
+            parts = _shortened(parts, request.latency_us - request.client_wait_us)
         return parts._replace(queueing_us=parts.queueing_us + request.client_wait_us)
 
     def _has_phase_2_quorum(self) -> bool:
@@ -281,6 +283,24 @@ class PaxosMeter:
         )
 
 
+def _shortened(parts: Parts, total_us: int) -> Parts:
+    """Take the time in which the client was down out of the longest parts."""
+    times_us = list(parts)
+    while (excess_us := sum(times_us) - max(total_us, 0)) > 0:
+        longest_us = max(times_us)
+        times_us[times_us.index(longest_us)] -= min(excess_us, longest_us)
+    return Parts(*times_us)
+
+
+def wide_limits(scenario: Scenario, requests: int) -> Iterator[Keys]:
+    """Yield the keys that let the primary propose so many requests at once."""
+    settings = settings_of(scenario)
+    if settings.phase1 == "stable" and settings.window < requests:
+        yield {"window": requests}
+    if settings.reconfiguration_lag != "never" and settings.reconfiguration_lag < requests:
+        yield {"reconfiguration_lag": requests}
+
+
 def short_timers(scenario: Scenario, short_us: int) -> Iterator[Keys]:
     """Yield the keys that shorten each long timer of the leaders."""
     settings, short = settings_of(scenario), unparse_duration(short_us)
@@ -303,4 +323,6 @@ def short_timers(scenario: Scenario, short_us: int) -> Iterator[Keys]:
         yield {"gap_timeout": short}
 
 
-PAXOS_SWEEP = SweepHooks(lambda cluster, nodes: PaxosMeter(cluster, nodes).row, short_timers)
+PAXOS_SWEEP = SweepHooks(
+    lambda cluster, nodes: PaxosMeter(cluster, nodes).row, short_timers, wide_limits
+)

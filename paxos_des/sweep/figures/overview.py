@@ -17,7 +17,10 @@ from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.parse import duration_us
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.describe import format_duration
-from paxos_des.sweep.cautions import has_clients_share, spares_primary
+from paxos_des.sweep.cautions import OVERLOADED_MIN, has_clients_share, spares_primary
+from paxos_des.sweep.client_downtime import (
+    NO_CLIENT,
+)
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
     STYLE,
@@ -40,10 +43,12 @@ from paxos_des.sweep.figures.panel import (
 from paxos_des.sweep.intervals import check_columns
 from paxos_des.sweep.measured_time import measured_time
 from paxos_des.sweep.outages import NO_ANSWER
+from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.provenance import (
     FAILED,
     cluster_sizes,
     is_closed_loop,
+    measured_numbers,
     point_keys,
     protocol_names,
     provenance_of,
@@ -175,7 +180,8 @@ def _panels(table: pd.DataFrame, varied: Sequence[str], *, details: bool) -> lis
     if details:
         if has_clients_share(table):
             panels += measured("late_by_timeout")
-        if any(one["random_failures"] for one in scenarios_of(origin)):
+        lacks_clients = measured_numbers(table, NO_CLIENT).any()
+        if lacks_clients or any(one["random_failures"] for one in scenarios_of(origin)):
             panels += measured("quorum_up")
         if any(map(is_closed_loop, scenarios_of(origin))) or LOAD & _changed_keys(origin):
             panels += measured("throughput")
@@ -310,6 +316,7 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
         said.append("One run for each point, so there are no intervals.")
     marks = "".join(one.get_title("left") + one.get_title("right") for one in figure.axes)
     said += [f"{mark}: {meaning}." for mark, meaning in _MARKS.items() if mark in marks]
+    said += _remarks_on_load(table, varied)
     if "violated" in set(table.get("verdict", ())):
         said.append("Violated runs are not measured.")
     if hidden:
@@ -317,6 +324,16 @@ def _add_caption(figure: Figure, table: pd.DataFrame, varied: Sequence[str], hid
     text = fill(" ".join(said), int(figure.get_figwidth() / LETTER_IN * 1.25))
     figure.supxlabel(as_typed(text), size=6, color="0.3")
     figure.set_figheight(figure.get_figheight() + LINE_IN * text.count("\n"))
+
+
+def _remarks_on_load(table: pd.DataFrame, varied: Sequence[str]) -> Iterator[str]:
+    if measured_numbers(table, NO_CLIENT).any():
+        yield "Where no client was up for a time, △ is a lower bound, and latencies omit that time."
+    growing = measured_numbers(table, QUEUE_GROWS).groupby(
+        [table[key] for key in varied], observed=True
+    )
+    if (growing.mean() >= OVERLOADED_MIN).any():
+        yield "At some points the queue grows, so their results depend on the length of the run."
 
 
 def _changes_of_preset(origin: Mapping[str, Any], varied: Sequence[str]) -> list[str]:

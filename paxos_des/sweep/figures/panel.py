@@ -21,6 +21,9 @@ from paxos_des.scenario.bandwidth import parse_bandwidth
 from paxos_des.scenario.parse import duration_us
 from paxos_des.sim.describe import format_duration
 from paxos_des.sweep.cautions import remark_on_throughput
+from paxos_des.sweep.client_downtime import (
+    CLIENTS_DOWN,
+)
 from paxos_des.sweep.figures.canvas import (
     COLOURS,
     MARKERS,
@@ -39,10 +42,12 @@ from paxos_des.sweep.intervals import (
     estimates,
     warn_of_unanswered,
 )
+from paxos_des.sweep.overload import QUEUE_GROWS
 from paxos_des.sweep.provenance import (
     ATTRIBUTE,
     cluster_sizes,
     is_measured,
+    measured_numbers,
     point_keys,
     protocol_names,
     varied_columns,
@@ -65,6 +70,7 @@ PLAIN = "{:,.10g}"
 LETTER_IN = 0.065
 """The width of a letter."""
 SHARES = ("availability", "quorum_up", "late_by_timeout", "utilisation", "violated")
+_OF_CLIENTS = ("availability", "throughput", "latency_us", "no_answer_us")
 ARROW = np.array([(0, 0), (0, 1), (-0.2, 0.72), (0, 1), (0.2, 0.72)])
 OPEN = "↕ open interval"
 CROSS = "\N{MULTIPLICATION SIGN}"
@@ -251,9 +257,17 @@ class Panel:
         self.unit, self.factor = unit_of(column, (in_time if len(in_time) else shown).max())
         self.shown = shown / self.factor
         self._notes: set[str] = set()
-        biases = [bias for bias in BIASES if column == "throughput" and is_measured(table, bias)]
+        reasons = (*BIASES, QUEUE_GROWS) if column == "throughput" else ()
+        biases = [one for one in reasons if is_measured(table, one)]
         means = pd.DataFrame({one: estimates(table, one, by, "mean")["estimate"] for one in biases})
         self._remarks = set(map(remark_on_throughput, means.to_dict("records"))) - {""}
+        if column in _OF_CLIENTS and measured_numbers(table, CLIENTS_DOWN).any():
+            self._remarks.add("clients were down")
+        self._do_runs_agree = pd.Series(data=False, index=found.index)
+        if column in SHARES and statistic == "mean":
+            self._do_runs_agree |= np.isclose(
+                values, estimates(table, column, by, "max")["estimate"], rtol=0
+            )
 
     def draw(
         self,
@@ -314,7 +328,9 @@ class Panel:
         errors = np.abs([values - found["low"], found["high"] - values])
         is_open = np.isinf(errors)
         if self.statistic == "mean":  # all runs have the same value
-            errors[:, errors.min(axis=0) == 0] = np.nan
+            errors[:, (errors.min(axis=0) == 0) | self._do_runs_agree[places.index].to_numpy()] = (
+                np.nan
+            )
         elif self.column.endswith("_us"):
             is_open[0] |= ((found["low"] == 0) & (values > 0)).to_numpy()
         errors[is_open] = 0
