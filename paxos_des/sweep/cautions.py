@@ -52,7 +52,7 @@ WARM_UP_MAX = 0.75
 MEASURED_US = 1_000_000
 """An advised horizon leaves this time for requests that count, after a fault or a warm-up."""
 OVERLOADED_MIN = 0.5
-"""A point is overloaded if the queue grows in this share of the runs that answer."""
+"""A point is overloaded if the queue grows in this share of its runs."""
 KEEP_CLIENTS_UP = "use fail, which spares the clients of a region, or add a client that stays up"
 _COLUMNS = [
     "availability", "deadline_us", "simulated_us", "measured_from_us", "measured_until_us",
@@ -88,8 +88,7 @@ def cautions(
     live = numbers.where(numbers["availability"] > 0, axis=0)  # dead runs have no start-up
     if means[CLIENTS_DOWN].any() and is_measured(table, STOPPED_CLIENTS):
         yield from _clients_down(points, means, table[STOPPED_CLIENTS].groupby(places).agg(set))
-    growing = numbers[QUEUE_GROWS].where(numbers["throughput"] > 0).groupby(places).mean()
-    if overloaded := list(growing.index[growing >= OVERLOADED_MIN]):
+    if overloaded := list(means.index[means[QUEUE_GROWS] >= OVERLOADED_MIN]):
         at = means["latency_us"][overloaded].fillna(0).idxmax()
         trial = Trial(points[at].scenario, window_of(points[at].scenario, settings), extend)
         row = numbers.loc[runs[QUEUE_GROWS].idxmax()[at]].to_dict()
@@ -193,7 +192,7 @@ def _overload(point: Point, trial: Trial, row: Row) -> str:
     """Say that the queue grows, and name the first limit without which a run keeps up."""
     sentence = (
         f"{where(point)}requests arrive faster than they are answered, so the queue grows, and "
-        "availability and latency get worse for as long as the load lasts"
+        "availability and latency get worse as a run goes on"
     )
     requests = 10 ** len(str(int(row["measured_requests"])))  # a round number above all of them
     limits = list(_wide_limits(point.scenario, requests))
@@ -206,7 +205,7 @@ def _overload(point: Point, trial: Trial, row: Row) -> str:
                 f"{sentence}; the throughput is limited by {' and '.join(keys)} "
                 f"(with {key_words(keys)}, seed {row['seed']} keeps up)"
             )
-    return f"{sentence} (lower the load)"
+    return sentence
 
 
 def _wide_limits(scenario: Scenario, requests: int) -> Iterator[Keys]:

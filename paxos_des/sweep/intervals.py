@@ -209,8 +209,9 @@ def estimates(table: pd.DataFrame, column: str, by: Sequence[str], statistic: st
             most = Estimate(np.inf, high=np.inf) if share is None else _quantile(longest, share)
             is_lower_bound = most.estimate > found.estimate
             found = found._replace(high=np.inf if np.isinf(most.estimate) else most.high)
-        if column in ("availability", "throughput") and runs[_DOUBT].any():
-            is_lower_bound, high = True, np.inf
+        if column in ("availability", "throughput", "latency_us") and runs[_DOUBT].any():
+            is_lower_bound |= column != "latency_us"  # the missing requests may have been faster
+            high = np.inf
             if column == "availability":
                 pairs = zip(values, runs[_DOUBT], strict=True)
                 best = [np.minimum(one + unobserved, 1) for one, unobserved in pairs]
@@ -228,6 +229,7 @@ def _with_doubts(table: pd.DataFrame, column: str) -> pd.DataFrame:
     """Add a column that is above 0 in the runs whose value may be far too low."""
     reasons = {
         "availability": [UNOBSERVED],
+        "latency_us": [UNOBSERVED],
         "throughput": [NO_CLIENT],
         NO_ANSWER: [NO_CLIENT, ENDS_IN_OUTAGE],
     }.get(column)

@@ -94,7 +94,7 @@ def may_stop_clients(keys: Mapping[str, Any]) -> bool:
     """Whether a scenario may crash or pause a client, as far as its keys tell."""
     targets = [one.get("node") for one in keys.get("random_failures", ())]
     for fault in keys.get("faults", ()):
-        targets += [fault[kind] for kind in ("crash", "pause") if kind in fault]
+        targets += [fault[kind] for kind in ("crash", "crash-loop", "pause") if kind in fault]
     regions = keys.get("regions", ())
     rules = regions.items() if isinstance(regions, dict) else regions
     names = [f"client-{number}" for number in range(keys.get("clients", 1))]

@@ -28,7 +28,12 @@ from paxos_des.scenario.user_code import Hashes, hashes_of, homes_of
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.unused_functions import UnusedMethods, never_ran_sentences
 from paxos_des.support.files import format_json
-from paxos_des.sweep.cautions import KEEP_CLIENTS_UP, cautions, have_clients_finished, lacks_requests
+from paxos_des.sweep.cautions import (
+    KEEP_CLIENTS_UP,
+    cautions,
+    have_clients_finished,
+    lacks_requests,
+)
 from paxos_des.sweep.client_downtime import (
     STOPPED_CLIENTS,
     UNOBSERVED,
@@ -200,7 +205,7 @@ def sweep(
 
 def _require_requests(table: pd.DataFrame, first: Scenario, settings: Settings) -> None:
     """Refuse a sweep in which no request counts, unless the cluster has stopped answering."""
-    if (measured_numbers(table, UNOBSERVED) == 1).all():
+    if (measured_numbers(table, UNOBSERVED) == 1).all() and not table[NO_ANSWER].any():
         message = (
             f"nothing to measure: a fault stops {table[STOPPED_CLIENTS][0]}, and no other client "
             f"makes a request in the measured time; {KEEP_CLIENTS_UP}"

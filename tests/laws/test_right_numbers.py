@@ -98,12 +98,16 @@ def test_a_longer_horizon_ends_the_remark_on_a_short_run():
 
 @pytest.mark.lengthy
 @pytest.mark.parametrize(
-    "keys", [{"receive_cost": "5ms"}, {"failed_acceptors": 3, "failed_at": "1500ms"}]
+    ("keys", "expected"),
+    [
+        ({"receive_cost": "5ms"}, "queue grows"),
+        ({"failed_acceptors": 3, "failed_at": "1500ms"}, ""),
+    ],
 )
-def test_a_cluster_that_does_not_keep_up_gets_no_remark(keys):
+def test_a_cluster_that_does_not_keep_up_needs_no_longer_run(keys, expected):
     throughput, remark = throughput_and_remark("500ms", request_timeout="9s", **keys)
 
-    assert (throughput < 40, remark) == (True, "")
+    assert (throughput < 40, remark) == (True, expected)
 
 
 @pytest.mark.lengthy

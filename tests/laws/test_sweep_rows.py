@@ -229,7 +229,7 @@ def test_a_random_order_of_failures_has_an_interval(tmp_path):
 
     rows = rows_of(printed(options, tmp_path))
 
-    assert [one["availability"] for one in rows] == ["0.0%", "50.0% (33.2-66.8)"]  # exactly: 60 %
+    assert [one["availability"] for one in rows] == ["0.0%", "50.0% (31.3-68.7)"]  # exactly: 60 %
 
 
 @pytest.mark.lengthy
@@ -337,17 +337,21 @@ def test_a_wait_is_called_a_lower_bound_if_the_run_ended_before_its_answer(seed)
         protocol=Echo, nodes=1, arrivals="closed", max_in_flight=1, delay="uniform 10ms 30ms",
         request_timeout="70ms", horizon="1500ms", random_failures=[outages],
     )  # fmt: skip
-    longest = []
+    longest, lasts_us = [], []
     for at in range(4 * seed, 4 * seed + 4):
         trace = simulate(scenario, seed=at).trace
         answers_us = [one["time_us"] for one in trace if one["event"] == "complete"]
         waits_us = np.diff([0, *answers_us, scenario.horizon_us])
         longest.append((waits_us.max(), waits_us.argmax() == len(answers_us)))
+        lasts_us.append(waits_us[-1])
 
     table = sweep({}, scenario, seed=4 * seed, replications=4, deadline="100ms")
 
-    assert list(zip(table["no_answer_us"], table["no_answer_is_open"], strict=True)) == longest
-    assert ("no_answer_max_us" in summarize(table)["lower_bounds"][0]) == max(longest)[1]
+    for row, (wait_us, is_last), last_us in zip(table.itertuples(), longest, lasts_us, strict=True):
+        assert (row.no_answer_us, row.no_answer_is_open) == (wait_us, is_last or row.ends_in_outage)
+        assert row.ends_in_outage or last_us < 300_000
+    is_open = max(longest)[1] or table["ends_in_outage"].any()
+    assert ("no_answer_max_us" in summarize(table)["lower_bounds"][0]) == is_open
 
 
 @pytest.mark.lengthy

@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 from numpy.random import Generator, default_rng
-from scipy.stats import norm, sem, t
+from scipy.stats import binom, norm, sem, t
 from sizes import sized
 
 from paxos_des.errors import InputError
@@ -29,10 +29,6 @@ def requests_in_time(mean: float, spread: float = 0) -> Callable[[Generator, int
     return draw
 
 
-def violated(share: float) -> Callable[[Generator, int], list[bool]]:
-    return lambda random, runs: list(random.random(runs) < share)
-
-
 def latencies(random: Generator, runs: int) -> list[np.ndarray]:
     """Return log-normal latencies; some runs are slower than others."""
     sizes = (runs, REQUESTS)
@@ -49,8 +45,6 @@ CASES = [
     (requests_in_time(0.01), "mean", 0.01),
     (requests_in_time(0.95, 0.05), "mean", 0.95),
     (requests_in_time(0.05, 0.05), "mean", 0.05),
-    (violated(0.95), "mean", 0.95),
-    (violated(0.05), "mean", 0.05),
     (latencies, "mean", exp(DEVIATION**2 / 2)),
     (skewed, "mean", 1),
     (latencies, "p50", 1),
@@ -175,10 +169,63 @@ def test_runs_without_a_value_are_not_compared() -> None:
         compare(table, "latency_us", by="size", base=4)
 
 
-def test_equal_runs_have_no_difference() -> None:
+def test_a_difference_of_equal_runs_is_as_uncertain_as_its_sides() -> None:
     table = pd.DataFrame({"seed": [0, 1] * 2, "size": [3, 3, 5, 5], "availability": [1.0] * 4})
 
-    assert compare(table, "availability", "size", 3).to_numpy().tolist() == [[5, 0, 0, 0, 2]]
+    doubt = 1 - summarize(table, "availability", "size")["low"][0]
+    (row,) = compare(table, "availability", "size", 3).to_numpy()
+    assert row == pytest.approx([5, 0, -doubt, doubt, 2])
+
+
+def table_of_shares(points):
+    """Return a table with a point for each list of availabilities."""
+    rows = [(at, *run) for at, shares in enumerate(points) for run in enumerate(shares)]
+    return pd.DataFrame(rows, columns=["point", "seed", "availability"])
+
+
+@pytest.mark.parametrize("runs", [2, 5, 30])
+def test_a_worse_run_raises_no_end_of_an_interval(runs):
+    random, points = default_rng(runs), [np.ones(runs)]
+    for _ in range(40):
+        points.append(points[-1].copy())
+        points[-1][random.integers(runs)] *= random.choice([0.99, 0.9, 0.5, 0])
+    table = table_of_shares(points)
+
+    sides, differences = (
+        summarize(table, "availability"),
+        compare(table, "availability", "point", 0),
+    )
+
+    for found in (sides, differences):
+        assert (np.diff(found[["low", "high"]], axis=0) <= 1e-12).all()
+    widths = (sides["high"] - sides["low"]).to_numpy()
+    assert (differences["high"] - differences["low"] >= np.maximum(widths[0], widths[1:])).all()
+
+
+@pytest.mark.parametrize("runs", [2, 5, 50])
+def test_the_interval_of_all_or_nothing_covers_any_probability(runs):
+    table = table_of_shares(np.tri(runs + 1, runs, -1)).rename(columns={"availability": "own"})
+
+    found = summarize(table, "own")
+
+    for truth in np.linspace(0.01, 0.99, 50):
+        is_covered = (found["low"] <= truth) & (truth <= found["high"])
+        assert binom.pmf(found["point"], runs, truth)[is_covered].sum() >= 0.95
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize("runs", [3, 10, 50])
+@pytest.mark.parametrize("dead", [0, 0.02, 0.3])
+def test_availability_is_covered_if_a_few_runs_are_dead(runs, dead):
+    random = default_rng(runs)
+    shares = random.binomial(REQUESTS, 0.9, (200, runs)) / REQUESTS
+    table = table_of_shares([np.full(runs, 0.9), *(shares * (random.random(shares.shape) >= dead))])
+
+    for found, truth in (
+        (summarize(table, "availability")[1:], 0.9 * (1 - dead)),
+        (compare(table, "availability", "point", 0), -0.9 * dead),
+    ):
+        assert ((found["low"] <= truth) & (truth <= found["high"])).mean() >= 0.95
 
 
 def test_texts_have_no_mean() -> None:

@@ -1,6 +1,6 @@
 """Availability, latency and throughput are what the trace says that clients experienced."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from itertools import pairwise
 
 import pytest
@@ -39,7 +39,7 @@ def time_of_room(number, ends, scenario):
     return max(list(ends.values())[: ahead + 1], default=0)
 
 
-def requests_in(trace, scenario):
+def requests_in(trace, scenario):  # noqa: C901 - one branch for each event
     """Return each request with the times of its events, and with the time that its client's
     disk took. Each client has a queue.
     """
@@ -53,21 +53,24 @@ def requests_in(trace, scenario):
         event, client, now = entry["event"], entry["node"], entry["time_us"]
         if event == "crash":
             crashed.add(client)
+            for request in queues[client]:
+                request.setdefault("crashed", now)
         elif event == "timer" and entry["timer"] == {"name": "arrive"}:
             if client in crashed:  # what it has not sent again by now was not on its disk
                 crashed.remove(client)
                 queues[client].clear()
-            requests.append({"arrived": now})
+            requests.append({"arrived": now, "client": client})
             queues[client].append(requests[-1])
         elif event in ("invoke", "complete") and (client, entry["command"][1]) not in sent:
             # A client can give a request up before it has sent it.
             if not queues[client]:
-                requests.append({"arrived": now})
+                requests.append({"arrived": now, "client": client})
                 queues[client].append(requests[-1])
             sent[client, entry["command"][1]] = queues[client].pop(0)
         if event == "invoke":
             number = entry["command"][1]
             request = sent[client, number]
+            request["sent"] = now
             if stored.get((client, number)) == now:
                 room = time_of_room(number, ends[client], scenario)
                 request["disk"] = now - max(request["arrived"], room)
@@ -77,15 +80,41 @@ def requests_in(trace, scenario):
     return requests
 
 
-def longest_without_answer(trace, requests, warm_up, end):
+def longest_without_answer(requests, warm_up, end):
     """Return it by a look at each period between two events. No client may be stopped."""
-    times = sorted({warm_up, end, *(one["time_us"] for one in trace if one["time_us"] > warm_up)})
-    spans = [(one["arrived"], one.get("ok", one.get("info", end))) for one in requests]
+    sent = [one for one in requests if "sent" in one]
+    spans = [(one["arrived"], one.get("ok", one.get("info", end))) for one in sent]
+    times = sorted({warm_up, end, *(at for span in spans for at in span if at > warm_up)})
     answers, lengths = {one.get("ok") for one in requests}, [0]
     for start, stop in pairwise(times):
         lengths[-1] += (stop - start) * any(one <= start < other for one, other in spans)
         lengths += [0] * (stop in answers)
     return max(lengths)
+
+
+def times_down(trace, end):
+    """Return from when to when each client was crashed or paused."""
+    found, down = defaultdict(list), set()
+    for entry in (one for one in trace if "client" in (one["node"] or "")):
+        event, client = entry["event"], entry["node"]
+        if event in ("crash", "pause") and client not in down:
+            down.add(client)
+            found[client].append([entry["time_us"], end])
+        elif event in ("restart", "resume") and client in down:
+            down.remove(client)
+            found[client][-1][1] = entry["time_us"]
+    return found
+
+
+def wait_of(request, down, end, deadline):
+    """Return how long a request waited while its client was up; None if that is no evidence."""
+    start, stop = request["arrived"], request.get("ok", request.get("info", end))
+    if "sent" not in request:
+        stop = request.get("crashed", end)
+    away = sum(max(min(b, stop) - max(a, start), 0) for a, b in down.get(request["client"], ()))
+    if away or "sent" not in request:
+        return stop - start - away if stop - start - away >= deadline else None
+    return stop - start if "ok" in request else max(end - start, deadline)
 
 
 @st.composite
@@ -124,9 +153,15 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
     of_clients = [one | {"arrived": one["arrived"] + one.get("disk", 0)} for one in of_clients]
     answers = [one["ok"] for one in of_clients if "ok" in one]
     last = end if is_finished else end - deadline
-    counted = [one for one in of_clients if warm_up <= one["arrived"] <= last]
-    latencies = [one["ok"] - one["arrived"] for one in counted if "ok" in one]
-    waits = [max(end - one["arrived"], deadline) for one in counted if "ok" not in one]
+    down = times_down(events, end)
+    # `test_sweep_outages` covers runs that wait only for a client that is down.
+    ended = Counter(one["client"] for one in of_clients if "ok" in one or "info" in one)
+    quota = scenario.requests // scenario.clients
+    assume(not down or scenario.clients == 1 or max(ended.values(), default=0) < quota)
+    measured = [one for one in of_clients if warm_up <= one["arrived"] <= last]
+    counted = [one for one in measured if wait_of(one, down, end, deadline) is not None]
+    latencies = [wait_of(one, down, end, deadline) for one in counted if "ok" in one]
+    waits = [wait_of(one, down, end, deadline) for one in counted if "ok" not in one]
     busy = (max(answers) if is_answered and answers else end) - warm_up
 
     meters, window = [], Window(warm_up, deadline)
@@ -141,16 +176,18 @@ def compare_with_trace(scenario, seed, warm_up_percent, deadline_percent):
     assert sorted(row["latency_us"][: len(latencies)]) == sorted(latencies)
     assert sorted(row["latency_us"][len(latencies) :]) == sorted(waits)
     if counted:
-        assert row["availability"] == sum(one < deadline for one in latencies) / len(counted)
+        in_time = sum(one < deadline for one in latencies) / len(counted)
+        assert row["availability"] <= in_time if down else row["availability"] == in_time
     if busy > 0:
         rate = rate_between_bursts(
             sorted(answers), warm_up, warm_up + busy, is_load_over=is_answered
         )
-        if rate is None or (is_answered and scenario.arrivals == "closed" and not warm_up):
+        is_one_job = is_answered and scenario.arrivals == "closed" and not warm_up
+        if rate is None or is_one_job or row["no_client_us"]:
             rate = sum(at >= warm_up for at in answers) / busy * 1e6
         assert row["throughput"] == pytest.approx(rate)
-    if not any(one["event"] in ("crash", "pause") and "client" in one["node"] for one in run.trace):
-        assert row["no_answer_us"] == longest_without_answer(run.trace, requests, warm_up, end)
+    if not down:
+        assert row["no_answer_us"] == longest_without_answer(of_clients, warm_up, end)
     if "phase_2_us" in row:
         assert (sum(row[part] for part in PARTS) == row["latency_us"]).all()
 
