@@ -18,9 +18,6 @@ GROWTH_MIN = 0.01
 """It has to grow by this share of the time, as it does if the load is 1 % too high."""
 ANSWERS_MIN = 6
 """The latencies of fewer answers often rise by chance."""
-UNEVEN_MAX = 2
-"""If a limit lets answers through in a few bursts, a part has one or two of them, all of one size.
-The bursts after stalls differ more."""
 
 
 def does_queue_grow(answered: Sequence[Span], from_us: int) -> bool:
@@ -39,17 +36,14 @@ def _grows(answered: Sequence[Span], from_us: int) -> bool:
     if len(answered) - cuts[0] < ANSWERS_MIN:
         return False
     parts = []  # the shortest, the median and the longest latency of each
-    counts = []
     for first, last in pairwise([*cuts, len(answered)]):
         if latencies_us := sorted([end - start for start, end in answered[first:last]]):
-            counts.append(last - first)
             parts.append((latencies_us[0], latencies_us[(last - first) // 2], latencies_us[-1]))
     for earlier, later in pairwise(parts):
         if any(new - old <= GROWTH_MIN * part_us for old, new in zip(earlier, later, strict=True)):
             return False
-    # A busy cluster answers at least once in each round trip. A longer pause is a stall.
+    # A busy cluster answers in each round trip to its quorum, and a request in a long queue takes
+    # two of them or more. A longer pause is a stall.
     times_us = [from_us, *(at_us for _, at_us in answered[cuts[0] :])]
     pause_us = max(later - earlier for earlier, later in pairwise(times_us))
-    if pause_us > part_us / 2 and max(counts) > UNEVEN_MAX * min(counts):
-        return False
-    return len(parts) > 1 and pause_us <= parts[0][0]
+    return len(parts) > 1 and 2 * pause_us <= parts[0][0]

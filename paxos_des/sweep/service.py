@@ -286,16 +286,18 @@ class ServiceMeter:
         }
 
     def _does_queue_grow(self) -> bool:
-        """Leave out reads without a slot, which pass the queue. With `max_in_flight`, each client
+        """Leave out reads without a slot, which pass the queue. A client that holds requests back
         has a queue of its own.
         """
         if self._scenario.arrivals == "closed":
             return False
-        has_own_queue = self._scenario.max_in_flight != "all"
+        holding = {one.client for one in self._answered if one.client_wait_us}
         queues: dict[NodeId, list[Span]] = {}
         for one in self._in_slots or self._answered:
             if not one.down_us and one.client not in self._operators:
-                queues.setdefault(one.client if has_own_queue else "", []).append(_span(one))
+                queues.setdefault(one.client if one.client in holding else "", []).append(
+                    _span(one)
+                )
         return any(does_queue_grow(one, self._window.warm_up_us) for one in queues.values())
 
     def _throughput(self, end_us: int) -> dict[str, float | None]:
