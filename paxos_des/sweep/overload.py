@@ -20,17 +20,21 @@ ANSWERS_MIN = 6
 """The latencies of fewer answers often rise by chance."""
 
 
-def does_queue_grow(answered: Sequence[Span], from_us: int) -> bool:
+def does_queue_grow(answered: Sequence[Span], from_us: int, *, is_at_client: bool) -> bool:
     """Return whether the latency grows steadily after a time, or in the second half of the rest.
     `answered` has the arrival and the answer of each request, in the order of the answers.
     """
     if not answered:
         return False
     from_us = max(from_us, answered[0][1])
-    return _grows(answered, from_us) or _grows(answered, (from_us + answered[-1][1]) // 2)
+    # A busy cluster answers in each round trip to its quorum, which is half of a latency. A queue
+    # at a client moves once in a whole latency. A longer pause is a stall.
+    pause_max = 1 if is_at_client else 0.5
+    middle_us = (from_us + answered[-1][1]) // 2
+    return _grows(answered, from_us, pause_max) or _grows(answered, middle_us, pause_max)
 
 
-def _grows(answered: Sequence[Span], from_us: int) -> bool:
+def _grows(answered: Sequence[Span], from_us: int, pause_max: float) -> bool:
     part_us = (answered[-1][1] + 1 - from_us) / PARTS
     cuts = [bisect_left(answered, from_us + at * part_us, key=itemgetter(1)) for at in range(PARTS)]
     if len(answered) - cuts[0] < ANSWERS_MIN:
@@ -42,8 +46,6 @@ def _grows(answered: Sequence[Span], from_us: int) -> bool:
     for earlier, later in pairwise(parts):
         if any(new - old <= GROWTH_MIN * part_us for old, new in zip(earlier, later, strict=True)):
             return False
-    # A busy cluster answers in each round trip to its quorum, and a request in a long queue takes
-    # two of them or more. A longer pause is a stall.
     times_us = [from_us, *(at_us for _, at_us in answered[cuts[0] :])]
     pause_us = max(later - earlier for earlier, later in pairwise(times_us))
-    return len(parts) > 1 and 2 * pause_us <= parts[0][0]
+    return len(parts) > 1 and pause_us <= pause_max * parts[0][0]

@@ -298,7 +298,10 @@ class ServiceMeter:
                 queues.setdefault(one.client if one.client in holding else "", []).append(
                     _span(one)
                 )
-        return any(does_queue_grow(one, self._window.warm_up_us) for one in queues.values())
+        return any(
+            does_queue_grow(one, self._window.warm_up_us, is_at_client=name in holding)
+            for name, one in queues.items()
+        )
 
     def _throughput(self, end_us: int) -> dict[str, float | None]:
         """Return the answers per second after the warm-up, whenever their requests arrived."""
