@@ -26,10 +26,12 @@ from paxos_des.cluster.idle_settings.watch import WATCH
 from paxos_des.errors import AT_END, InputError, mismatch
 from paxos_des.names import NodeId
 from paxos_des.program_hooks import program_hooks
+from paxos_des.scenario.protocol.history import first_disagreement
 from paxos_des.scenario.scenario import Scenario, as_scenario
 from paxos_des.sim.choices import ChoiceSource
 from paxos_des.sim.environment import DeterministicEnvironment
 from paxos_des.sim.event_kinds import EnabledEvent
+from paxos_des.sim.events import LearnEvent
 from paxos_des.sim.scheduler import Action, ScheduledEnvironment
 from paxos_des.sim.trace import Trace
 from paxos_des.support.own_errors import own_error
@@ -204,6 +206,7 @@ class Simulation:
         self._require_nodes()
         self.check_invariants()
         self._judge_undecided()
+        self._report_changed_histories()
         self.cluster.end()
         self.suite.finish(self.env.now)
         for check in self.suite.checks if self._guard is not None else ():
@@ -227,6 +230,17 @@ class Simulation:
         for check in self.suite.checks:
             if check.name == NoErrors.name and check.violation is not None:
                 check.violation = msgspec.structs.replace(check.violation, dropped_calls=sentences)
+
+    def _report_changed_histories(self) -> None:
+        """Let `agreement` see a slot in which two histories differ at the end. A user's leader can
+        change its history without an entry in the trace.
+        """
+        if not self.cluster.protocol.has_own_roles or self._is_cut_short:
+            return
+        agreement = next((one for one in self.suite.checks if one.name == "agreement"), None)
+        if agreement is not None and agreement.violation is None:
+            for node, slot, value in first_disagreement(self.cluster.histories()):
+                self.cluster.trace.add(LearnEvent, self.env.now, node, slot, value, None, (), node)
 
     def _judge_undecided(self) -> None:
         undecided = self.cluster.roster.undecided

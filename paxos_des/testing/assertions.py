@@ -163,6 +163,7 @@ def add_to_tally(run: Run) -> None:
             run.scenario, run.verdicts, run.reached, has_learned=_has_learned(run),
             no_contact=run.no_contact, reasons=run.reasons,
         )  # fmt: skip
+        current_tally().add_selection(run.scenario, run.checks, run.verdicts)
 
 
 def _has_learned(run: Run) -> bool:

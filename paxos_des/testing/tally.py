@@ -3,7 +3,7 @@
 import re
 import warnings
 from collections import Counter, defaultdict
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -142,6 +142,14 @@ class Tally:
             if scenario.definition.kinds and self.is_healed.get(scenario.nemesis, True):
                 is_healed = lacks_lasting_faults(scenario) and bool(spare_nodes(scenario))
                 self.is_healed[scenario.nemesis] = is_healed
+
+    def add_selection(
+        self, scenario: Scenario, checks: Collection[str], verdicts: Mapping[str, Verdict]
+    ) -> None:
+        """Note the checks that were selected for a run, if none of them could judge it."""
+        if all(verdicts.get(check) == "not checked" for check in checks):
+            for check in checks:
+                self.undecided.setdefault(check, why_skipped(check, scenario))
 
     def add_ignored(self, violation: Violation) -> None:
         self.ignored[violation.check] += 1

@@ -283,3 +283,15 @@ def test_a_replay_is_unknown_if_its_check_cannot_judge_the_fix(kind):
 
     assert replayed.verdict == "unknown"
     assert replayed.reason.startswith("durability is no longer checked")
+
+
+@pytest.mark.lengthy
+@pytest.mark.usefixtures("few_similar_runs")
+def test_a_method_that_no_longer_runs_is_no_fix():
+    class Misspelled(Acceptor):
+        def on_reboot(self):
+            self.promises.clear()
+
+    replayed = replay_failure(with_class(failure_of(ClearsPromises), Misspelled))
+
+    assert (replayed.verdict, "on_reboot never ran" in replayed.reason) == ("unknown", True)

@@ -201,3 +201,33 @@ def test_an_error_of_shrinking_is_shown_beside_the_violation(module, name, monke
     monkeypatch.setattr(assertions, "why_not_reproducible", lambda *_: None)  # it starts a process
     with pytest.raises(SafetyViolation, match="the simulator is broken"):
         check(runs(DUEL, protocol=Raising), assert_safe)
+
+
+class Raises:
+    def on_message(self, *_):
+        raise KeyError
+
+
+def test_a_mixin_behind_the_built_in_role_is_named(recwarn):
+    check(runs(DUEL.replace(protocol=type("Hides", (Acceptor, Raises), {}))), assert_safe)
+
+    assert subjects(recwarn, " never ran") == ["Raises.on_message"]
+
+
+def test_a_selected_check_that_judges_nothing_is_named(recwarn):
+    check(runs(DUEL, checks=["linearizability"]), assert_safe)
+
+    assert subjects(recwarn, " was not decided in any run") == ["linearizability"]
+
+
+class ChangesHistory(Leader):
+    def _on_learned(self, learned):
+        super()._on_learned(learned)
+        if not self.is_primary:
+            self.learner.learned[learned.slot] = "noop"
+
+
+def test_a_history_that_is_changed_behind_the_trace_is_compared():
+    run = simulate(Scenario(protocol=ChangesHistory, requests=1), seed=0)
+
+    assert run.first_violation.check == "agreement"

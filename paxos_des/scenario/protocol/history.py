@@ -12,6 +12,7 @@ from typing import Any, Literal, Self, cast
 
 import msgspec
 
+from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Slot, Value
 from paxos_des.node.values import same_value, value_key
 from paxos_des.support.first_release import old_attributes
@@ -89,3 +90,17 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
     def _content(self) -> tuple[int, str, bytes]:
         """What is compared. It does not depend on how much is truncated."""
         return self.length, self.hash, value_key(self[self.length :])
+
+
+def first_disagreement(
+    histories: Mapping[NodeId, LeaderHistory],
+) -> list[tuple[NodeId, Slot, Content]]:
+    """Return two nodes that have different values in one slot, each with its own; or none."""
+    first: dict[Slot, tuple[NodeId, Content]] = {}
+    for node, history in histories.items():
+        for slot in range(history.forgotten[0], len(history)):
+            if (value := history[slot]) is not None:
+                other, known = first.setdefault(slot, (node, value))
+                if known is not value and not same_value(known, value):
+                    return [(other, slot, known), (node, slot, value)]
+    return []

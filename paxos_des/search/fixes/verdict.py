@@ -49,6 +49,7 @@ from paxos_des.search.failures.similar_runs import (
 from paxos_des.search.fixes.deadlocks import StuckRun, judge_progress, not_judged
 from paxos_des.search.fixes.search_again import Searched, search_again
 from paxos_des.search.fixes.stretched_runs import find_stretched
+from paxos_des.search.fuzzing.unused_functions import UnusedMethods, never_ran_sentences
 from paxos_des.sim.describe import format_duration
 from paxos_des.support.first_release import compat
 from paxos_des.support.own_errors import own_error
@@ -149,7 +150,7 @@ def replay_failure(failure: Failure | Run | str | Path, *, keeps_horizon: bool =
             replay = partial(_replay, keeps_horizon=keeps_horizon)
             replayed = compat("old_replays").replay_stall(failure, replay)
         else:
-            replayed = _replay(failure, keeps_horizon=keeps_horizon)
+            replayed = _replay_watching_methods(failure, keeps_horizon=keeps_horizon)
         return replace(replayed, reason=replayed.reason + _by_new_rules(replayed))
     except NotSimulatedError as error:
         return Replayed(failure, "unknown", str(error), None)
@@ -205,6 +206,21 @@ def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
 
 def _has_deadline(failure: Failure) -> bool:
     return is_final_check(failure.scenario, failure.check)
+
+
+def _replay_watching_methods(failure: Failure, *, keeps_horizon: bool) -> Replayed:
+    """Name the methods of a variant that never ran. If none ran, only the built-in Paxos did."""
+    unused = UnusedMethods(failure.scenario)
+    every = unused.names
+    with unused.watching():
+        replayed = _replay(failure, keeps_horizon=keeps_horizon)
+    if replayed.verdict != "ok" or not unused.names:
+        return replayed
+    (sentence,) = never_ran_sentences([("", unused.names)])
+    if unused.names == every:
+        reason = f"{failure.check} is no longer violated, but {sentence}"
+        return Replayed(failure, "unknown", reason, replayed.run)
+    return replace(replayed, reason=f"{replayed.reason}. {sentence}")
 
 
 def _replay(failure: Failure, *, keeps_horizon: bool) -> Replayed:

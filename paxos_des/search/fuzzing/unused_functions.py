@@ -52,7 +52,7 @@ class FirstCalls:
 
 class UnusedFunctions(FirstCalls):
     """The methods and invariants of a protocol's nodes, and the functions that they name, as far
-    as they have not run. A method that is overridden does not count.
+    as they have not run. A method that the user overrides does not count.
     """
 
     def __init__(self, scenario: Scenario) -> None:
@@ -123,7 +123,18 @@ def _members(scenario: Scenario, *, skips_factories: bool = False) -> list[objec
         for name in dir(kind):
             if name[:2] != "__" and not (skips_factories and _may_be_factory(kind, name)):
                 members.append(inspect.getattr_static(kind, name))  # noqa: PERF401 - it is plainer
+        members += _hidden_members(kind)
     return members
+
+
+def _hidden_members(kind: type) -> Iterator[object]:
+    """Yield what a built-in base hides of a user's mixin, as in `class Mine(Acceptor, Mixin)`."""
+    built_in: set[str] = set()
+    for base in kind.__mro__:
+        if is_of_package(base):
+            built_in.update(name for name in vars(base) if name[:2] != "__")
+        else:
+            yield from (member for name, member in vars(base).items() if name in built_in)
 
 
 def _may_be_factory(kind: type, name: str) -> bool:
