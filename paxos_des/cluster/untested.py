@@ -99,7 +99,7 @@ def why_skipped(check: str, scenario: Scenario, *, is_timed: bool = True) -> str
     return {
         "agreement": "no node called learned",
         "stable-history": "no node called learned",
-        "durability": "it cannot read what the nodes store",
+        "durability": "it cannot read what the nodes store, or on_restart does not call super()",
         **dict.fromkeys(LAWS, "the laws cannot read your own types of messages"),
         "linearizability": "there is no state_machine or model",
     }.get(check, "the scenario has nothing that it could judge")

@@ -198,8 +198,8 @@ def _class_named(name: str, *, is_shared: bool) -> type[Node]:
     here = (os.getcwd(), name, is_shared) if is_file else ("", name, False)  # noqa: PTH109 - it is asked for several times in each run
     if here in _IMPORTED:
         module, kind = _IMPORTED[here]
-        is_defined_again = vars(module).get(path, kind) is not kind
-        if not is_defined_again:
+        present = vars(module).get(path, kind)
+        if present is kind or not isinstance(present, type):  # a mock is no new definition
             return kind
     else:
         module = module_in_file(place, is_shared=is_shared) if is_file else _import(place)

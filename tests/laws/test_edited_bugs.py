@@ -11,11 +11,11 @@ from hypothesis import strategies as st
 from sizes import sized
 
 from paxos_des import Scenario, simulate
-from paxos_des.paxos import Acceptor, Ballot, Promise
+from paxos_des.paxos import Accepted, Acceptor, Ballot, Promise
 from paxos_des.paxos.events import TruncateEvent
 from paxos_des.paxos.mutants import MUTANTS, acceptor_bugs, storage_bugs
 from paxos_des.paxos.mutants.mutant import saved_schedule
-from paxos_des.paxos.records import Promised
+from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import NULL_BALLOT
 from paxos_des.search import Failure, replay_failure
 
@@ -151,9 +151,45 @@ class FoldsPromises(Acceptor):
         self.storage["promised"] = Promised(self.promised_ballot, from_slot=0)
 
 
+class StoresSegments(TrimsInPlace):
+    def _on_forget(self, below):
+        super()._on_forget(below // 4 * 4)
+
+    def trim(self, below):
+        self.storage["segments"] = below // 4
+        self.delete(below)
+
+    def on_restart(self):
+        super().on_restart()
+        self.truncated_below = 4 * self.storage.get("segments", 0)
+
+
+class StoresFields(Acceptor):
+    """A second vote for a value changes only a number."""
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self.votes = {}
+
+    def send(self, to, message):
+        if isinstance(message, Accepted):
+            slot, (number, leader) = message.slot, message.ballot
+            self.storage.update(
+                {f"value {slot}": message.value, f"ballot {slot}": 9 * number + leader}
+            )
+        super().send(to, message)
+
+    def on_restart(self):
+        super().on_restart()
+        for slot in [int(item[6:]) for item in self.storage if item.startswith("value")]:
+            ballot = Ballot(*divmod(self.storage[f"ballot {slot}"], 9))
+            self.votes[slot] = Voted(slot, ballot, self.storage[f"value {slot}"])
+
+
 ONLY_ROUND = with_own_promise(lambda ballot: ballot.round, lambda number: (number, 99))
 CORRECT = (
-    Acceptor, TrimsInPlace, StoresOwnPoint, FoldsPromises, ONLY_ROUND,
+    Acceptor, TrimsInPlace, StoresOwnPoint, FoldsPromises, StoresSegments, StoresFields, ONLY_ROUND,
+    with_own_promise(lambda ballot: ballot.round // 10, lambda block: (10 * block + 10, 0)),
     with_own_promise(lambda ballot: 9 * ballot[0] + ballot[1], lambda number: divmod(number, 9)),
     with_own_promise(json.dumps, json.loads), with_own_promise(pickle.dumps, pickle.loads),
 )  # fmt: skip
@@ -268,6 +304,17 @@ def test_a_vote_is_deleted_only_after_the_truncation_point_is_durable(kind, verd
     )  # fmt: skip
 
     assert simulate(scenario, schedule=()).verdicts["durability"] == verdict
+
+
+def test_a_truncation_point_is_needed_even_if_all_leaders_have_a_snapshot():
+    kind = type("StoresNoPoint", (TrimsInPlace,), {"trim": TrimsInPlace.delete})
+    scenario = Scenario(
+        protocol=edited(kind, label(1)), leaders=1, state_machine="kv", requests=2,
+        snapshot_interval=1, faults=[{"at": "3s", "crash": "acceptor-0", "duration": "1ms"}],
+        stop_when="horizon", horizon="4s",
+    )  # fmt: skip
+
+    assert "without a truncation point" in simulate(scenario, seed=0).first_violation.message
 
 
 class ReportsNothing(Acceptor):

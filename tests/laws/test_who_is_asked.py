@@ -30,8 +30,15 @@ OTHERS = ("Pong", "Ping | Pong", "(Ping, Pong)", "OTHERS", "*OTHERS", "str")
 REQUESTS = (
     "Request", "kind", "*kinds", "kinds[0]", "self.wanted", "self.replaced", "*self.extra()",
     "pick()", "pick(timeout=1)", "Pong | kind", "(Pong, kind)", "kind if seconds else Pong",
+    "Pong if Ping is Pong else kind",
 )  # fmt: skip
-TIMEOUTS = ("1", "seconds", "self.random.uniform(1, seconds)", "seconds if kinds else None")
+TIMEOUTS = (
+    "timeout=1",
+    "timeout=seconds",
+    "timeout=self.random.uniform(1, seconds)",
+    "timeout=seconds if kinds else None",
+    "**self.options",
+)
 
 
 def at_most(count, options):
@@ -44,7 +51,7 @@ def at_most(count, options):
     st.sampled_from([", ", ",\n"]),
 )  # fmt: skip
 def test_an_argument_that_is_not_known_may_be_a_request(before, request_, after, timeout, comma):
-    arguments = ["Ping", *before, *request_, *after, *(f"timeout={one}" for one in timeout)]
+    arguments = ["Ping", *before, *request_, *after, *timeout]
     names = {"__name__": "drawn"}
     exec(SOURCE.format(comma.join(arguments)), names)  # noqa: S102
 

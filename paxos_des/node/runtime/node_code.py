@@ -21,6 +21,7 @@ from paxos_des.support.references import Reference, Unresolved, outer_variables,
 _NODE_VARIABLES = ("self", "node")
 """A variable or attribute with such a name holds the node, unless its value is known."""
 _CALLS = ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
+_COMPARISONS = ("IS_OP", "COMPARE_OP")
 
 
 class _Function(NamedTuple):
@@ -204,12 +205,14 @@ def _positional_arguments(
         if step.opname in _CALLS and not _begins_after(step, receive):
             has_timeout = step.opname == "CALL_KW" or before.opname == "KW_NAMES"
             return named[: step.argval - 1 + joined] if has_timeout else named
-        if step.opname == "LOAD_CONST" and step.argval == "timeout":  # it follows `*classes`
-            break
+        if step.opname == "BUILD_MAP" or (step.opname, step.argval) == ("LOAD_CONST", "timeout"):
+            break  # the keywords of a call with `*classes` or `**options`
         if step.opname == "BUILD_TUPLE":
             joined += step.argval - 1
         elif step.opname == "BINARY_OP" and step.argrepr == "|":
             joined += 1
+        elif step.opname in _COMPARISONS and named[1:] and isinstance(named[-1].value, type):
+            named[-2:] = [Reference("a condition")]
         if reference.owner is not None and named:
             named.pop()  # only its attribute is an argument
         if reference.name:

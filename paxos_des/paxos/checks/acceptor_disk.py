@@ -8,7 +8,7 @@ promise, a vote or a truncation point that has no record. In doubt, it may: the 
 import re
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -39,6 +39,15 @@ class _OtherValue:
     def is_number(self) -> bool:
         return self.value is None or isinstance(self.value, int | float)
 
+    def is_label_below(self, number: int) -> bool:
+        """Return whether it is fixed and short, as a version is, and has only lower numbers."""
+        if not (self.is_initial and number):
+            return False
+        text = msgspec.json.encode(encodable((self.key, self.value)), enc_hook=repr)
+        if len(text) > _LABEL_BYTES_MAX:
+            return False
+        return all(int(digits) < number for digits in re.findall(rb"\d+", text))
+
 
 @dataclass(slots=True)
 class Records:
@@ -56,6 +65,14 @@ class Records:
         if slot is None:
             return self.promised
         return max(self.promised, self.promises.get(slot, NO_BALLOT), self.voted_in(slot))
+
+
+class DeletedVote(NamedTuple):
+    """A record that was removed from `votes`."""
+
+    slot: Slot
+    ballot: Ballot
+    deleted_at: int  # the index of the entry
 
 
 class AcceptorDisk:
@@ -78,7 +95,10 @@ class AcceptorDisk:
         self.restarts, self.restarted_at = 0, -1  # their number, and the index of the last
         self.truncated_below: Slot = 0
         self.replaced = NO_BALLOT  # the ballot of the record that the last plain write has replaced
-        self._has_stored_record = False
+        self.first_record_at = -1  # the index of the first plain write
+        self.highest_deleted: DeletedVote | None = None
+        self._stored_items: set[str] = set()  # those of `Acceptor` that have had a record
+        self._may_have_values = False  # other data has had more than numbers and labels
         self._has_old_rules = has_old_rules
         self._others: dict[tuple[str, Hashable], _OtherValue] = {}
 
@@ -98,20 +118,29 @@ class AcceptorDisk:
         return False
 
     def _add_plain(self, entry: DurableEvent) -> None:
-        self._has_stored_record = True
+        if not self._stored_items:
+            self.first_record_at = entry.index
+        if entry.value:
+            self._stored_items.add(entry.item)
         if entry.item == "truncated_below":
             self.truncated_below = entry.value
         elif entry.item == "promised":
             self.replaced = self.records.promised
             self.records.promised = NO_BALLOT if entry.deleted else as_ballot(entry.value.ballot)
         else:
-            ballots = self.records.votes if entry.item == "votes" else self.records.promises
-            if entry.key is None:
-                ballots.clear()
-            elif type(entry.key) is int:
-                self.replaced = ballots.pop(entry.key, NO_BALLOT)
-            for record in stored_records(entry):
-                ballots[record.slot] = as_ballot(record.ballot)
+            self._change_map(entry)
+
+    def _change_map(self, entry: DurableEvent) -> None:
+        ballots = self.records.votes if entry.item == "votes" else self.records.promises
+        slots = [entry.key] if type(entry.key) is int else [*ballots] if entry.key is None else []
+        removed = {slot: ballots.pop(slot) for slot in slots if slot in ballots}
+        self.replaced = max(removed.values(), default=NO_BALLOT)
+        for record in stored_records(entry):
+            ballots[record.slot] = as_ballot(record.ballot)
+            removed.pop(record.slot, None)
+        if removed and entry.item == "votes":
+            vote = DeletedVote(*max(removed.items()), entry.index)
+            self.highest_deleted = max(vote, self.highest_deleted or vote)
 
     def _add_other(self, entry: DurableEvent) -> None:
         place, value = (entry.item, value_key(entry.key)), entry.value
@@ -120,13 +149,16 @@ class AcceptorDisk:
             if old is not None:  # a late message may tell of it; one stands for all of its item
                 self._others[entry.item, "deleted"] = self._others.pop(place)
         elif old is None or not same_value(old.value, value):
-            is_initial = old is None and not self._has_stored_record
+            is_initial = old is None and not self._stored_items
             is_counting = type(value) is int and (
                 value in (0, 1) if old is None else old.is_counting and value == old.value + 1
             )
             self._others[place] = _OtherValue(
                 entry.key, value, entry.index, is_initial, is_counting
             )
+            # A key, or a digit in the name of the item, may be a slot.
+            is_label = is_initial and entry.key is None and not re.search(r"\d", entry.item)
+            self._may_have_values |= not (is_label or self._others[place].is_number)
 
     def restart(self, index: int) -> None:
         records = self.records
@@ -137,40 +169,31 @@ class AcceptorDisk:
 
     def may_hold_record(self, slot: Slot | None, ballot: Ballot, since: int) -> bool:
         """Return whether other data may hold a whole vote or promise that is later than an entry.
-        A number is too little for that, unless its key is the slot.
+
+        A number is too little for that, unless its key is the slot, or the rest may be stored
+        already: a second vote for a value changes only the ballot.
         """
-        for other in self._may_show(ballot.round, since):
-            if not other.is_number or (slot is not None and other.key == slot):
+        for other in self._changed_after(since):
+            if self._stored_items and other.is_label_below(ballot.round):
+                continue
+            if self._may_have_values or not other.is_number or (other.key == slot is not None):
                 return True
         return False
 
-    def may_hold_number(self, number: int, highest: float, since: int = -1) -> bool:
-        """Return whether other data may hold a round or a slot that is later than an entry.
+    def may_hold_number(self, item: str, number: int, highest: float, since: int) -> bool:
+        """Return whether other data may hold a round or a slot that is later than an entry, in
+        place of an item of `Acceptor`.
 
         `highest` is the highest such number in the run. What has counted beyond the next one is a
-        counter of something else. So is what has not reached the number, unless it replaces the
-        usual promise: it may then count blocks of rounds.
+        counter of something else. A counter or a label below the number may count blocks of rounds
+        or slots, but only if the acceptor never uses that item.
         """
-        lowest = 0 if self.records.promised == NO_BALLOT else number
-        for other in self._may_show(number, since):
-            if not other.is_counting or lowest <= other.value <= highest + 1:
+        lowest = number if item in self._stored_items else 0
+        for other in self._changed_after(since):
+            is_counter = other.is_counting and not lowest <= other.value <= highest + 1
+            if not (is_counter or other.is_label_below(lowest)):
                 return True
         return False
 
-    def _may_show(self, number: int, since: int) -> Iterator[_OtherValue]:
-        """Yield what has changed after an entry, except for a label, such as a version, that has
-        only lower numbers.
-        """
-        for other in reversed(self._others.values()):
-            if other.changed_at <= since:
-                continue
-            is_fixed = other.is_initial and self._has_stored_record
-            if not (is_fixed and _is_label_below(other.value, number)):
-                yield other
-
-
-def _is_label_below(value: object, number: int) -> bool:
-    text = msgspec.json.encode(encodable(value), enc_hook=repr)
-    if len(text) > _LABEL_BYTES_MAX:
-        return False
-    return all(int(digits) < number for digits in re.findall(rb"\d+", text))
+    def _changed_after(self, index: int) -> Iterator[_OtherValue]:
+        return (other for other in reversed(self._others.values()) if other.changed_at > index)

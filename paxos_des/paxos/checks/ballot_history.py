@@ -168,15 +168,18 @@ class BallotHistory:
         has_older_vote = (
             NO_BALLOT < disk.records.voted_in(slot) < ballot
         )  # which may have the value
-        return has_older_vote and self.may_hold_promise(node, ballot, since)
+        return has_older_vote and self.may_hold_promise(node, slot, ballot, since)
 
-    def may_hold_promise(self, node: NodeId, ballot: Ballot, since: int = -1) -> bool:
+    def may_hold_promise(
+        self, node: NodeId, slot: Slot | None, ballot: Ballot, since: int = -1
+    ) -> bool:
         """Return the same for a promise. Its round is enough, and may be stored in advance."""
         # An acceptor may promise one more round after each restart.
         highest = max(self._highest_round, ballot.round) + self.disks[node].restarts
         disk = self.disks[node]
         limit = inf if self.may_miss_proposals else highest
-        return not disk.is_readable or disk.may_hold_number(ballot.round, limit, since)
+        item = "promised" if slot is None else "promises"
+        return not disk.is_readable or disk.may_hold_number(item, ballot.round, limit, since)
 
     def highest_report(self, node: NodeId, slot: Slot | None) -> Report | None:
         """Return the highest promise of an acceptor for one slot alone, or for all slots."""
@@ -286,7 +289,7 @@ class BallotHistory:
         ballot, slot = as_ballot(promise.ballot), promise.slot
         disk = self.disks.get(node)
         if disk is not None and disk.records.bound(slot) < ballot and disk.relies_on_records:
-            disk.may_keep_state_elsewhere = self.may_hold_promise(node, ballot)
+            disk.may_keep_state_elsewhere = self.may_hold_promise(node, slot, ballot)
         if slot is None:
             self._add_for_all(entry, Report(ballot, promise.from_slot or 0, highest, entry.index))
         elif slot >= self.watermark.slot:

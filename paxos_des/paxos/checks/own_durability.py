@@ -25,6 +25,8 @@ from paxos_des.sim.events import (
     TraceEvent,
 )
 
+_NO_POINT = ", and without a truncation point above that slot"
+
 
 class PlainDurability(Durability):
     """The rule `durability`. It is "not checked" once an acceptor restarts whose state may be in
@@ -116,6 +118,7 @@ class PlainDurability(Durability):
             return
         if self._disks[node].is_readable:
             self._compare_with_history(entry)
+            self._judge_deletions(entry)
         else:
             self._has_unseen_recovery = True
 
@@ -138,11 +141,26 @@ class PlainDurability(Durability):
                 if found.highest(slot) < report.ballot:
                     self._on_missing_promise(entry, slot, report)
 
+    def _judge_deletions(self, entry: RecoverEvent) -> None:
+        """Judge the slots that the history has dropped, by the highest vote that was deleted."""
+        node, disk = entry.node, self._disks[entry.node]
+        if disk.highest_deleted is None or self._context.has_old_record_rules:
+            return
+        slot, ballot, index = disk.highest_deleted
+        is_found = any(vote.slot == slot for vote in entry.votes)
+        if is_found or not disk.truncated_below <= slot < self._history.watermark.slot:
+            return
+        since = disk.first_record_at if disk.relies_on_records else -1
+        if disk.may_hold_record(slot, ballot, since) or self._may_be_truncated(node, slot, ballot):
+            self._has_unseen_recovery = True
+        else:
+            self._lost(entry, f"its vote in slot {slot}, ballot {tuple(ballot)}{_NO_POINT}", index)
+
     def _on_missing_promise(self, entry: RecoverEvent, slot: Slot | None, report: Report) -> None:
         node, ballot, disk = entry.node, report.ballot, self._disks[entry.node]
-        may_be_kept = self._history.may_hold_promise(node, ballot)
+        may_be_kept = self._history.may_hold_promise(node, slot, ballot)
         if disk.relies_on_records and self._records_at_restart(node).bound(slot) >= ballot:
-            is_moved = self._history.may_hold_promise(node, ballot, disk.restarted_at)
+            is_moved = self._history.may_hold_promise(node, slot, ballot, disk.restarted_at)
             may_be_kept = is_moved and disk.records.bound(slot) < ballot
         if may_be_kept or (slot is not None and self._may_be_truncated(node, slot, ballot)):
             self._has_unseen_recovery = True
@@ -164,7 +182,7 @@ class PlainDurability(Durability):
         value = "" if proposal is None else f" for {describe_value(proposal.value)}"
         vote = f"its vote{value} in slot {slot}, ballot {tuple(ballot)}"
         if self._obsolete_below > slot >= disk.truncated_below:
-            vote += ", and without a truncation point above that slot"
+            vote += _NO_POINT
         self._lost(entry, vote, facts.votes[ballot][node])
 
     def _records_at_restart(self, node: NodeId) -> Records:
@@ -183,8 +201,10 @@ class PlainDurability(Durability):
             below = max(below, self._highest_snapshot())
         if slot >= below:
             return False
-        since = history.proposed_at(slot, ballot)
-        return slot < disk.truncated_below or disk.may_hold_number(slot, below, since)
+        since = max(history.proposed_at(slot, ballot), disk.first_record_at)
+        return slot < disk.truncated_below or disk.may_hold_number(
+            "truncated_below", slot, below, since
+        )
 
     def _highest_snapshot(self) -> Slot:
         return max((snapshot.below for snapshot in self._snapshots.values()), default=0)
