@@ -12,7 +12,7 @@ from pathlib import Path
 
 from shell import ROOT
 
-COMPARED = ("66b47dc7", "9c2dc33c", "f271d9bb", "72a71c61")
+COMPARED = ("66b47dc7", "9c2dc33c", "f271d9bb", "72a71c61", "8d1b551b")
 """The releases that today's code is compared with. Add each new one."""
 SEED = int(os.environ.get("COMPARE_SEED", "0"))
 """It draws the inputs of the comparisons."""

@@ -80,6 +80,7 @@ def test_the_scenarios_use_every_key_and_every_kind_of_fault() -> None:
         "inbox_rules",
         "role_rules",
         "record_rules",
+        "progress_rules",
         "clients_ask",
         "recovery_bound",
         "timed_out",  # it may choose a command after its timeout

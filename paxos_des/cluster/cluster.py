@@ -200,8 +200,11 @@ class Cluster:
         if protocol.conversion in ("added", "needed"):  # a user's code has replaced a role
             self.roster.links, self.roster.may_have_logs = prepared.plan.links, False
         self.machines: dict[NodeId, Machine] = {}  # in the order of `Scenario.node_names`
+        create: Callable[[NodeId], Node | type[Node]] = self._create
+        if scenario.progress_rules == "v1":
+            create = partial(compat("old_progress").create_with_old_rules, create)
         for name in scenario.node_names:
-            self._add(name, partial(self._create, name))
+            self._add(name, partial(create, name))
         self.processors = {
             name: self.machines[name].use_processor(*costs)
             for name, costs in prepared.costs.items()

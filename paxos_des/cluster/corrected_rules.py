@@ -11,6 +11,7 @@ from contextlib import suppress
 from itertools import combinations
 from typing import NamedTuple
 
+from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.overrides import fault_of
 from paxos_des.errors import ScenarioError
 from paxos_des.names import is_of_package
@@ -45,6 +46,7 @@ class Correction(NamedTuple):
     is_sound: bool = True  # correct code passes with the old rule, too
     is_always_saved: bool = True  # each release with the new rule writes the key into its files
     is_tried: bool = True  # code that lacks the key is tried with the old rule
+    is_safe: bool = False  # with the old rule, correct code fails only by a lack of progress
 
 
 def _has_own_nodes(run: RunInput) -> bool:
@@ -79,6 +81,17 @@ def _may_need_inbox(run: RunInput) -> bool:
     return False
 
 
+def _may_stall(run: RunInput) -> bool:
+    scenario, definition = run.scenario, run.scenario.definition
+    if definition.has_corrected_leaders(scenario):
+        return True
+    if definition.client_habits.asks_any or len(scenario.names_asked) == 1:
+        return False
+    # The old rule chooses the leader for a client's next request. Faults can add requests.
+    has_faults = bool(scenario.fault_kinds) or any(map(fault_of, run.schedule))
+    return scenario.requests > scenario.clients or has_faults
+
+
 CORRECTIONS = (
     Correction("default_random", "same", _has_own_nodes, is_sound=False, is_tried=False),
     Correction("power_loss_rules", "v1", _may_lose_power, is_sound=False, is_always_saved=False),
@@ -88,6 +101,7 @@ CORRECTIONS = (
     Correction("inbox_rules", "v1", _may_need_inbox, is_sound=False),
     Correction("role_rules", "v1", _has_own_roles, is_sound=False),
     Correction("record_rules", "v1", _has_own_roles, is_sound=False, is_tried=False),
+    Correction("progress_rules", "v1", _may_stall, is_sound=False, is_safe=True),
 )
 """The oldest comes first."""
 RULES_OF_CHECKS = ("role_rules", "record_rules")
@@ -109,9 +123,10 @@ def rules_of_file(run: RunInput, *, has_made_with: bool) -> list[Scenario]:
     scenario = run.scenario.replace(**old) if old else run.scenario
     older = () if has_made_with else older_rules(run._replace(scenario=scenario))
     scenarios = [scenario, *older, *_with_other_groups_asked(scenario)]
-    # Most runs are the same by today's checks, which a fix has to meet.
-    if today := {key: getattr(Scenario, key) for key in RULES_OF_CHECKS if key in old}:
-        return [*(one.replace(**today) for one in scenarios), *scenarios]
+    # Most runs are the same by today's rules, which a fix has to meet.
+    for keys in (("progress_rules",), RULES_OF_CHECKS):
+        if today := {key: getattr(Scenario, key) for key in keys if key in old}:
+            scenarios = [*(one.replace(**today) for one in scenarios), *scenarios]
     return scenarios
 
 
@@ -148,9 +163,13 @@ def older_rules(run: RunInput) -> Iterator[Scenario]:
             yield (scenario := scenario.replace(**{one.key: one.old}))
 
 
-def unsound_rules(scenario: Scenario) -> dict[str, str]:
-    """Return the keys for whose old rules correct code may fail, each with its value for today."""
+def unsound_rules(scenario: Scenario, check: str | None = None) -> dict[str, str]:
+    """Return the keys for whose old rules correct code may fail a check, or any, each with its
+    value for today.
+    """
     old = (one for one in CORRECTIONS if not one.is_sound and getattr(scenario, one.key) == one.old)
+    if check is not None and not is_final_check(scenario, check):
+        old = (one for one in old if not one.is_safe)
     return {one.key: getattr(Scenario, one.key) for one in old}
 
 

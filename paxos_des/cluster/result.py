@@ -186,6 +186,10 @@ class ExceptionCounts:
         counts[error.what] = counts.get(error.what, 0) + 1
 
 
+StallReasons = Callable[[int], dict[str, str]]
+"""Takes the number of unanswered requests of a run, and returns a warning for each key at fault."""
+
+
 class Summary(NamedTuple):
     """What the statistics and `paxos-des run` ask of a protocol. The defaults serve any."""
 
@@ -201,6 +205,8 @@ class Summary(NamedTuple):
     """The columns that it adds to a sweep, and what each holds. Reading them needs no pandas."""
     telling_settings: Callable[[Scenario], dict[str, str]] = lambda *_, **__: {}
     """Keys and values without which a reader would take correct steps for wrong ones."""
+    watch_stalls: Callable[[Cluster], StallReasons | None] = lambda *_, **__: None
+    """Observes a run in which correct nodes may stall or be slow because of a setting."""
 
 
 PLAIN_SUMMARY = Summary()

@@ -1,5 +1,6 @@
 """Simulates a scenario under its checks: `simulate` and its result, `Run`."""
 
+import warnings
 from collections.abc import Callable, Collection, Iterable
 from functools import cached_property, partial
 from pathlib import Path
@@ -29,9 +30,10 @@ from paxos_des.cluster.result import (
     StatsCollector,
     header_of,
     nemesis_record,
+    summary_of,
 )
 from paxos_des.cluster.simulation import Simulation
-from paxos_des.cluster.untested import warn_of_unused_classes
+from paxos_des.cluster.untested import UntestedWarning, warn_of_unused_classes
 from paxos_des.errors import (
     GAP,
     InputError,
@@ -128,12 +130,19 @@ def simulate(
     if schedule is not None or WATCH.get() is not None:  # a repetition, or one of many runs
         return run()
     watch = SettingsWatch(scenario)
-    if not (watch.open or may_drop_calls(scenario.definition.classes)):
-        return run()
-    with watch.watching():
+    if watch.open or may_drop_calls(scenario.definition.classes):
+        with watch.watching():
+            done = run()
+        IdleSettings([watch]).warn()
+    else:
         done = run()
-    IdleSettings([watch]).warn()
+    warn_of_stalls(done)
     return done
+
+
+def warn_of_stalls(run: "Run") -> None:
+    for sentence in run._stalls.values():
+        warnings.warn(sentence, UntestedWarning, stacklevel=3)
 
 
 def _is_code(schedule: object) -> bool:
@@ -152,7 +161,8 @@ def _with_fitting_rules(run: "Run", record: Recording) -> "Run":
             break
         with quiet_nodes():
             old = Run(scenario, None, run.overrides, record, run.checks, None, None, run.stop_at)
-        unsound = unsound_rules(scenario).keys() - unsound_rules(run.scenario).keys()
+        check = old.first_violation.check if old.first_violation else None
+        unsound = unsound_rules(scenario, check).keys() - unsound_rules(run.scenario).keys()
         if not unsound or (run.unused_overrides and not old.unused_overrides):
             run = better_fit(run, old)
         elif better_fit(run, old) is old and old.verdict == "violated" != run.verdict:
@@ -296,6 +306,7 @@ class Run:
         self.overrides = schedule
         self.checks = checks
         self.extend = extend
+        self._stalls: dict[str, str] = {}  # see `Summary.watch_stalls`
         done = self._simulate(record, observe=observe, is_first=True)
         cluster, suite, choices, collector, self.leader_histories, self._faults, *_ = done
         roster = cluster.roster
@@ -541,6 +552,7 @@ class Run:
         )
         cluster, suite = simulation.cluster, simulation.suite
         collector = StatsCollector(cluster.trace, suite.votes, cluster)
+        stall_reasons = summary_of(self.scenario).watch_stalls(cluster) if is_first else None
         readable = program_hooks().wording(cluster) if record == "trace" else None
         if self.extend is not None:
             faults.observe(trace)
@@ -561,6 +573,8 @@ class Run:
                         trace.add(ErrorEvent, cluster.env.now, "", GAP, "", str(own))
                 simulation.finish()
             histories = cluster.histories()
+            if stall_reasons is not None and not suite.violations:
+                self._stalls = stall_reasons(collector.stats(cluster).unanswered)
             self._states = {name: one.state for name, one in cluster.machines.items()}
         return _Finished(
             cluster, suite, choices, collector, histories, faults.checksum, simulation.no_contact,

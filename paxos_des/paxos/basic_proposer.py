@@ -1,6 +1,7 @@
 """Phase 1 slot by slot, as in 2009: every slot runs both phases of *Paxos Made Simple* 2.2."""
 
 from collections import deque
+from itertools import chain
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -15,6 +16,9 @@ from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
+
+MISSED_SLOTS_MAX = 3
+"""A primary that finds more used slots in a row, of which it had not heard, asks for all."""
 
 
 class SlotPhase1(msgspec.Struct):
@@ -46,7 +50,8 @@ class BasicProposer(Proposer):
 
     If nodes may crash, a new primary first asks which slots are in use, by phase 1 for all slots.
     Otherwise a value that was chosen in a slot of which no running leader has heard would stay
-    unknown. It fills these slots like other gaps.
+    unknown. It fills these slots like other gaps. A primary that turns out to have missed many
+    slots asks, too: else its next command would try each of them in turn.
     """
 
     def __init__(self, leader: "Leader") -> None:
@@ -55,6 +60,8 @@ class BasicProposer(Proposer):
         self.waiting: deque[Command | Batch] = deque()  # until the next acceptors are known
         self.discovery: Phase1 | None = None  # asks which slots are in use
         self.has_led = False
+        self._missed_slots = 0  # in a row
+        self._gaps_below: Slot = 0  # slots below are filled as soon as their acceptors are known
 
     def start(self) -> None:
         leader = self.leader
@@ -71,6 +78,7 @@ class BasicProposer(Proposer):
         self.in_flight.clear()
         self.waiting.clear()
         self.discovery = None
+        self._missed_slots = self._gaps_below = 0
 
     def propose(self, command: Command | Batch) -> None:
         if self.leader.has_free_slot():
@@ -126,6 +134,8 @@ class BasicProposer(Proposer):
             if isinstance(command, (Command, Batch)) and not self.leader.is_done(command):
                 # Another value won the slot: the command goes on in a slot of its own.
                 self.propose(command)
+        if self._gaps_below:
+            self._fill_further()
         while self.waiting and self.leader.has_free_slot():
             command = self.waiting.popleft()
             if not self.leader.is_done(command):
@@ -133,10 +143,13 @@ class BasicProposer(Proposer):
 
     def resend(self) -> None:
         if self.discovery is not None:
-            # It was refused or lost, or asked for truncated slots.
             if self.discovery.was_idle:
-                self.discovery = self.prepare_all()
-            self.discovery.was_idle = True
+                self._discover_again(self.discovery)
+            else:
+                self.discovery.was_idle = True
+        elif self._missed_slots > MISSED_SLOTS_MAX:
+            self._missed_slots = 0
+            self.discovery = self.prepare_all()
         for proposal in self.in_flight.values():
             if proposal.was_idle:
                 self._resend(proposal)
@@ -146,6 +159,12 @@ class BasicProposer(Proposer):
         """Fill each gap by a new phase 1, so that a value that was chosen there stays chosen."""
         for slot in gaps:
             self._begin(slot, NOOP)
+        if self.leader.next_slot > self.leader.configurations.end:
+            self._gaps_below = self.leader.next_slot
+
+    def propose_noops(self, below: Slot) -> None:
+        while self.leader.next_slot < below and self.leader.has_free_slot():
+            self._begin(self.leader.take_slot(), NOOP)
 
     def in_flight_below(self, below: Slot) -> list[Slot]:
         return [slot for slot in self.in_flight if slot < below]
@@ -164,6 +183,10 @@ class BasicProposer(Proposer):
         """Ask for votes for the value that the promises require, or else for the own command."""
         slot, ballot = proposal.slot, phase1.ballot
         value = self._voted(phase1.promises) or proposal.command
+        if value is not proposal.command:
+            self._count_if_missed(proposal, phase1)
+        elif self._missed_slots:
+            self._missed_slots = 0
         proposal.phase = SlotPhase2(ballot, value)
         self.leader.trace(Phase1CompleteEvent, ballot, tuple(phase1.promises), slot)
         self._send_to_all(slot, Accept(slot, ballot, value))
@@ -172,9 +195,49 @@ class BasicProposer(Proposer):
         """Return the value that these promises require, if they require one."""
         return safe_value(vote for votes in promises.values() for vote in votes)
 
+    def _count_if_missed(self, proposal: Proposal, phase1: SlotPhase1) -> None:
+        """Count a slot that this leader took for free, if none of its votes have reached it."""
+        leader = self.leader
+        may_be_behind = (leader.has_heartbeats and leader.peers) or leader.configurations.can_change
+        if not may_be_behind or self.discovery is not None or proposal.command == NOOP:
+            return
+        reported = chain.from_iterable(phase1.promises.values())
+        has_heard = any(leader.learner.voters(proposal.slot, vote.ballot) for vote in reported)
+        self._missed_slots = 0 if has_heard else self._missed_slots + 1
+
+    def _fill_further(self) -> None:
+        """Fill old slots whose acceptors are known by now, without another `gap_timeout`."""
+        learner, end = self.leader.learner, self.leader.configurations.end
+        slots = range(learner.first_unlearned, min(self._gaps_below, end))
+        if self._gaps_below <= end:
+            self._gaps_below = 0
+        self.fill(
+            [one for one in slots if one not in learner.learned and one not in self.in_flight]
+        )
+
+    def _discover_again(self, discovery: Phase1) -> None:
+        """Ask again, as the question was refused or lost, or was about truncated slots.
+
+        That takes a ballot above this leader's own proposals, and preempts them. So answers to
+        earlier ballots still count, and their senders are not asked again. They only tell which
+        slots are in use; each slot has its own phase 1.
+        """
+        leader = self.leader
+        first = discovery.from_slot = leader.learner.first_unlearned
+        if leader.configurations.is_phase1_from(first, discovery.promises):
+            self.discovery = None  # the missing acceptors have been replaced
+            return
+        acceptors = leader.configurations.acceptors_from(first)
+        silent = tuple(name for name in acceptors if name not in discovery.promises)
+        leader.primary_ballot = leader.ballots.new()
+        leader.send(silent, Prepare(leader.primary_ballot, from_slot=first))
+
+    def _answers_discovery(self, promise: Promise, discovery: Phase1) -> bool:
+        return promise.ballot >= discovery.ballot
+
     def _on_discovered(self, sender: NodeId, promise: Promise) -> None:
         discovery = self.discovery
-        if discovery is None or discovery.ballot != promise.ballot:
+        if discovery is None or not self._answers_discovery(promise, discovery):
             return
         discovery.was_idle = False
         discovery.promises[sender] = promise.votes

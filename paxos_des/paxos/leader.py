@@ -64,6 +64,8 @@ from paxos_des.sim.events import LearnEvent, PrimaryEvent
 
 RESEND = Timer("resend")
 FILL = Timer("fill")
+NOOPS_AT_ONCE = 500
+"""At each look at a reconfiguration. Its lag may be a million slots."""
 
 
 class Leader(Node):
@@ -74,6 +76,9 @@ class Leader(Node):
 
     batcher: Batcher | None = None
     _quorum_checker: QuorumChecker | None = None
+    # The senders of the last two heartbeats, as long as it follows none of them.
+    _unfollowed_senders: tuple[NodeId, ...] = ()
+    _awaited_start: Slot = 0  # of the latest configuration, at the last look
 
     def __init__(
         self,
@@ -195,6 +200,7 @@ class Leader(Node):
                 self._quorum_checker.on_timer()
             case "resend":
                 self.proposer.resend()
+                self._complete_reconfiguration()
                 self.set_timer_us(RESEND, self.settings.retransmit_timeout_us)
             case "fill":
                 self._fill_gaps()
@@ -226,6 +232,8 @@ class Leader(Node):
         self.trace(PrimaryEvent, primary)
         was_primary, self.is_primary = self.is_primary, primary == self.name
         self.primary = primary
+        if self._unfollowed_senders:
+            self._unfollowed_senders = ()
         if self.is_primary and not was_primary:
             self._lead()
         elif was_primary and not self.is_primary:
@@ -282,10 +290,24 @@ class Leader(Node):
             self._quorum_checker.stop()
         if comes_first and self.primary != sender:
             self.follow(sender)
+        if not comes_first and not self.is_primary:
+            self._unfollowed_senders = (*self._unfollowed_senders[-1:], sender)
+        elif self._unfollowed_senders:
+            self._unfollowed_senders = ()
         set_random_timer(self, SILENCE, self.settings.heartbeat_timeout)
         if self.truncation is not None:
             self.truncation.answer(sender)
         self.catch_up.on_heartbeat(sender, heartbeat.learned)
+
+    def _lower_primary(self) -> NodeId | None:
+        """Return a leader with a lower index that seems to be the only primary.
+
+        It does if this leader follows nobody, or has heard no other between two of its heartbeats.
+        """
+        senders = self._unfollowed_senders
+        if senders and (self.primary is None or senders.count(senders[-1]) > 1):
+            return senders[-1]
+        return None
 
     # Messages.
 
@@ -344,8 +366,9 @@ class Leader(Node):
             self._reply(name)
             return
         if not self.is_primary:
-            if self.primary is not None:
-                self.send(command.client, Redirect(command.sequence, self.primary))
+            primary = self._lower_primary() or self.primary
+            if primary is not None:
+                self.send(command.client, Redirect(command.sequence, primary))
             return
 
         if self.lease is not None and self.lease.try_read(command):
@@ -475,6 +498,18 @@ class Leader(Node):
                 self.proposer.on_reconfigured()
             for slot in slots:
                 self.proposer.on_learned(slot)
+
+    def _complete_reconfiguration(self) -> None:
+        """Fill the slots before a change with no-ops, if requests have not since the last look.
+
+        Until then, the old acceptors are needed. PMS 3 allows this. With `max_slots`, requests
+        need the slots.
+        """
+        if not self.configurations.can_change or self.settings.max_slots is not None:
+            return
+        start, self._awaited_start = self._awaited_start, self.configurations.now.start
+        if self.next_slot < start:
+            self.proposer.propose_noops(min(start, self.next_slot + NOOPS_AT_ONCE))
 
     # Slots.
 

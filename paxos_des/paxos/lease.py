@@ -38,17 +38,18 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from paxos_des.names import NodeId
-from paxos_des.paxos.messages import Granted, Renew, Reply
+from paxos_des.paxos.messages import Granted, Prepare, Renew, Reply
 from paxos_des.paxos.reconfiguration import change_in
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.replica import Replica
-from paxos_des.paxos.types import Ballot, Command, Slot
+from paxos_des.paxos.types import NULL_BALLOT, Ballot, Command, Slot
 
 if TYPE_CHECKING:
     from paxos_des.paxos.leader import Leader
 
 RENEW = Timer("renew")
 MILLION = 1_000_000
+RENEWALS_PER_LEASE = 4
 
 
 def holder_duration_us(lease_duration_us: int, drift: float) -> int:
@@ -64,6 +65,14 @@ class LeaseAttempt(msgspec.Struct):
     grants: dict[NodeId, None] = {}
 
 
+class Grantors(msgspec.Struct):
+    """The acceptors that have ever granted a lease to `ballot`, in time or not."""
+
+    ballot: Ballot
+    since_number: int  # of the latest request, when the first grant came
+    names: set[NodeId] = set()
+
+
 class Lease:
     """One leader's lease, and the reads that wait for what was proposed before them."""
 
@@ -74,6 +83,7 @@ class Lease:
         self.requests: dict[int, LeaseAttempt] = {}  # by number, until their time is over
         self.number = 0
         self.reads: deque[tuple[Slot, Command]] = deque()  # until all below the slot is applied
+        self._grantors = Grantors(NULL_BALLOT, 0)
 
     def start(self) -> None:
         self._set_renew()
@@ -98,6 +108,10 @@ class Lease:
 
     def on_granted(self, sender: NodeId, granted: Granted) -> None:
         """Count a grant, and drop older requests once a younger one is granted."""
+        if granted.ballot > self._grantors.ballot:
+            self._grantors = Grantors(granted.ballot, self.number)
+        if granted.ballot == self._grantors.ballot:
+            self._grantors.names.add(sender)
         request = self.requests.get(granted.number)
         if request is None or request.ballot != granted.ballot:
             return
@@ -114,6 +128,7 @@ class Lease:
         else:
             assert timer.slot is not None, timer
             del self.requests[timer.slot]
+            self._repeat_prepare()
 
     def try_read(self, command: Command) -> bool:
         """Answer a read as soon as possible; return False if it has to go through the log."""
@@ -134,6 +149,19 @@ class Lease:
             result = self.replica.read(command.operation)
             self.leader.send(command.client, Reply(command.sequence, None, result))
 
+    def _repeat_prepare(self) -> None:
+        """Ask for more promises, as the lease has ended. An acceptor that has missed the `Prepare`
+        votes, but grants nothing.
+        """
+        leader, grantors = self.leader, self._grantors
+        waited_us = (self.number - grantors.since_number) * self.held_us // RENEWALS_PER_LEASE
+        is_overdue = waited_us >= 2 * leader.settings.retransmit_timeout_us  # as at a second look
+        if is_overdue and grantors.ballot == leader.proposer.current_ballot():
+            first = leader.learner.first_unlearned
+            acceptors = leader.configurations.acceptors_from(first)
+            prepare = Prepare(grantors.ballot, from_slot=first)
+            leader.proposer.ask_again(acceptors, grantors.names, prepare)
+
     def _is_granted(self, request: LeaseAttempt) -> bool:
         first = self.leader.learner.first_unlearned
         return self.leader.configurations.is_phase2_from(first, request.grants)
@@ -151,7 +179,7 @@ class Lease:
 
     def _set_renew(self) -> None:
         """Renew so often that two requests may be lost."""
-        self.leader.set_timer_us(RENEW, max(self.held_us // 4, 1))
+        self.leader.set_timer_us(RENEW, max(self.held_us // RENEWALS_PER_LEASE, 1))
 
 
 def _over(number: int) -> Timer:

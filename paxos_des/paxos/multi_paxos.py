@@ -169,6 +169,15 @@ class Paxos(ProtocolDefinition):
     def has_corrected_bug(self, scenario: Scenario) -> bool:
         return was_corrected(self.bug, cluster_config(scenario))
 
+    def has_corrected_leaders(self, scenario: Scenario) -> bool:
+        settings = settings_of(scenario)
+        return self.has_own_roles or (
+            (settings.heartbeats == "on" and settings.leaders > 1)
+            or settings.reads == "lease"
+            or settings.reconfiguration_lag != "never"
+            or (settings.phase1 == "per-slot" and scenario.has_disks)
+        )
+
     def _has_old_bug(self, scenario: Scenario) -> bool:
         return scenario.mutant_rules == "v1" and self.has_corrected_bug(scenario)
 

@@ -117,6 +117,9 @@ class Proposer(Protocol):
     def fill(self, gaps: list[Slot]) -> None:
         """Get something chosen in open slots below learned ones."""
 
+    def propose_noops(self, below: Slot) -> None:
+        """Use up the free slots below this one."""
+
     def in_flight_below(self, below: Slot) -> list[Slot]: ...
 
     def value_in(self, slot: Slot) -> Value | None:

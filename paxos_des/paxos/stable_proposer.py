@@ -13,7 +13,7 @@ from paxos_des.names import NodeId
 from paxos_des.node.runtime.commands import Batch
 from paxos_des.paxos.events import Phase1CompleteEvent
 from paxos_des.paxos.messages import Accept, Nack, Prepare, Promise
-from paxos_des.paxos.proposer import Phase1, Preempted, Proposer, safe_value
+from paxos_des.paxos.proposer import BACKOFFS_DOUBLED, Phase1, Preempted, Proposer, safe_value
 from paxos_des.paxos.records import Timer
 from paxos_des.paxos.types import NOOP, Ballot, Command, Slot, Value, Vote
 
@@ -32,6 +32,13 @@ class Phase2(msgspec.Struct):
     was_idle: set[Slot] = set()  # in flight at the last look
 
 
+class Postponed(Preempted):
+    """Was refused only because of a lease. Other acceptors may still complete `phase1`."""
+
+    def __init__(self, phase1: Phase1) -> None:
+        self.phase1 = phase1
+
+
 class StableProposer(Proposer):
     """Keeps a window of slots in flight under one ballot. Other commands wait, oldest first."""
 
@@ -39,6 +46,7 @@ class StableProposer(Proposer):
         super().__init__(leader)
         self.phase: Phase1 | Phase2 | Preempted | None = None
         self.waiting: deque[Command | Batch] = deque()
+        self._noops_below: Slot = 0  # free slots below this one get a no-op if no command waits
         self.attempts = 0
 
     def start(self) -> None:
@@ -57,28 +65,43 @@ class StableProposer(Proposer):
         self._use_window()
 
     def on_promise(self, sender: NodeId, promise: Promise) -> None:
-        phase = self.phase
+        phase = self.phase.phase1 if isinstance(self.phase, Postponed) else self.phase
         if not isinstance(phase, Phase1) or phase.ballot != promise.ballot:
             return
 
         phase.was_idle = False
         phase.promises[sender] = promise.votes
         if self.leader.configurations.is_phase1_from(phase.from_slot, phase.promises):
+            if isinstance(self.phase, Postponed):
+                self.leader.cancel_timer(BACKOFF)
             self._begin_phase2(phase)
 
     def on_nack(self, nack: Nack) -> None:
         phase = self.phase
+        if isinstance(phase, Postponed) and nack.promised > phase.phase1.ballot:
+            self.phase = Preempted()
         if not isinstance(phase, (Phase1, Phase2)) or phase.ballot != nack.ballot:
             return
 
-        if isinstance(phase, Phase2):
+        if isinstance(phase, Phase1):
+            self.phase = Postponed(phase) if self._is_due_to_lease(nack) else Preempted()
+        elif self._is_due_to_lease(nack):
+            return  # a quorum has promised without this acceptor
+        else:
             self._take_back(phase)
-        self.phase = Preempted()
+            self.phase = Preempted()
         self.back_off(None, attempts=self.attempts)
 
     def on_backoff(self, slot: Slot | None) -> None:
         assert slot is None
         assert isinstance(self.phase, Preempted), self.phase
+        if isinstance(self.phase, Postponed):
+            phase = self.phase.phase1
+            is_current = phase.from_slot == self.leader.learner.first_unlearned
+            if phase.promises and is_current and self.attempts > BACKOFFS_DOUBLED:
+                self.phase = phase  # the lease does not end, and a new ballot loses the promises
+                self._repeat_prepare(phase)
+                return
         self.start()
 
     def on_learned(self, slot: Slot) -> None:
@@ -97,10 +120,10 @@ class StableProposer(Proposer):
     def resend(self) -> None:
         phase, configurations = self.phase, self.leader.configurations
         if isinstance(phase, Phase1):
-            if phase.was_idle:
-                acceptors = configurations.acceptors_from(phase.from_slot)
-                prepare = Prepare(phase.ballot, from_slot=phase.from_slot)
-                self.ask_again(acceptors, phase.promises, prepare)
+            if phase.was_idle and self._lacks_only_replaced(phase):
+                self.start()
+            elif phase.was_idle:
+                self._repeat_prepare(phase)
             phase.was_idle = True
         elif isinstance(phase, Phase2):
             for slot, value in phase.in_flight.items():
@@ -116,6 +139,11 @@ class StableProposer(Proposer):
         if isinstance(self.phase, Phase2):
             self._take_back(self.phase)
             self.start()
+
+    def propose_noops(self, below: Slot) -> None:
+        if isinstance(self.phase, Phase2):
+            self._noops_below = below
+            self._use_window()
 
     def in_flight_below(self, below: Slot) -> list[Slot]:
         if not isinstance(self.phase, Phase2):
@@ -152,6 +180,20 @@ class StableProposer(Proposer):
         ):
             self.start()
 
+    def _is_due_to_lease(self, nack: Nack) -> bool:
+        """Return whether an acceptor has refused a `Prepare` without naming a higher ballot."""
+        return self.leader.lease is not None and nack.slot is None and nack.promised <= nack.ballot
+
+    def _lacks_only_replaced(self, phase: Phase1) -> bool:
+        """Return whether phase 1 waits only for acceptors whose slots are all learned by now."""
+        first = self.leader.learner.first_unlearned
+        configurations = self.leader.configurations
+        return configurations.can_change and configurations.is_phase1_from(first, phase.promises)
+
+    def _repeat_prepare(self, phase: Phase1) -> None:
+        acceptors = self.leader.configurations.acceptors_from(phase.from_slot)
+        self.ask_again(acceptors, phase.promises, Prepare(phase.ballot, from_slot=phase.from_slot))
+
     def _begin_phase2(self, phase1: Phase1) -> None:
         """Propose again, in each slot, what the promises report, and a no-op in each gap.
 
@@ -166,6 +208,7 @@ class StableProposer(Proposer):
                 leader.saw_slot(vote.slot)
 
         phase = self.phase = Phase2(phase1.ballot)
+        self._noops_below = 0
         leader.trace(
             Phase1CompleteEvent, phase1.ballot, tuple(phase1.promises), None, phase1.from_slot
         )
@@ -185,10 +228,13 @@ class StableProposer(Proposer):
             for slot in [one for one in phase.deferred if one < leader.configurations.end]:
                 self._send_accept(phase, slot, phase.deferred.pop(slot))
         while (
-            self.waiting
+            (self.waiting or leader.next_slot < self._noops_below)
             and len(phase.in_flight) < leader.settings.window
             and leader.has_free_slot()
         ):
+            if not self.waiting:
+                self._send_accept(phase, leader.take_slot(), NOOP)
+                continue
             command = self.waiting.popleft()
             if not leader.is_done(command):
                 if leader.batcher is not None:

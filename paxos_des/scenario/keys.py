@@ -114,6 +114,10 @@ class CommonKeys:
     """With `v1`, the records of your own acceptor are not judged once it has stored anything else.
     It may also lower a stored promise, and delete a vote before it stores its truncation point.
     """
+    progress_rules: Literal["v1", "v2"] = "v2"
+    """With `v1`, the leaders and clients of Paxos can stall or wait needlessly after a takeover, a
+    restart, a lost `Prepare` or a reconfiguration.
+    """
     clients: Annotated[int, Meta(ge=0, le=1000)] = 1
     """Number of clients."""
     failed_nodes: rules.AnyFailedNodes = 0
@@ -175,8 +179,8 @@ class CommonKeys:
     """Longest time between two requests of a client, with open arrivals."""
     first_contact: Text = "highest"
     """Leader that a client asks first: the one with the `highest` index, each in turn (`spread`),
-    leader i for client i (`own`), or the one with this name. With your own protocol, the default
-    also asks each node in turn.
+    leader i for client i (`own`), or the one with this name. From its first answer on, it asks the
+    leader that answered last. With your own protocol, the default always asks each node in turn.
     """
     clients_ask: Text = "auto"
     """Groups of your own protocol that clients ask, such as `front` or `front,cache`. With `auto`,

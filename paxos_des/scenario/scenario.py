@@ -84,6 +84,7 @@ _WRITTEN_IF_SET = (
     "inbox_rules",
     "role_rules",
     "record_rules",
+    "progress_rules",
     "timed_out",
     "clients_ask",
 )

@@ -54,6 +54,7 @@ from paxos_des.sweep.plan import (
 )
 from paxos_des.sweep.provenance import measured_numbers, provenance_text
 from paxos_des.sweep.service import refuse_empty
+from paxos_des.sweep.stall_warnings import STALLS, StallWarnings
 from paxos_des.sweep.store import ResultStore
 from paxos_des.sweep.trials import TimeoutTrials, Trial
 from paxos_des.workers.pool import ALONE_S, usable_cores, worker_pool
@@ -182,13 +183,15 @@ def sweep(
     idle.warn(are_runs_over=False)
     done = wanted_runs - sum(len(task.seeds) for _, task in todo)
     violated = 0
+    stalls = StallWarnings()
     with _results(_with_first_marked([task for _, task in todo]), jobs, executor) as results:
         finished = zip(todo, results, strict=True)
         for key, group in groupby(finished, key=lambda pair: pair[0][0]):
             rows: list[Row] = []
-            for _, found in group:
+            for (_, task), found in group:
                 watches[key].keep(found[0].pop(_DOUBTS, ()))
-                unused.append((tasks[key][0].scenario.protocol, found[0].pop(_NEVER_RAN, ())))
+                unused.append((task.scenario.protocol, found[0].pop(_NEVER_RAN, ())))
+                stalls.take_from(found, Point(task.cells, task.scenario))
                 rows += found
                 done += len(found)
                 violated += sum(row["verdict"] == "violated" for row in found)
@@ -198,7 +201,8 @@ def sweep(
     idle.warn()
     table = store.table(tasks, provenance_text(scenario, points, wanted, functions.metrics, extend))
     _require_requests(table, points[0].scenario, wanted)
-    for sentence in (*never_ran_sentences(unused), *cautions(points, table, wanted, extend)):
+    untested = *never_ran_sentences(unused), *stalls.sentences()
+    for sentence in (*untested, *cautions(points, table, wanted, extend)):
         warnings.warn(sentence, UntestedWarning, stacklevel=2)
     return table
 
@@ -340,6 +344,8 @@ def _run(task: Task, seed: int) -> _Measured:
     row |= {"failure": None, **dict.fromkeys(COLUMNS)}
     if run.first_violation is None:
         row |= meters[0].row(run)
+        if run._stalls:
+            row[STALLS] = run._stalls
         if NO_ANSWER in metrics:
             row[NO_ANSWER_IS_OPEN] = None
         return _Measured(row, own_columns(metrics, run, task.cells), meters[0].down)

@@ -4,7 +4,6 @@ from collections.abc import Callable
 from typing import Any, NamedTuple, cast
 
 from paxos_des.scenario.protocol.definition import ProtocolDefinition, hooks_of
-from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.scenario_space import Keys, Space, space_of_nodes
 
 
@@ -19,8 +18,6 @@ class PropertyHooks(NamedTuple):
     """What `testing.scenarios` and `fuzz` draw from, given the values of the fixed attributes."""
     effective_values: Callable[[list[Any]], list[Any]] = lambda learned: learned
     """Those of a node's learned values that take effect."""
-    needed_keys: Callable[[Scenario], Keys] = lambda _: {}
-    """Values that replace drawn ones with which a correct protocol could fail in this scenario."""
 
 
 PLAIN_PROPERTIES = PropertyHooks()

@@ -12,7 +12,7 @@ from tests.paxos.pool import Pool
 def test_nothing_chosen_is_lost_and_all_come_to_the_same() -> None:
     """What the pool checks at each step, and that it ends well when nothing more befalls it."""
     counts: Counter[str] = Counter()
-    for seed in range(24):
+    for seed in range(28):
         pool = a_pool(seed)
 
         pool.run_wildly(2_500, crash=0.01, drop=0.1, double=0.1)

@@ -60,8 +60,8 @@ def scenario_of(row):
     return scenario.replace(**row["changes"]) if "changes" in row else scenario
 
 
-def run_of(row):
-    return simulate(scenario_of(row), seed=row.get("seed"), schedule=row.get("schedule"))
+def run_of(row, **keys):
+    return simulate(scenario_of(row), seed=row.get("seed"), schedule=row.get("schedule"), **keys)
 
 
 @pytest.mark.parametrize(
@@ -71,7 +71,11 @@ def test_a_scenario_and_a_seed_keep_their_digest(project, release, monkeypatch):
     if release == "0139ed0":  # it names files in `experiments`
         monkeypatch.chdir(ROOT)
     rows = map(json.loads, (project / "digests.jsonl").read_bytes().splitlines())
-    changed = {row["digest"] for row in rows if not run_of(row).digest.startswith(row["digest"])}
+    changed = set()
+    for row in rows:
+        runs = (run_of(row, **keys) for keys in ({}, {"progress_rules": "v1"}))
+        if not any(run.digest.startswith(row["digest"]) for run in runs):
+            changed.add(row["digest"])
 
     assert changed == WRONG_RUNS.get(release, set())
 

@@ -19,6 +19,7 @@ RULES = {
     "66b47dc7": {"crash_rules": "v1", "program_rules": "v1"},
 }
 """The keys for the rules of a release that were corrected later."""
+OLD_PROGRESS = {"progress_rules": "v1"}  # of all releases up to 8d1b551b
 OLD, NEW = RULES["9d8db074"], dict.fromkeys(RULES["9d8db074"], "v2")
 
 
@@ -138,7 +139,9 @@ def test_a_corrected_mutant_repeats_its_failures_and_seeds(release, tmp_path):
         {"preset": "2009", "keys": base | keys | {"protocol": name}, "seed": SEED}
         for name, keys in SECOND_BUGS.items()
     ]
-    with_rules = [one | {"keys": one["keys"] | {"mutant_rules": "v1"}} for one in cases]
+    with_rules = [
+        one | {"keys": one["keys"] | {"mutant_rules": "v1"} | OLD_PROGRESS} for one in cases
+    ]
     seeded = call_in(release, SCRIPT, "run_seeds", cases, cwd=tmp_path)
     saved = call_in(release, SCRIPT, "save_failures", cases, cwd=tmp_path)
 
@@ -151,6 +154,48 @@ def test_a_corrected_mutant_repeats_its_failures_and_seeds(release, tmp_path):
         assert is_same or (old["form"] == "example" and is_told), old
 
 
+STALLS = sorted((HERE.parent / "paxos" / "stalls").glob("*.toml"))
+LATE_LEADER = """
+from paxos_des.paxos import BasicProposer, Leader, StableProposer
+
+class Basic(BasicProposer): ...
+class Stable(StableProposer): ...
+
+class FailsLate(Leader):
+    resends = 0
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments, per_slot=Basic, stable=Stable)
+
+    def on_timer(self, timer):
+        self.resends += timer.name == "resend"
+        assert self.resends < 12
+        super().on_timer(timer)
+"""
+
+
+def test_runs_with_a_corrected_stall_repeat_their_failures_and_seeds(tmp_path):
+    (tmp_path / "mine.py").write_text(LATE_LEADER, encoding="utf-8")
+    cases = [{"file": str(path), "keys": {}, "seed": SEED} for path in STALLS]
+    own = {"protocol": "mine.py:FailsLate", "stop_when": "horizon", "requests": 25}
+    failing = [
+        one | {"keys": own}
+        for one in cases
+        if "refusal" in one["file"] or "per-slot" in one["file"]
+    ]
+    seeded = call_in("8d1b551b", SCRIPT, "run_seeds", cases, cwd=tmp_path)
+    saved = call_in("8d1b551b", SCRIPT, "save_failures", failing, cwd=tmp_path)
+
+    repeated = call_in(None, SCRIPT, "repeat_all", saved, {"progress_rules": "v2"}, cwd=tmp_path)
+
+    with_rules = [one | {"keys": OLD_PROGRESS} for one in cases]
+    assert call_in(None, SCRIPT, "run_seeds", with_rules, cwd=tmp_path) == seeded
+    for old, new in zip(saved, repeated, strict=True):
+        assert new["check"] == old["check"], old
+        assert new["digest"] == old["digest"] or old["form"] == "example", old
+    assert any(one.get("differs_with_other") for one in repeated)
+
+
 def preset(random):
     names = {*Scenario.names()} - {"own", "lasting", "steady"}
     return {"preset": random.choice(sorted(names)), "keys": {}}
@@ -161,7 +206,8 @@ def preset(random):
 def test_a_scenario_and_a_seed_give_the_run_of_a_release(project, release, kind, count):
     require_runnable(release, kind)
     cases = drawn(kind, count)
-    with_rules = [one | {"keys": one["keys"] | RULES.get(release, {})} for one in cases]
+    rules = RULES.get(release, {}) | OLD_PROGRESS
+    with_rules = [one | {"keys": one["keys"] | rules} for one in cases]
 
     old = call_in(release, SCRIPT, "run_seeds", cases, cwd=project)
 

@@ -98,6 +98,7 @@ def test_what_is_written_is_complete_and_has_units() -> None:
         "inbox_rules",
         "role_rules",
         "record_rules",
+        "progress_rules",
         "clients_ask",
         "recovery_bound",
         "timed_out",

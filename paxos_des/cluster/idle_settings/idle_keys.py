@@ -94,6 +94,7 @@ def doubts_about_keys(it: Scenario, asked: Asked) -> Iterator[Doubt]:
     yield from _with_needs_joined(_doubts_of_rules(it, asked))
     if "nodes" in it.given_keys and it.nodes.groups and "nodes" not in it.fields:
         yield Doubt("nodes", "it needs a protocol of your own (set acceptors and leaders)")
+    yield from _doubts_about_spreading(it, asked)
     yield from _doubts_about_files(it, asked)
     yield from _doubts_about_attributes(it)
     yield from _doubts_about_nodes_needed(it)
@@ -141,6 +142,22 @@ def _with_needs_joined(doubts: Iterable[Doubt]) -> list[Doubt]:
                 continue
         joined.append(doubt)
     return joined
+
+
+def _doubts_about_spreading(it: Scenario, asked: Asked) -> Iterator[Doubt]:
+    """Yield a doubt unless each client sends several requests, and all before its first answer."""
+    habits = it.definition.client_habits
+    is_spread = "first_contact" in asked.keys and it.first_contact == "spread"
+    has_choice = it.requests > 1 and len(it.names_asked) > 1
+    if not (is_spread and has_choice and habits.gets_answers) or habits.asks_any:
+        return
+    all_fit = it.max_in_flight == "all" or it.max_in_flight * it.clients >= it.requests
+    if it.arrivals != "closed" or not all_fit or it.requests <= it.clients:
+        why = (
+            f"each client begins with {it.names_asked[0]}, and stays with the leader that answers "
+            '(with "own", clients begin with different leaders)'
+        )
+        yield Doubt('first_contact = "spread"', why, rest=" beyond a client's first answer")
 
 
 def _doubts_about_attributes(it: Scenario) -> Iterator[Doubt]:
@@ -310,6 +327,8 @@ def _general_rules(it: Scenario) -> list[_Rule]:
          it.definition.has_corrected_bug(it)),
         (("role_rules", "record_rules"), "it needs your own role of Paxos",
          it.definition.has_own_roles),
+        (("progress_rules",), "it needs Paxos",
+         not it.definition.client_habits.asks_any or it.definition.has_corrected_leaders(it)),
         (("inbox_rules",), "no run has failed by the old rule",
          lambda _: False),  # a violation refutes all doubts
         (("default_seed",), "the run has a seed", lambda cluster: cluster.choices.random is None),

@@ -140,6 +140,7 @@ class Client(Node):
         self.requests: dict[int, Command | None] = self.storage.map("requests")
         self._is_waiting = False
         self._changes = 0  # of the leader, after a request was given up
+        self._silent_contact: NodeId | None = None  # from its timeout until it is heard again
 
     def on_start(self) -> None:
         if self.arrived < self.count:
@@ -190,13 +191,14 @@ class Client(Node):
         self.on_start()
 
     def on_message(self, sender: NodeId, message: ClientMessage) -> None:
-        match message:
-            case Reply():
-                self._on_reply(sender, message)
-            case Redirect():
-                self._on_redirect(message)
-            case _:
-                assert_never(message)
+        if sender == self._silent_contact:
+            self._silent_contact = None
+        if isinstance(message, Reply):  # faster than `match`
+            self._on_reply(sender, message)
+        elif isinstance(message, Redirect):
+            self._on_redirect(message)
+        else:
+            assert_never(message)
 
     def on_timer(self, timer: Timer) -> None:
         if timer == RETRY_TIMER:
@@ -218,8 +220,8 @@ class Client(Node):
         has_asked = False
         for asking in self.asking.values():
             if asking.was_idle:
-                if asking.leader == self.primary:
-                    self.primary = None
+                if not self.config.asks_any:
+                    self._doubt_leader(asking)
                 asking.try_next(self.leaders)
                 self.send(asking.leader, Request(asking.command))
                 has_asked = True
@@ -229,6 +231,25 @@ class Client(Node):
             longest_us = max(config.request_timeout_max_us, config.request_timeout_us)
             self._wait_us = min(2 * self._wait_us, longest_us)
         self._set_timeout()
+
+    def _doubt_leader(self, asking: PendingRequest) -> None:
+        """Send new requests to the first contact again, if the primary seems to be down."""
+        sequence = asking.command.sequence
+        if asking.leader == self.primary and not self._keeps_primary(sequence):
+            self.primary = None
+        if asking.leader == self.first_leader(sequence):
+            self._silent_contact = asking.leader
+
+    def _keeps_primary(self, timed_out: int) -> bool:
+        """Return whether the primary is still the best leader to ask after a timeout.
+
+        If a later request is complete, probably only a message was lost. And a first contact that
+        has been silent too is no better.
+        """
+        if self._silent_contact is not None:
+            return True
+        later = range(timed_out + 1, self.asked)
+        return any(sequence not in self.asking for sequence in later)
 
     def _on_reply(self, sender: NodeId, reply: Reply) -> None:
         asking = self.asking.pop(reply.sequence, None)
@@ -243,7 +264,8 @@ class Client(Node):
 
     def _give_up(self, sequence: int) -> None:
         asking = self.asking.pop(sequence)
-        if not self.config.asks_any and self.primary in (None, asking.leader):
+        seems_down = asking.leader == self.primary and not self._keeps_primary(sequence)
+        if not self.config.asks_any and (seems_down or self.primary is None):
             # Each leader gets its turn, even if redirects always lead to one that has failed.
             others = [one for one in self.leaders if one != asking.leader] or self.leaders
             self.primary = others[self._changes % len(others)]
@@ -260,7 +282,8 @@ class Client(Node):
                 self.lowest += 1
         if config.think_max_us:
             self._think()
-        self._ask_more()
+        if self.asked < self.arrived:
+            self._ask_more()
         if len(self.requests) > COMPACT_AFTER and len(self.requests) > 4 * len(self.asking):
             self._forget_answered()
         if not self.asking:

@@ -103,6 +103,7 @@ class PaxosMeter:
         self._done: dict[RequestId, Parts] = {}
         self._phase_1: dict[tuple[NodeId, Slot | None], tuple[int, int | None]] = {}
         self._established: set[NodeId] = set()  # leaders that have done phase 1 for all slots
+        self._prepared: dict[NodeId, Ballot] = {}  # the last ballot in which each has done that
         self._settings = settings_of(cluster.scenario)
         nodes.are_enough.append(self._has_phase_2_quorum)
         trace = cluster.trace
@@ -188,6 +189,8 @@ class PaxosMeter:
 
     def _on_prepare(self, entry: SendEvent) -> None:
         slot = entry.message.slot
+        if slot is None and entry.message.ballot == self._prepared.get(entry.node):
+            return  # for a lease, which needs more promises
         since_us, until_us = self._phase_1.get((entry.node, slot), (entry.time_us, None))
         if slot is None and until_us is not None:
             since_us = entry.time_us  # a new ballot for all slots
@@ -200,6 +203,7 @@ class PaxosMeter:
         self._phase_1[entry.node, entry.slot] = since_us, entry.time_us
         if entry.slot is None:
             self._established.add(entry.node)
+            self._prepared[entry.node] = entry.ballot
 
     def _on_accept(self, entry: SendEvent) -> None:
         for command in commands_in(entry.message.value):

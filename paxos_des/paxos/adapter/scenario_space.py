@@ -8,10 +8,8 @@ from typing import Any
 
 from paxos_des.names import acceptor_name
 from paxos_des.node.runtime.commands import NOOP, commands_in
-from paxos_des.paxos.settings import settings_of
 from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
-from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.drawing.scenario_space import (
     CONTENTION,
     FAULT_PERIOD,
@@ -287,21 +285,6 @@ def _deadlines(fixed: Keys, unit_us: int) -> list[Keys]:
     ]
 
 
-def _keys_for_progress(scenario: Scenario) -> Keys:
-    """Return keys that keep round trips below the timeouts, where progress needs that.
-
-    On a busy ordered link, each message takes as long as the slowest one before it, and then they
-    all queue at the processor. With per-slot phase 1, each timeout brings a higher ballot, so no
-    proposal might ever succeed.
-    """
-    is_at_risk = scenario.transport == "ordered" and settings_of(scenario).phase1 == "per-slot"
-    if not (is_at_risk and scenario.liveness_deadline_us):
-        return {}
-    typical_us = median_us(scenario.delay)
-    delay = f"uniform {duration(typical_us / 5)} {duration(2 * typical_us)}"
-    return {"delay": delay, "receive_cost": "0us", "send_cost": "0us"}
-
-
 def _may_lease(fixed: Keys) -> bool:
     # A lease is safe only within `max_clock_drift`, which the user's faults may exceed.
     return not any(fixed.get(key) for key in ("clocks", "faults", "nemesis"))
@@ -426,4 +409,4 @@ def _effective_values(learned: list[Any]) -> list[Any]:
     return list(dict.fromkeys(value for value in parts if value != NOOP))
 
 
-PAXOS_PROPERTIES = PropertyHooks(_space_of_variant, _effective_values, _keys_for_progress)
+PAXOS_PROPERTIES = PropertyHooks(_space_of_variant, _effective_values)

@@ -1,6 +1,7 @@
 """What `paxos-des run` says about a run of Paxos, and its columns in a sweep."""
 
-from paxos_des.cluster.result import Stats, Summary, format_counts
+from paxos_des.cluster.cluster import Cluster
+from paxos_des.cluster.result import StallReasons, Stats, Summary, format_counts
 from paxos_des.paxos.adapter.progress import scarce_slots
 from paxos_des.paxos.messages import KINDS, OF_QUORUM_CHECKS
 from paxos_des.paxos.settings import settings_of
@@ -60,6 +61,16 @@ def _unusual_quorums(scenario: Scenario) -> dict[str, str]:
     return {} if quorums.kind == "majority" else {"quorums": str(quorums)}
 
 
+def _watch_stalls(cluster: Cluster) -> StallReasons | None:
+    settings = settings_of(cluster.scenario)
+    has_two_quorums = settings.quorums.kind != "majority" and settings.phase1 == "stable"
+    if has_two_quorums or settings.reads == "lease" or settings.reconfiguration_lag != "never":
+        from paxos_des.paxos.adapter.stall_watch import StallWatch  # noqa: PLC0415 - few runs need it
+
+        return StallWatch(cluster).reasons
+    return None
+
+
 PAXOS_SUMMARY = Summary(
     counted_messages=tuple(kind.__name__ for kind in KINDS if kind not in OF_QUORUM_CHECKS),
     leased_reads=_leased_reads,
@@ -67,4 +78,5 @@ PAXOS_SUMMARY = Summary(
     awaited=_awaited,
     sweep_columns=PAXOS_COLUMNS,
     telling_settings=_unusual_quorums,
+    watch_stalls=_watch_stalls,
 )

@@ -208,6 +208,11 @@ class ProtocolDefinition(OldHooks):
         """Return whether the key `mutant_rules` can change a run."""
         return False
 
+    def has_corrected_leaders(self, scenario: "Scenario") -> bool:
+        """Return whether the key `progress_rules` can change what its servers do."""
+        # A subclass of the `Leader` of Paxos that configures itself is a plain node.
+        return any(hasattr(kind, "_lower_primary") for kind in self.classes)
+
     def key_needs(self, scenario: "Scenario") -> list[KeyNeed]:
         """Return what its own keys need to have an effect."""
         return []

@@ -31,9 +31,9 @@ class Fitter:
         protocol = protocol_named(parsed.get("protocol", usual.protocol))
         self._has_own_faults = sets_faults(protocol, parsed)
         self.misfit: str | None = None  # why no scenario has these keys
-        self._hooks = hooks_of(protocol, "testing")
+        hooks = hooks_of(protocol, "testing")
         try:
-            self.space: Space = self._hooks.scenario_space(protocol, parsed)
+            self.space: Space = hooks.scenario_space(protocol, parsed)
             self._legal = self._first_legal()
         except ScenarioError as error:
             self.misfit = str(error)
@@ -138,9 +138,6 @@ class Fitter:
         try:
             given = (key.partition(".")[0] for key in self._taken)
             scenario = Scenario(**keys, **self._fixed)
-            for key, value in self._hooks.needed_keys(scenario).items():
-                if key not in self._taken:
-                    scenario = scenario.replace(**{key: value})
             scenario = scenario.with_given_keys(given)
             unused_classes(scenario)  # the classes of the protocol may refuse it, too
         except ScenarioError as error:

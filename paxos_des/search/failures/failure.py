@@ -544,7 +544,8 @@ def _scenario_of_digest(scenarios: list[Scenario], saved: Failure) -> Scenario:
     # Correct code may fail by an unsound rule, so only the saved violation can select one.
     if same := [one.scenario for one in runs if _has_saved_violation(one, saved)]:
         return same[0]
-    runs = [one for one in runs if unsound_rules(one.scenario) == unsound_rules(scenarios[0])]
+    unsound = unsound_rules(scenarios[0], check)
+    runs = [one for one in runs if unsound_rules(one.scenario, check) == unsound]
     # Any protocol misses a deadline if clients ask the wrong group.
     failing = [one for one in runs if is_same_bug(one.first_violation, saved)]
     has_bug = failing and not is_final_check(scenarios[0], check)

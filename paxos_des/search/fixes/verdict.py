@@ -166,7 +166,7 @@ def _by_new_rules(replayed: Replayed) -> str:
     """Say if a run fails only by an old rule that correct code may fail by."""
     failure = replayed.similar or replayed.other or replayed.failure
     has_failed = failure is not replayed.failure or (replayed.run and replayed.run.first_violation)
-    if not has_failed or not (keys := unsound_rules(failure.scenario)):
+    if not has_failed or not (keys := unsound_rules(failure.scenario, failure.check)):
         return ""
     with quiet_nodes(), suppress(NotSimulatedError):
         run = failure.simulate(failure.scenario.replace(**keys), failure.schedule, record="nothing")

@@ -88,6 +88,9 @@ def test_waits_a_whole_period_before_it_asks_the_next_leader() -> None:
     assert client.primary == "leader-1"
     assert calls_of(client.on_timer, RETRY_TIMER) == [LATER]
     assert calls_of(client.on_timer, RETRY_TIMER) == [asked("leader-1", X), LATER]
+    assert client.primary == "leader-1"  # the first contact has been silent, too
+    client.on_message("leader-2", Redirect(0, "leader-1"))
+    client.on_timer(RETRY_TIMER)
     assert client.primary is None
 
 

@@ -1,0 +1,69 @@
+"""How the leaders and clients of Paxos act with `progress_rules = "v1"`.
+
+Failures that were saved with these rules need them for their digests. Each correction is in a
+method of its own. That method is replaced in the object, whose class may be a user's subclass.
+"""
+
+from collections.abc import Callable
+from types import MethodType
+from typing import Any
+
+from paxos_des.names import NodeId
+from paxos_des.node import Node
+from paxos_des.node.runtime.client import Client
+from paxos_des.paxos.basic_proposer import BasicProposer
+from paxos_des.paxos.leader import Leader
+from paxos_des.paxos.messages import Promise
+from paxos_des.paxos.proposer import Phase1
+
+
+def create_with_old_rules(
+    create: Callable[[NodeId], Node | type[Node]], name: NodeId
+) -> Node | type[Node]:
+    node = create(name)
+    if isinstance(node, Node):
+        _use_old_rules(node)
+    elif issubclass(node, Leader):
+        return _subclass_with_old_rules(node)
+    return node
+
+
+def _subclass_with_old_rules(kind: Any) -> type[Node]:  # noqa: ANN401 - its `__init__` is called
+    """Return the class for a leader that configures itself, and has no parts before it starts."""
+
+    def initialize(node: Node) -> None:
+        kind.__init__(node)
+        _use_old_rules(node)
+
+    return type(kind.__name__, (kind,), {"__init__": initialize, "__module__": kind.__module__})
+
+
+def _use_old_rules(node: Node) -> None:
+    if isinstance(node, Client):
+        vars(node).update(_keeps_primary=_nothing)
+    elif isinstance(node, Leader):
+        vars(node).update(_lower_primary=_nothing, _complete_reconfiguration=_nothing)
+        if node.lease is not None:
+            vars(node.lease).update(_repeat_prepare=_nothing)
+        if isinstance(node.proposer, BasicProposer):
+            vars(node.proposer).update(
+                _discover_again=MethodType(_discover_anew, node.proposer),
+                _answers_discovery=_has_same_ballot,
+                _count_if_missed=_nothing,
+                _fill_further=_nothing,
+            )
+        else:
+            vars(node.proposer).update(_is_due_to_lease=_nothing, _lacks_only_replaced=_nothing)
+
+
+def _nothing(*_: object) -> None:
+    """Replace a step that was left out, or a condition that never held."""
+
+
+def _discover_anew(proposer: BasicProposer, _: Phase1) -> None:
+    proposer.discovery = proposer.prepare_all()
+    proposer.discovery.was_idle = True
+
+
+def _has_same_ballot(promise: Promise, discovery: Phase1) -> bool:
+    return promise.ballot == discovery.ballot
