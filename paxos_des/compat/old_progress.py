@@ -40,20 +40,21 @@ def _subclass_with_old_rules(kind: Any) -> type[Node]:  # noqa: ANN401 - its `__
 
 def _use_old_rules(node: Node) -> None:
     if isinstance(node, Client):
-        vars(node).update(_keeps_primary=_nothing)
+        vars(node).update(_keeps_primary=_nothing, _knows_better=_nothing)
     elif isinstance(node, Leader):
         vars(node).update(_lower_primary=_nothing, _complete_reconfiguration=_nothing)
         if node.lease is not None:
             vars(node.lease).update(_repeat_prepare=_nothing)
-        if isinstance(node.proposer, BasicProposer):
-            vars(node.proposer).update(
-                _discover_again=MethodType(_discover_anew, node.proposer),
+        proposer = getattr(node.proposer.on_backoff, "__self__", node.proposer)  # behind a wrapper
+        if isinstance(proposer, BasicProposer):
+            vars(proposer).update(
+                _discover_again=MethodType(_discover_anew, proposer),
                 _answers_discovery=_has_same_ballot,
                 _count_if_missed=_nothing,
                 _fill_further=_nothing,
             )
         else:
-            vars(node.proposer).update(_is_due_to_lease=_nothing, _lacks_only_replaced=_nothing)
+            vars(proposer).update(_is_due_to_lease=_nothing, _lacks_only_replaced=_nothing)
 
 
 def _nothing(*_: object) -> None:

@@ -32,15 +32,11 @@ class Phase2(msgspec.Struct):
     was_idle: set[Slot] = set()  # in flight at the last look
 
 
-class Postponed(Preempted):
-    """Was refused only because of a lease. Other acceptors may still complete `phase1`."""
-
-    def __init__(self, phase1: Phase1) -> None:
-        self.phase1 = phase1
-
-
 class StableProposer(Proposer):
     """Keeps a window of slots in flight under one ballot. Other commands wait, oldest first."""
+
+    # A lease has made it back off. Meanwhile, other acceptors may still complete this phase.
+    _refused_for_lease: Phase1 | None = None
 
     def __init__(self, leader: "Leader") -> None:
         super().__init__(leader)
@@ -50,12 +46,14 @@ class StableProposer(Proposer):
         self.attempts = 0
 
     def start(self) -> None:
+        self._end_lease_wait()
         self.phase = self.prepare_all()
         self.attempts += 1
 
     def stop(self) -> None:
         if isinstance(self.phase, Preempted):
             self.leader.cancel_timer(BACKOFF)
+        self._end_lease_wait()
         self.phase = None
         self.waiting.clear()
         self.attempts = 0
@@ -65,44 +63,52 @@ class StableProposer(Proposer):
         self._use_window()
 
     def on_promise(self, sender: NodeId, promise: Promise) -> None:
-        phase = self.phase.phase1 if isinstance(self.phase, Postponed) else self.phase
+        phase = self.phase
         if not isinstance(phase, Phase1) or phase.ballot != promise.ballot:
             return
 
         phase.was_idle = False
         phase.promises[sender] = promise.votes
         if self.leader.configurations.is_phase1_from(phase.from_slot, phase.promises):
-            if isinstance(self.phase, Postponed):
-                self.leader.cancel_timer(BACKOFF)
+            self._end_lease_wait()
             self._begin_phase2(phase)
 
     def on_nack(self, nack: Nack) -> None:
         phase = self.phase
-        if isinstance(phase, Postponed) and nack.promised > phase.phase1.ballot:
-            self.phase = Preempted()
-        if not isinstance(phase, (Phase1, Phase2)) or phase.ballot != nack.ballot:
+        if not isinstance(phase, (Phase1, Phase2)):
+            return
+        if phase is self._refused_for_lease:  # it backs off already
+            if nack.promised > phase.ballot:
+                self.phase, self._refused_for_lease = Preempted(), None
+            return
+        if phase.ballot != nack.ballot:
             return
 
-        if isinstance(phase, Phase1):
-            self.phase = Postponed(phase) if self._is_due_to_lease(nack) else Preempted()
-        elif self._is_due_to_lease(nack):
-            return  # a quorum has promised without this acceptor
-        else:
-            self._take_back(phase)
+        if not self._is_due_to_lease(nack):
+            if isinstance(phase, Phase2):
+                self._take_back(phase)
             self.phase = Preempted()
+        elif isinstance(phase, Phase1):
+            self._refused_for_lease = phase
+        else:
+            return  # a quorum has promised without this acceptor
         self.back_off(None, attempts=self.attempts)
 
     def on_backoff(self, slot: Slot | None) -> None:
         assert slot is None
-        assert isinstance(self.phase, Preempted), self.phase
-        if isinstance(self.phase, Postponed):
-            phase = self.phase.phase1
-            is_current = phase.from_slot == self.leader.learner.first_unlearned
-            if phase.promises and is_current and self.attempts > BACKOFFS_DOUBLED:
-                self.phase = phase  # the lease does not end, and a new ballot loses the promises
-                self._repeat_prepare(phase)
-                return
-        self.start()
+        refused = self._refused_for_lease
+        if refused is not None:
+            self._refused_for_lease = None
+        if refused is None or isinstance(self.phase, Preempted):
+            assert isinstance(self.phase, Preempted), self.phase
+            self.start()
+        elif refused is self.phase:  # a subclass may have gone on without `_end_lease_wait`
+            is_current = refused.from_slot == self.leader.learner.first_unlearned
+            if refused.promises and is_current and self.attempts > BACKOFFS_DOUBLED:
+                # The lease does not end, and a new ballot loses the promises.
+                self._ask_unpromised(refused)
+            else:
+                self.start()
 
     def on_learned(self, slot: Slot) -> None:
         phase = self.phase
@@ -119,11 +125,11 @@ class StableProposer(Proposer):
 
     def resend(self) -> None:
         phase, configurations = self.phase, self.leader.configurations
-        if isinstance(phase, Phase1):
+        if isinstance(phase, Phase1) and phase is not self._refused_for_lease:
             if phase.was_idle and self._lacks_only_replaced(phase):
                 self.start()
             elif phase.was_idle:
-                self._repeat_prepare(phase)
+                self._ask_unpromised(phase)
             phase.was_idle = True
         elif isinstance(phase, Phase2):
             for slot, value in phase.in_flight.items():
@@ -184,13 +190,18 @@ class StableProposer(Proposer):
         """Return whether an acceptor has refused a `Prepare` without naming a higher ballot."""
         return self.leader.lease is not None and nack.slot is None and nack.promised <= nack.ballot
 
+    def _end_lease_wait(self) -> None:
+        if self._refused_for_lease is not None:
+            self._refused_for_lease = None
+            self.leader.cancel_timer(BACKOFF)
+
     def _lacks_only_replaced(self, phase: Phase1) -> bool:
         """Return whether phase 1 waits only for acceptors whose slots are all learned by now."""
         first = self.leader.learner.first_unlearned
         configurations = self.leader.configurations
         return configurations.can_change and configurations.is_phase1_from(first, phase.promises)
 
-    def _repeat_prepare(self, phase: Phase1) -> None:
+    def _ask_unpromised(self, phase: Phase1) -> None:
         acceptors = self.leader.configurations.acceptors_from(phase.from_slot)
         self.ask_again(acceptors, phase.promises, Prepare(phase.ballot, from_slot=phase.from_slot))
 

@@ -182,8 +182,7 @@ def sweep(
     idle = IdleSettings(watches.values())
     idle.warn(are_runs_over=False)
     done = wanted_runs - sum(len(task.seeds) for _, task in todo)
-    violated = 0
-    stalls = StallWarnings()
+    violated, stalls = 0, StallWarnings()
     with _results(_with_first_marked([task for _, task in todo]), jobs, executor) as results:
         finished = zip(todo, results, strict=True)
         for key, group in groupby(finished, key=lambda pair: pair[0][0]):

@@ -342,3 +342,9 @@ def test_a_method_that_no_longer_runs_is_no_fix():
     replayed = replay_failure(with_class(failure_of(ClearsPromises), Misspelled))
 
     assert (replayed.verdict, "on_reboot never ran" in replayed.reason) == ("unknown", True)
+
+    class HasOwnStart(Misspelled):
+        def __init__(self, *arguments, **options):
+            super().__init__(*arguments, **options)
+
+    assert replay_failure(with_class(failure_of(ClearsPromises), HasOwnStart)).verdict == "ok"

@@ -9,6 +9,7 @@ from shell import in_process
 from sizes import sized
 
 from paxos_des import Scenario, simulate
+from paxos_des.paxos import Leader, StableProposer
 from paxos_des.sweep import sweep
 from tests.paxos.everyday_clusters import draw, misses
 
@@ -57,6 +58,7 @@ def test_the_old_rules_break_that_law(seed):
         ("idle-change", {}, 10, 50),
         ("idle-change", {"phase1": "per-slot"}, 10, 50),
         ("missed-slots", {}, 12_000, 45),
+        ("redirect-loop", {}, 10, 330),
         ("short-lag", {}, 5_000, 60),
     ],
 )
@@ -77,6 +79,19 @@ def test_a_leader_does_not_redirect_to_a_primary_that_it_no_longer_hears():
     run = simulate(stall("silent-follower", leaders=3, first_contact="leader-1", faults=faults))
 
     assert list(run.stats.reply_us) == [6_000]
+
+
+def test_a_subclass_sees_phase_1_while_a_lease_is_in_the_way():
+    class ReadsPhase(StableProposer):
+        def _begin_phase2(self, phase1):
+            assert self.phase is phase1
+            super()._begin_phase2(phase1)
+
+    class Mine(Leader):
+        def __init__(self, *arguments):
+            super().__init__(*arguments, stable=ReadsPhase)
+
+    assert simulate(stall("one-refusal", protocol=Mine)).finished
 
 
 def test_a_lease_at_one_acceptor_does_not_cost_the_promises_of_each_round():

@@ -101,13 +101,14 @@ class PendingRequest(msgspec.Struct):
     tried: NodeId | None = None  # by the last retry
     was_redirected: bool = False
     was_idle: bool = False  # it was open at the last timeout already
+    silent: NodeId | None = None  # the leader at which it has last timed out
 
     def try_next(self, leaders: tuple[NodeId, ...]) -> None:
         """Choose the leader after the one that did not answer. After as many retries as there are
         leaders, choose the one after the last choice, and ignore redirects: they may always lead to
         a leader that has failed.
         """
-        before = self.leader
+        before = self.silent = self.leader
         if self.tried is not None and self.retries >= len(leaders):
             before = self.tried
         self.leader = self.tried = leaders[(leaders.index(before) + 1) % len(leaders)]
@@ -298,12 +299,18 @@ class Client(Node):
         asking = self.asking.get(redirect.sequence)
         if asking is None or asking.was_redirected or asking.leader == redirect.primary:
             return
-        if not self.config.asks_any:
+        if not (self.config.asks_any or self._knows_better(asking, redirect)):
             self.primary = redirect.primary
         asking.leader = redirect.primary
         asking.was_redirected = True
         asking.was_idle = False
         self.send(asking.leader, Request(asking.command))
+
+    def _knows_better(self, asking: PendingRequest, redirect: Redirect) -> bool:
+        """Return whether a redirect leads back to a leader that has not answered, while a third one
+        is the primary. Otherwise, each old request would take all new ones there, too.
+        """
+        return redirect.primary == asking.silent and self.primary not in (None, asking.leader)
 
     def _ask_more(self) -> None:
         below = self._ask_below()

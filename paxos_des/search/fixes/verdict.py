@@ -28,6 +28,7 @@ from paxos_des.errors import (
     raise_if_from_outside,
     short_repr,
 )
+from paxos_des.names import is_of_package
 from paxos_des.node.runtime.roster import BEGINS_RECOVERY, never_recovers
 from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocol.nodes_needed import declaration_of
@@ -217,7 +218,9 @@ def _replay_watching_methods(failure: Failure, *, keeps_horizon: bool) -> Replay
     if replayed.verdict != "ok" or not unused.names:
         return replayed
     (sentence,) = never_ran_sentences([("", unused.names)])
-    if unused.names == every:
+    # `__init__` always runs, and is not watched.
+    homes = (kind.__init__.__module__ for kind in failure.scenario.definition.classes)
+    if unused.names == every and all(map(is_of_package, homes)):
         reason = f"{failure.check} is no longer violated, but {sentence}"
         return Replayed(failure, "unknown", reason, replayed.run)
     return replace(replayed, reason=f"{replayed.reason}. {sentence}")
