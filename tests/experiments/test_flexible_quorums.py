@@ -176,10 +176,10 @@ def test_a_leader_that_stays_finds_its_small_quorum_where_a_new_one_finds_none()
     for k, shares in table.groupby("phase_2_quorum")["availability"]:
         error = shares.std() / sqrt(len(shares))
         assert abs(shares.mean() - answered(ACCEPTORS, k, 40, 10, sent_at_s)) < 4 * error + 0.001
-        assert shares.mean() > up[k]
+        assert shares.mean() >= up[k]
+        assert up[k] == pytest.approx(binom.sf(k - 1, ACCEPTORS, 0.8), abs=0.03)
 
-    assert up[1] < 0.35
-    assert up[1] == up[ACCEPTORS], "the seeds are the same, so acceptors crash at the same times"
+    assert up[ACCEPTORS] < 0.35, "a new leader needs as many if phase 2 needs one"
 
 
 def test_measured_latencies_are_those_of_the_simulation_and_7_ms_more() -> None:
