@@ -65,7 +65,9 @@ from paxos_des.sim.events import LearnEvent, PrimaryEvent
 RESEND = Timer("resend")
 FILL = Timer("fill")
 NOOPS_AT_ONCE = 500
-"""At each look at a reconfiguration. Its lag may be a million slots."""
+"""So many may be open for a reconfiguration. Without a quorum, each is sent again and again."""
+NOOPS_MAX = 10_000
+"""A longer lag is left to requests. It may be a million slots."""
 
 
 class Leader(Node):
@@ -508,8 +510,8 @@ class Leader(Node):
         if not self.configurations.can_change or self.settings.max_slots is not None:
             return
         start, self._awaited_start = self._awaited_start, self.configurations.now.start
-        if self.next_slot < start:
-            self.proposer.propose_noops(min(start, self.next_slot + NOOPS_AT_ONCE))
+        if 0 < start - self.next_slot <= NOOPS_MAX:
+            self.proposer.propose_noops(min(start, self.learner.first_unlearned + NOOPS_AT_ONCE))
 
     # Slots.
 

@@ -169,3 +169,10 @@ def test_requests_are_spread_or_a_warning_says_that_they_are_not(keys):
 
     is_spread = [*first_asked.values()].count("leader-0") == 6
     assert is_spread != ("spread" in warnings_of(simulate, scenario))
+
+
+@pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+def test_no_noops_fill_a_huge_lag():
+    run = simulate(stall("idle-change", reconfiguration_lag=10**6, faults=[]))
+
+    assert not any("noop" in history for history in run.leader_histories.values())
