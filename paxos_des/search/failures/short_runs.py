@@ -17,7 +17,7 @@ from paxos_des.cluster.run import Run, require_simulated, simulate
 from paxos_des.errors import InputError, NotSimulatedError, ScenarioError
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import DEFAULT_SEARCH, PROGRESS, Failure
-from paxos_des.search.failures.similar_runs import Budget, as_searched
+from paxos_des.search.failures.similar_runs import ReplayBudget, as_searched
 from paxos_des.search.failures.size_limits import limit_trace
 from paxos_des.sim.events import CompleteEvent, InvokeEvent, TimerEvent
 
@@ -103,7 +103,7 @@ def sampled_scenario(scenario: Scenario, *, is_short: bool) -> Scenario:
 def take_sample(searched: Scenario, events: int, *, is_short: bool) -> Sample:
     """Run the first seeds of a scenario, until they have had so many events."""
     scenario = sampled_scenario(searched, is_short=is_short)
-    budget = Budget(events, START_EVENTS)
+    budget = ReplayBudget(events, START_EVENTS)
     seeds, stuck, undecided = 0, [], []
     while not budget.is_spent and seeds < SEEDS_MAX:
         run = run_until_silent(scenario, seeds)

@@ -28,7 +28,7 @@ SEARCH_S = 10.0
 """The CPU time after which a search ends in any case: events of a hosted library can be slow."""
 
 
-class Budget:
+class ReplayBudget:
     """What one loop that tests a fix may spend: some events, and `SEARCH_S` of CPU time."""
 
     def __init__(self, events: int, events_per_start: int = EVENTS_PER_START) -> None:
@@ -101,7 +101,7 @@ def find_again(failure: Failure, events: int, others: OtherBugs | None = None) -
     """Search for a failure in similar runs, until they have had so many events; None if none has
     it.
     """
-    budget = Budget(events)
+    budget = ReplayBudget(events)
     costs: dict[tuple[Schedule, int | None], int] = {}
     for number in count():
         if budget.is_spent:

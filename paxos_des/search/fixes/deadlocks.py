@@ -39,7 +39,7 @@ from paxos_des.search.failures.short_runs import (
     sampled_scenario,
     take_sample,
 )
-from paxos_des.search.failures.similar_runs import SEARCH_S, Budget
+from paxos_des.search.failures.similar_runs import SEARCH_S, ReplayBudget
 from paxos_des.search.failures.size_limits import limit_trace
 from paxos_des.search.fixes.search_again import Searched, SeededRun, searched_scenario
 from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario, fitter_around
@@ -226,7 +226,7 @@ class _Judge:
         fitter = fitter_around(scenario)
         options = [] if fitter.misfit else fitter.space[CONTENTION].options
         options = [option for option in options if "liveness_deadline" in option]
-        budget = Budget(self._events if options else 0)
+        budget = ReplayBudget(self._events if options else 0)
         while not budget.is_spent:
             fitter.space[CONTENTION] = Aspect([options[self._deadline_runs % len(options)]])
             seed, self._deadline_runs = self._deadline_runs, self._deadline_runs + 1

@@ -12,8 +12,8 @@ from paxos_des.errors import ScenarioError
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import BEFORE_VARYING, DEFAULT_SEARCH, Failure, is_same_bug
 from paxos_des.search.failures.similar_runs import (
-    Budget,
     OtherBugs,
+    ReplayBudget,
     as_searched,
     failure_of_schedule,
 )
@@ -48,7 +48,7 @@ def search_again(failure: Failure, events: int, others: OtherBugs) -> Searched:
     checks = tuple(dict.fromkeys((*others.checks(failure.check), "liveness")))
     strategy, searched = _strategy_of(failure, checks), Searched()
     watch = SettingsWatch(searched_scenario(failure))  # without one, each run gives its warnings
-    budget = Budget(events)
+    budget = ReplayBudget(events)
     for seed in count():
         if searched.failure or budget.is_spent:
             break

@@ -15,8 +15,8 @@ from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures.failure import Failure, allows_any_timing
 from paxos_des.search.failures.possible_runs import range_of
 from paxos_des.search.failures.similar_runs import (
-    Budget,
     OtherBugs,
+    ReplayBudget,
     Schedule,
     as_searched,
     similar_failure,
@@ -34,7 +34,7 @@ def find_stretched(failure: Failure, events: int, others: OtherBugs) -> Failure 
     """Search for the bug in stretched runs, until they have had so many events."""
     if failure.scenario.default_seed is not None:  # any protocol misses a deadline in the end
         return None
-    tried, budget = {failure.schedule}, Budget(events)
+    tried, budget = {failure.schedule}, ReplayBudget(events)
     for scenario, schedule in _stretched_runs(failure):
         if budget.is_spent:
             break
