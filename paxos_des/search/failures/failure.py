@@ -559,7 +559,8 @@ def _has_saved_violation(run: Run, saved: Failure) -> bool:
     violation = run.first_violation
     if violation is None or violation.line is None or run.unused_overrides:
         return False
-    return violation.time_us == saved.time_us and is_same_bug(violation, saved)
+    has_moved = violation.line != saved.violation.line
+    return has_moved and violation.time_us == saved.time_us and is_same_bug(violation, saved)
 
 
 def _numbered(override: Choice, number: int) -> Choice:
