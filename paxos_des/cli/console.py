@@ -123,10 +123,16 @@ def print_table(rows: Iterable[Row]) -> None:
     sys.stdout.write(re.sub(r" +$", "", captured.get(), flags=re.MULTILINE))
 
 
-def print_command(title: str, command: str) -> None:
-    """Print what to do next: a command that can be copied."""
-    print_text(f"{title}:")
+def print_command(title: str, command: str, *, apart: bool = False) -> None:
+    """Print what to do next: a command that can be copied; with `apart`, after an empty line."""
+    print_text(*[""] * apart, f"{title}:")
     sys.stdout.write(wrap_command(printable(command), _console().width))
+
+
+def print_pictures(*files: Path | None) -> None:
+    for file in files:
+        if file is not None and not is_standard_output(file):
+            print_text(f"Saved {file}: open it in a browser.")
 
 
 def print_page(text: str) -> None:

@@ -2,13 +2,13 @@
 
 import json
 import logging
-import os
 import re
 import signal
 import threading
 from _thread import interrupt_main
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from glob import glob
 from itertools import count
 from pathlib import Path
 from textwrap import shorten
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import msgspec
 
 from paxos_des.checks.suite import Suite
-from paxos_des.cli.console import print_command, print_text
+from paxos_des.cli.console import print_command
 from paxos_des.cluster.check_selection import make_saved_suite
 from paxos_des.cluster.corrected_rules import old_rules_of_checks
 from paxos_des.cluster.run import Run
@@ -35,6 +35,7 @@ from paxos_des.search.failures.saved_scenario import (
     scenario_without_code,
 )
 from paxos_des.search.failures.shell_commands import (
+    check_options,
     file_command,
     path_word,
     plugin_options,
@@ -88,23 +89,25 @@ def command_of_fuzzed_seed(
     names_protocol = protocol is not None or any(one.startswith("protocol=") for one in settings)
     if run.seed is None or run.verdict == "violated" or not names_protocol:
         return None
-    words = words_of_scenario(None, settings, protocol, run.scenario)
-    words += [word for one in checks for word in ("--check", one)]
+    words = words_of_scenario(None, settings, protocol, run.scenario) + check_options(checks)
     return shell_command("run", *words, "--seed", str(run.seed), "--strategy", "coverage-guided")
 
 
 def print_run_of_fuzz(command: str | None) -> None:
     if command is not None:
-        print_text("")
-        print_command(
-            "`fuzz` varies the scenario for each seed. To get its run of this seed", command
-        )
+        title = "`fuzz` varies the scenario for each seed. To get its run of this seed"
+        print_command(title, command, apart=True)
 
 
 def new_folder() -> str:
     """Return a folder for a printed `fuzz` command, which refuses that of another search."""
-    names = (f"found-{number}" if number > 1 else "found" for number in count(1))
-    return next(name for name in names if not os.path.lexists(name))
+    return free_name("found")
+
+
+def free_name(stem: str, ending: str = "") -> str:
+    """Return a stem, with a number if this folder has it with an `ending`, which may have a `*`."""
+    names = (f"{stem}-{number}" if number > 1 else stem for number in count(1))
+    return next(name for name in names if not glob(name + ending))  # noqa: PTH207 - it finds broken links
 
 
 @contextmanager

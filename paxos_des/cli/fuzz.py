@@ -47,14 +47,12 @@ from paxos_des.node.runtime.own_methods import ignores_requests
 from paxos_des.node.runtime.roster import ENDS_RECOVERY
 from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.failure_text import summary_of_file
-from paxos_des.report.scenario_text import besides_overrides, describe_scenario
-from paxos_des.report.story.changes import first_lines
+from paxos_des.report.scenario_text import besides_overrides
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
 from paxos_des.search.failures.shell_commands import (
-    file_command,
     is_importable,
     opener,
     shell_command,
@@ -68,7 +66,6 @@ from paxos_des.search.fuzzing.report import CONFIDENCE, DEFAULT_SEEDS, Bug, Fuzz
 from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.untried import options_for_deadline
 from paxos_des.search.fuzzing.worker import StuckSchedule
-from paxos_des.sim.describe import MOVED_TIMERS
 from paxos_des.support.time_limit import TimeIsUp, closing_time_s, seconds_left, time_limit
 from paxos_des.testing.pytest_plugin import failure_folder
 from paxos_des.workers.dask_cluster import count_workers, requested_executor
@@ -156,7 +153,8 @@ def fuzz(  # noqa: PLR0913 - one for each option
                 else:
                     printer.print_new(one)
                     _write(one, words)
-                    _print_next_step(one, out, [*words, *["--no-shrink"] * no_shrink])
+                    if one.bugs and out is None and not _is_unsafe_elsewhere(one):
+                        _print_save_command(one, [*words, *["--no-shrink"] * no_shrink])
     return EXIT_CODES[report.verdict]
 
 
@@ -191,24 +189,30 @@ class _BugPrinter:
                     self._print(bug, report)
                 page, self._told = _page_of(bug, self._folder, report, self._told), None
                 with _printing():
-                    self._print_page(bug, page, report)
+                    if page is not None:
+                        print_page(printable(f"page      {page}"))
+                    elif self._folder is not None and seconds_left() <= 0:
+                        print_late_page(self._folder / bug.report.file, report.scenario.protocol)
 
     def _print(self, bug: Bug, report: FuzzReport) -> None:
-        failure, folder = bug.failure, self._folder
+        failure, words = bug.failure, self._words_of(report.scenario)
+        file = self._folder / bug.report.file if self._folder else _saved_for_now(failure)
         # Further failures of one check often have the same cause.
         is_known = any(_kind_of(one) == _kind_of(bug) for one in self._printed)
-        is_short = is_known or report.ended == "interrupted"
-        text = "" if is_short else self._explanation(failure, folder and folder / bug.report.file)
-        rows = [*(() if text else _causes(failure)), *_origin(bug, folder)]
+        is_short = (is_known and not bug.proves_unsafe) or report.ended == "interrupted"
+        text = "" if is_short else self._explanation(failure, file)
         if not self._printed:
             _print_title(report)
-        if report.about_safety not in (None, self._about_safety):
-            self._print_safety(report)
+        if report.about_safety != self._about_safety:
+            self._about_safety = report.about_safety
+            _print_safety(report, words)
         self._printed.append(bug)
         print_page(f"\n{text or printable(str(failure.violation))}\n")
-        print_table(rows)
-        command = _command(bug, report, self._words_of(report.scenario))
-        print_page(printable(f"unshrunk  {command}"))
+        rows = [("schedule", _size_of(bug, is_first=len(self._printed) == 1))]
+        print_table([*rows, ("saved", str(file))] if self._folder else rows)
+        if file is not None and not text:
+            print_page(printable(f"steps     {opener(failure, file)()}"))
+        print_page(printable(f"unshrunk  {_command(bug, report, words)}"))
         if self._has_tokens:
             token = token_of(failure, ARGUMENT_MAX)
             command = (
@@ -216,20 +220,9 @@ class _BugPrinter:
             )
             print_page(f"token     {command}")
 
-    def _print_safety(self, report: FuzzReport) -> None:
-        self._about_safety = report.about_safety
-        print_text("", printable(self._about_safety or ""))
-        command = _safety_command(report, self._words_of(report.scenario))
-        if command is not None:
-            is_unsafe = report.safety is not None and report.safety.verdict == "violated"
-            print_command("To see how" if is_unsafe else "To test it from now on", command)
-            if is_unsafe:
-                print_text("", "The run below is shrunk to a broken classic rule, not to that law.")
-
     def _explanation(self, failure: Failure, file: Path | None) -> str:
         """Return the text of `show`; none if the run has no end, is another one in this process, or
-        the time is up. A failure without a file gets a temporary one, so that its steps can be
-        opened.
+        the time is up.
         """
         from paxos_des.report.page.page import explanation_for_page  # noqa: PLC0415 - few searches need it
 
@@ -239,18 +232,11 @@ class _BugPrinter:
             run = failure.replay("trace")
             if not is_same_bug(run.first_violation, failure):
                 return ""
-            if file is not None and (told := explanation_for_page(run)):
+            if self._folder and file and (told := explanation_for_page(run)):
                 self._told = told
                 return told.with_next_step(opener(failure, file))
-            file = file or _saved_for_now(failure)
             return str(explanation_of(run)) if file is None else summary_of_file(failure, file, run)
         return ""
-
-    def _print_page(self, bug: Bug, page: Path | None, report: FuzzReport) -> None:
-        if page is not None:
-            print_page(printable(f"page      {page}"))
-        elif self._folder is not None and seconds_left() <= 0:
-            print_late_page(self._folder / bug.report.file, report.scenario.protocol)
 
 
 @contextmanager
@@ -259,6 +245,22 @@ def _printing() -> Iterator[None]:
     with suppress(BrokenPipeError):
         yield
         sys.stdout.flush()
+
+
+def _print_safety(report: FuzzReport, words: Sequence[str]) -> None:
+    """Print the answer for a variant, and a command unless the run below shows that answer."""
+    print_text("", report.about_safety or "")
+    if _is_unsafe_elsewhere(report):
+        command = _safety_command(report, words, "--out", new_folder())
+        print_command("To see how (the run below shows only a broken classic rule)", command)
+    elif report.safety is not None and report.safety.check is None:
+        print_command("If that is intended, test only its safety", _safety_command(report, words))
+
+
+def _is_unsafe_elsewhere(report: FuzzReport) -> bool:
+    """Return whether `safety` is violated, but in none of the runs that are printed."""
+    is_unsafe = report.safety is not None and report.safety.check is not None
+    return is_unsafe and not any(bug.proves_unsafe for bug in report.bugs)
 
 
 def _kind_of(bug: Bug) -> tuple[object, ...]:
@@ -276,22 +278,30 @@ def _page_of(
 
 def _write(report: FuzzReport, words: Sequence[str]) -> None:
     """Print what is known only at the end. The title stands above the bugs, if there are any."""
-    scenario = report.scenario
     if not report.bugs:
         _print_title(report)
+    _print_advice(report, words)
+    print_text("")
+    rows = [*_verdicts(report), *caveat_rows(report.no_contact, report.tolerated, report.logged)]
+    rows += reached_rows(report.reached, "schedule")
+    print_table([*rows, *(() if report.bugs else _coverage(report)), *_results(report)])
+
+
+def _print_advice(report: FuzzReport, words: Sequence[str]) -> None:
+    """Print what the search has shown apart from its bugs, and what to do about that."""
+    scenario = report.scenario
     if report.about_five_nodes is not None:
         print_text("", printable(report.about_five_nodes))
         print_command("To shrink and explain it", _five_nodes_command(report, words))
         print_text("", _DECLARE_SIZES)
-    print_text("")
-    print_table([*_verdicts(report), *_coverage(report), *_results(report)])
     if report.no_contact:
         print_text("", f"This says nothing about a cluster, because {NO_CONTACT}.")
     elif report.outcome == "ok":
         print_text("", _confidence(report))
     if command := report.stuck_command("--out", new_folder()):
-        print_text("")
-        print_command("To shrink and explain the first schedule that was stuck", command)
+        print_command(
+            "To shrink and explain the first schedule that was stuck", command, apart=True
+        )
         kinds = scenario.definition.kinds
         asked = [kind for group, kind in kinds.items() if group in scenario.groups_asked]
         if scenario.requests and asked and all(map(ignores_requests, asked)):
@@ -299,61 +309,41 @@ def _write(report: FuzzReport, words: Sequence[str]) -> None:
         elif spare_nodes(scenario) and None in map(declaration_of, kinds.values()):
             print_text("", _MEANT_TO_WAIT)
     elif not report.bugs and (command := report.late_command("--out", new_folder())):
-        print_text("")
-        print_command("To shrink and explain the first schedule that was late", command)
+        print_command("To shrink and explain the first schedule that was late", command, apart=True)
 
 
-def _print_next_step(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> None:
-    """Print the command that draws the first failure, or else the one that saves them all."""
-    if not report.bugs:
-        return
-    is_one = len(report.bugs) == 1
-    is_unsafe = report.safety is not None and report.safety.verdict == "violated"
-    if is_unsafe and (command := _safety_command(report, words, "--out", new_folder())):
-        title = f"To save the violation of {SAFETY}, which a repair has to end"
-    elif folder is None:
-        title = f"To save {'it' if is_one else 'each'} with a web page and a regression test"
-        options = [word for check in report.named_checks for word in ("--check", check)]
-        options += _options_to_find(report, report.bugs[0].report.seed, report.bugs[-1].report.seed)
-        command = shell_command("fuzz", *words, *options, "--out", new_folder())
-    else:
-        title = f"To see all events of {'it' if is_one else 'the first one'}"
-        file = folder / report.bugs[0].report.file
-        command = file_command("show", file, report.scenario.protocol, "--all")
-    print_text("")
-    print_command(title, command)
+def _print_save_command(report: FuzzReport, words: Sequence[str]) -> None:
+    seeds = _seeds_to_find(report, report.bugs[0].report.seed, report.bugs[-1].report.seed)
+    command = _search(report, [*words, *report._check_options], seeds, "--out", new_folder())
+    which = "it" if len(report.bugs) == 1 else "each"
+    print_command(f"To save {which} with a web page and a regression test", command, apart=True)
 
 
-def _options_to_find(report: FuzzReport, first: int, last: int) -> list[str]:
-    """Return the options of a search that has the same schedules for these seeds."""
-    seeds = f"{report.seeds.start if report.learns else first}:{last + 1}"
-    return [*_strategy_option(report), "--seeds", seeds]
+def _seeds_to_find(report: FuzzReport, first: int, last: int) -> str:
+    """Return the seeds of a search that has the same schedules from `first` to `last`."""
+    return f"{report.seeds.start if report.learns else first}:{last + 1}"
 
 
-def _strategy_option(report: FuzzReport) -> list[str]:
-    return [] if report.strategy == DEFAULT else ["--strategy", report.strategy]
+def _search(report: FuzzReport, words: Sequence[str], seeds: str, *more: str) -> str:
+    strategy = [] if report.strategy == DEFAULT else ["--strategy", report.strategy]
+    return shell_command("fuzz", *words, *strategy, "--seeds", seeds, *more)
 
 
-def _safety_command(report: FuzzReport, words: Sequence[str], *more: str) -> str | None:
-    """Return the command that shows a violation of `safety`, or else the one that searches for one.
-    None if the violation is among the bugs of the report.
-    """
-    safety = report.safety
-    if safety is None or any(bug.failure.check == safety.check for bug in report.bugs):
-        return None
-    seeds = str(max(safety.schedules, len(DEFAULT_SEEDS)))
-    options = [*_strategy_option(report), "--seeds", seeds, "--max-failures", "1"]
-    if safety.check is not None:
-        options = _options_to_find(report, safety.seed, safety.seed)
-    return shell_command("fuzz", *words, "--check", SAFETY, *options, *more)
+def _safety_command(report: FuzzReport, words: Sequence[str], *more: str) -> str:
+    """Return the command that repeats the violation of the search with `safety`, or seeks one."""
+    safety, words = report.safety, [*words, "--check", SAFETY]
+    assert safety is not None, report.outcome
+    if _is_unsafe_elsewhere(report):
+        return _search(report, words, _seeds_to_find(report, safety.seed, safety.seed), *more)
+    seeds = max(safety.schedules, len(DEFAULT_SEEDS))
+    return _search(report, words, str(seeds), "--max-failures", "1")
 
 
 def _five_nodes_command(report: FuzzReport, words: Sequence[str]) -> str:
     """Return the command whose search ends with the violation with five nodes."""
     assert report.with_five_nodes is not None, report.outcome
     start, stop = report.with_five_nodes.seeds
-    options = [word for check in report.named_checks for word in ("--check", check)]
-    options += ["--set", f"nodes={FIVE}", "--seeds", f"{start}:{stop}"]
+    options = [*report._check_options, "--set", f"nodes={FIVE}", "--seeds", f"{start}:{stop}"]
     return shell_command("fuzz", report.scenario.definition.preset, *words, *options)
 
 
@@ -363,7 +353,7 @@ def _command(bug: Bug, report: FuzzReport, words: Sequence[str]) -> str:
 
 
 def _verdicts(report: FuzzReport) -> Iterator[Row]:
-    """Yield how the schedules have ended."""
+    """Yield how the schedules have ended, and all that can make the verdict unknown."""
     done, asked = report.schedules, len(report.seeds)
     ok = done - report.violated - report.unknown
     early = f" of {asked:,}" if done < asked else ""
@@ -384,8 +374,12 @@ def _verdicts(report: FuzzReport) -> Iterator[Row]:
     if (late := report.first_late) is not None:
         runs = f"{pluralize(report.late, 'schedule')} missed the deadline but not a longer one"
         yield "late", f"{runs}, first with seed {late.seed}: {late.message}"
-    for one in report.reasons.values():
-        yield "unknown", f"{one}{report.about_seed(one.seed)}"
+    yield from _doubts(report)
+    if not report.bugs:
+        yield from _missing_marks(report)
+        for one in report.reasons.values():
+            yield "unknown", f"{one}{report.about_seed(one.seed)}"
+        yield from _skipped(report)
 
 
 def _coverage(report: FuzzReport) -> Iterator[Row]:
@@ -404,8 +398,6 @@ def _coverage(report: FuzzReport) -> Iterator[Row]:
         options = is_selected and options_for_deadline(scenario, report.strategy)
         advice = f"; to check that, add {options}" if options else ""
         yield "unanswered", f"requests in {runs}{advice}"
-    yield from caveat_rows(report.no_contact, report.tolerated, report.logged)
-    yield from _marks(report)
     if report.is_drawn:
         yield "varied", "the size, settings and faults of the cluster, except for what you have set"
     elif report.varied:
@@ -414,8 +406,7 @@ def _coverage(report: FuzzReport) -> Iterator[Row]:
         yield "never ran", ", ".join(report.never_ran)
     if report.never_sent:
         yield "never sent", ", ".join(report.never_sent)
-    yield from _skipped(report)
-    yield from (("not tried", one) for one in (() if report.bugs else report.not_tried))
+    yield from (("not tried", one) for one in report.not_tried)
 
 
 def _results(report: FuzzReport) -> Iterator[Row]:
@@ -437,6 +428,10 @@ def _results(report: FuzzReport) -> Iterator[Row]:
         end = ", or the search had ended" if report.ended in _ENDS else ""
         why = f"the earlier failures all looked like the same bug{end}"
         yield "not shrunk", f"{left}, because {why}"
+
+
+def _doubts(report: FuzzReport) -> Iterator[Row]:
+    """Yield the schedules whose result cannot be trusted."""
     if report.not_reproduced:
         failures = pluralize(len(report.not_reproduced), "failure")
         seed, reason = next(iter(report.not_reproduced.items()))
@@ -451,8 +446,7 @@ def _results(report: FuzzReport) -> Iterator[Row]:
         yield "errors", f"an assertion failed in {runs}, {first}"
 
 
-def _marks(report: FuzzReport) -> Iterator[Row]:
-    yield from reached_rows(report.reached, "schedule")
+def _missing_marks(report: FuzzReport) -> Iterator[Row]:
     for name in report.never_reached:
         hint = mark_hint(name, report.scenario, report.reached)
         why = "so no node recovers: try the scenario `lasting`" if name == ENDS_RECOVERY else None
@@ -482,17 +476,15 @@ def _skipped(report: FuzzReport) -> Iterator[Row]:
         yield "unanswered", f"requests in {pluralize(report.unanswered, 'schedule')}"
 
 
-def _origin(bug: Bug, folder: Path | None) -> Iterator[Row]:
-    """Yield the size of a failure, and its file."""
+def _size_of(bug: Bug, *, is_first: bool) -> str:
     failure = bug.failure
     is_as_found = bug.report.is_unfinished and failure.original is None
     before = "not shrunk" if is_as_found else f"{bug.report.before:,} before shrinking"
     cut = "shrinking was cut short, so " * (SHRINKING in failure.found)
     more = "" if bug.report.is_minimal else f"; {cut}`paxos-des shrink` may make it smaller"
     size = f"{pluralize(len(failure.schedule), 'override')}, {before}"
-    yield "schedule", f"{size}{besides_overrides(failure.scenario)} ({_OVERRIDE}){more}"
-    if folder is not None:
-        yield "saved", str(folder / bug.report.file)
+    meaning = f" ({_OVERRIDE})" if is_first else ""
+    return f"{size}{besides_overrides(failure.scenario)}{meaning}{more}"
 
 
 def _saved_for_now(failure: Failure) -> Path | None:
@@ -505,15 +497,6 @@ def _saved_for_now(failure: Failure) -> Path | None:
             failure.save(file)
             return file
     return None
-
-
-def _causes(failure: Failure) -> Iterator[Row]:
-    """Yield the scenario, the faults and the overrides of a failure."""
-    yield "scenario", describe_scenario(failure.scenario)
-    schedule, faults = failure.words()
-    yield from (("", f"- {one}") for one in first_lines([*faults, *schedule]))
-    if failure.scenario.may_break_timing:
-        yield "", MOVED_TIMERS
 
 
 def _confidence(report: FuzzReport) -> str:
@@ -571,7 +554,7 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
         "failures": [
             _bug_document(bug, folder, _command(bug, report, words)) for bug in report.bugs
         ],
-        "safety": _safety_document(report, _safety_command(report, words)),
+        "safety": _safety_document(report, words),
         "not_shrunk": report.not_shrunk,
         "not_replayed": [list(one) for one in report.not_reproduced.items()],
         "difference": report.difference,
@@ -589,9 +572,10 @@ def _document(report: FuzzReport, folder: Path | None, words: Sequence[str]) -> 
     }
 
 
-def _safety_document(report: FuzzReport, command: str | None) -> dict[str, Any] | None:
+def _safety_document(report: FuzzReport, words: Sequence[str]) -> dict[str, Any] | None:
     if (safety := report.safety) is None:
         return None
+    is_among_bugs = any(bug.failure.check == safety.check for bug in report.bugs)
     return {
         "verdict": safety.verdict,
         "schedules": safety.schedules,
@@ -599,7 +583,7 @@ def _safety_document(report: FuzzReport, command: str | None) -> dict[str, Any] 
         "check": safety.check,
         "what": safety.message or None,
         "not_checked": safety.not_checked,
-        "command": command,
+        "command": None if is_among_bugs else _safety_command(report, words),
     }
 
 

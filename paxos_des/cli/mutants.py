@@ -35,8 +35,7 @@ def _write_list() -> None:
         rows.append((f"{group}:", ""))
         rows += [(f"  {one.name}", one.summary) for one in MUTANTS.values() if one.group == group]
     print_table(rows)
-    print_text("")
-    print_command("To see the code of one", "paxos-des mutants NAME")
+    print_command("To see the code of one", "paxos-des mutants NAME", apart=True)
 
 
 def _write_page(mutant: Mutant) -> None:

@@ -37,6 +37,7 @@ from paxos_des.search.failures.shell_commands import (
 )
 from paxos_des.search.failures.similar_runs import as_searched
 from paxos_des.search.fixes.verdict import Replayed, is_obsolete, replay_failure
+from paxos_des.search.fuzzing.safety_search import judge_by_safety
 
 
 def replay(
@@ -78,14 +79,10 @@ def replay(
     else:
         _write(file, replayed, notes, what_if)
         if replayed.stuck is None:
-            steps = list(_next_steps(file, replayed, what_if, notes))
-        else:
-            command = replayed.stuck.command
-            steps = [("To see what the nodes wait for", command)] if command else []
-        if steps:
-            print_text("")
-        for step in steps:
-            print_command(*step)
+            for number, step in enumerate(_next_steps(file, replayed, what_if, notes)):
+                print_command(*step, apart=number == 0)
+        elif command := replayed.stuck.command:
+            print_command("To see what the nodes wait for", command, apart=True)
         if picture is not None:
             print_text("")
             print_diagram(picture)
@@ -187,7 +184,8 @@ def _steps_for_same_bug(
         yield "Shrinking was cut short. To finish it", file_command("shrink", path, protocol)
     if not (what_if.words or "as found" in dict(notes)) and shell_commands.as_found(failure):
         yield "To repeat the run before shrinking", replay_as_found(failure, path)
-    if failure.check in CLASSIC and failure.scenario.definition.has_own_roles:
+    may_depart = failure.check in CLASSIC and failure.scenario.definition.has_own_roles
+    if may_depart and judge_by_safety(failure) is None:
         search = _search_command(failure, "--check", SAFETY)
         yield "A safe change can break this classic rule, too. To test its safety", search
 

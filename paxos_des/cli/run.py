@@ -19,6 +19,7 @@ from paxos_des.cli.console import (
     is_standard_output,
     print_command,
     print_json,
+    print_pictures,
     print_table,
     print_text,
     print_violations,
@@ -27,6 +28,7 @@ from paxos_des.cli.console import (
 )
 from paxos_des.cli.files import (
     command_of_fuzzed_seed,
+    free_name,
     new_folder,
     print_run_of_fuzz,
     scenario_of,
@@ -47,12 +49,10 @@ from paxos_des.errors import InputError, describe_input, mismatch, printable, sh
 from paxos_des.names import group_of
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.scenario import Scenario, pluralize
-from paxos_des.search.failures.failure import Failure
 from paxos_des.search.failures.fresh_process import RunRequest
 from paxos_des.search.failures.reproducibility import Difference, find_difference
 from paxos_des.search.failures.saved_scenario import protocol_for
-from paxos_des.search.failures.shell_commands import file_command, shell_command
-from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
+from paxos_des.search.failures.shell_commands import check_options, file_command, shell_command
 from paxos_des.sim.choices import Choice
 from paxos_des.sim.describe import MOVED_TIMERS, format_duration
 from paxos_des.sim.trace import Recording
@@ -120,8 +120,7 @@ def run(  # noqa: PLR0913 - one for each option
     def command_for(name: str, *options: str) -> str:
         """Return a command with this scenario and these checks. It imports all built-in bugs."""
         words = words_of_scenario(scenario, settings, protocol, given)
-        words += [word for one in checks for word in ("--check", one)]
-        return shell_command(name, *words, *options)
+        return shell_command(name, *words, *check_options(checks), *options)
 
     of_fuzz = command_of_fuzzed_seed(done, settings, protocol, checks) if may_mean_fuzz else None
     choices = _schedule_words(seeds, strategy, is_default=default_schedule)
@@ -142,28 +141,25 @@ def run(  # noqa: PLR0913 - one for each option
     print_text(done.scenario.summary_of_run(has_seed=not default_schedule, requests_sent=sent), "")
     print_table(_rows(done, wall_s))
     _print_findings(done, difference, twice=twice)
-    _print_pictures(html, svg)
+    print_pictures(html, svg)
     if save is not None:
         _print_what_was_saved(done, save, command_for("run", *choices))
     elif done.verdict == "violated":
-        _print_shrink_command(done, command_for, strategy, seeds, is_default=default_schedule)
+        print_text("")
+        print_command(*_how_to_save(command_for, strategy, None if default_schedule else seeds))
     print_run_of_fuzz(of_fuzz)
     return EXIT_CODES[verdict]
 
 
-def _print_shrink_command(
-    done: Run,
-    command_for: Callable[..., str],
-    strategy: str | None,
-    seeds: range,
-    *,
-    is_default: bool,
-) -> None:
-    search = ["--strategy", strategy or "random-delays"]
-    search += ["--seeds", f"{seeds.start}:{seeds.stop}", "--out", new_folder()]
-    print_text("")
-    command = _shrink_by_token(done) if is_default else None
-    print_command("To save and shrink this failure", command or command_for("fuzz", *search))
+def _how_to_save(
+    command_for: Callable[..., str], strategy: str | None, seeds: range | None
+) -> tuple[str, str]:
+    """Return a title and a command. The default schedule has no `seeds`, so no search finds it."""
+    if seeds is None:
+        file = free_name("failure", ".json") + ".json"
+        return "To save this failure", command_for("run", "--default-schedule", "--save", file)
+    search = ["--strategy", strategy or "random-delays", "--seeds", f"{seeds.start}:{seeds.stop}"]
+    return "To save and shrink this failure", command_for("fuzz", *search, "--out", new_folder())
 
 
 def _write_files(done: Run, trace: Path | None, page: Path | None, picture: Path | None) -> None:
@@ -185,12 +181,6 @@ def _schedule_words(seeds: range, strategy: str | None, *, is_default: bool) -> 
         if _learns(strategy):
             words += ["--first-seed", str(seeds.start)]
     return words
-
-
-def _print_pictures(*files: Path | None) -> None:
-    for file in files:
-        if file is not None and not is_standard_output(file):
-            print_text("", f"Saved {file}: open it in a browser.")
 
 
 def _print_what_was_saved(done: Run, file: Path, again: str) -> None:
@@ -223,17 +213,6 @@ def _print_findings(done: Run, difference: Difference | str | None, *, twice: bo
     print_violations(done.violations)
     if done.violations and done.scenario.may_break_timing:
         print_text("", MOVED_TIMERS)
-
-
-def _shrink_by_token(done: Run) -> str | None:
-    """Return the command that shrinks a failure of the default schedule; None if seed 0 has the
-    same failure, so that `fuzz` finds it.
-    """
-    check = done.violations[0].check
-    seeded = simulate(done.scenario, seed=0, schedule=(), record="nothing", checks=(check,))
-    failure = None if seeded.first_violation else Failure.of(done.scenario, (), check)
-    token = failure and token_of(failure, ARGUMENT_MAX)
-    return file_command("shrink", token, done.scenario.protocol) if token else None
 
 
 def _difference(done: Run, wanted: _Wanted, *, twice: bool) -> Difference | str | None:

@@ -13,10 +13,10 @@ from typing import Any, Literal
 from paxos_des.checks.check import Violation
 from paxos_des.cli.console import (
     file_for,
-    is_standard_output,
     print_diagram,
     print_json,
     print_page,
+    print_pictures,
     print_text,
 )
 from paxos_des.cli.files import (
@@ -193,8 +193,7 @@ def _print_saved(file: Path, html: Path | None, svg: Path | None, *, as_json: bo
     if as_json:
         print_json({key: printable(one) for key, one in {"file": str(file), **saved}.items()})
     else:
-        files = (path for path in saved.values() if not is_standard_output(path))
-        print_text(*(f"Saved {path}: open it in a browser." for path in files))
+        print_pictures(html, svg)
         if html is not None:
             print_text("The page contains source code of the protocol.")
 

@@ -125,8 +125,7 @@ def _save_and_print(
         print_late_page(out, small.scenario.protocol)
     token = token_of(small)
     if token is not None:
-        print_text("")
-        print_command("To share it in one line", f"paxos-des replay {token}")
+        print_command("To share it in one line", f"paxos-des replay {token}", apart=True)
     return 0
 
 

@@ -1,6 +1,5 @@
 """`paxos-des sweep`: run every combination of some scenario keys, and draw what clients see."""
 
-import itertools
 import shutil
 import sys
 import warnings
@@ -22,7 +21,7 @@ from paxos_des.cli.console import (
     print_text,
     progress,
 )
-from paxos_des.cli.files import scenario_of
+from paxos_des.cli.files import free_name, scenario_of
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import simulate
 from paxos_des.errors import FailureError, InputError, ScenarioError
@@ -157,7 +156,8 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
     moved = sorted(_earlier(out) - earlier)
     drawn = table if varied else table.assign(scenario=wanted["scenario"].name)  # for an axis
     figure = plot_service(drawn, varied or ["scenario"], details=True) if plot else None
-    figures = save(figure, plot_file or _figure(out)) if figure else []
+    plot_file = plot_file or (out / FIGURE if out else Path(free_name(FIGURE, ".*")))
+    figures = save(figure, plot_file) if figure else []
     if csv is not None:
         summary = summarize(table).map(csv_cell).rename(columns=csv_cell)
         with file_for(Path(csv)) as file:
@@ -265,13 +265,6 @@ def _prepare(option: str, file: Path) -> None:
         file.parent.mkdir(parents=True, exist_ok=True)
         if file.is_dir():
             reject(option, str(file), "a file, not a folder")
-
-
-def _figure(out: Path | None) -> Path:
-    """Return the path of the figure. In the current folder, it replaces no file."""
-    names = (f"{FIGURE}-{number}".removesuffix("-1") for number in itertools.count(1))
-    free = (Path(name) for name in names if not any(Path().glob(f"{name}.*")))
-    return out / FIGURE if out else next(free)
 
 
 def _earlier(out: Path | None) -> set[str]:

@@ -90,7 +90,7 @@ def test_the_printed_command_shows_the_failure(tmp_path: Path) -> None:
 
     assert code == 1
     assert "1 distinct" in printed
-    (again,) = re.findall(r"^  (paxos-des show .*)$", printed, re.MULTILINE)
+    (again,) = re.findall(r"^(paxos-des show .*) --step N$", printed, re.MULTILINE)
     program, *arguments = shlex.split(again)  # as a shell would
     assert program == "paxos-des"
     assert in_process(*arguments)[::2] == (0, "")
@@ -112,7 +112,7 @@ def test_it_says_each_violation_once_and_ends_with_the_next_step(
     failure = Failure.load(file)
     assert (told + printed).count(failure.message) == 1
     assert "px1-" not in printed
-    assert saved.endswith(f"  paxos-des show {file} --all\n")
+    assert re.findall("paxos-des show .*", saved) == [f"paxos-des show {file} --step N"]
     assert failure_of(*re.findall(r"px1-\S+", saved)).digest == failure.digest
 
 
@@ -132,6 +132,8 @@ def test_nothing_is_lost_if_it_is_interrupted_while_it_shrinks(
 
     assert code == 130
     assert "1 distinct" in printed
+    (command,) = re.findall(r"^steps +paxos-des (.*)$", printed, re.MULTILINE)
+    assert in_process(*shlex.split(command))[1].startswith("agreement is violated")
     found, smaller, end = complaint.splitlines()
     assert found.startswith("seed 0: agreement is violated (")
     assert smaller.startswith("seed 0: shrunk to ")

@@ -344,3 +344,13 @@ def test_the_command_for_an_unknown_schedule_gives_that_schedule(scenario):
     reason, command = re.search(r"first with seed \d+: (.*); to repeat it: (.*)", printed).groups()
 
     assert reason in in_this_process(command)[1]
+
+
+def test_a_failure_of_the_default_schedule_is_saved_in_a_new_file():
+    Path("failure.json").write_text("mine")
+    words = "run", "duel", "--protocol", "accept-below-promise", "--default-schedule"
+    code, printed, _ = in_process(*words)
+    in_this_process(command_after("To save this failure", printed))
+
+    assert (code, "px1-" in printed, Path("failure.json").read_text()) == (1, False, "mine")
+    assert Failure.load("failure-2.json").message in printed

@@ -1,6 +1,7 @@
 """`safety` tells a safe variant from an unsafe one, wherever checks are named."""
 
 import json
+import re
 import shlex
 from dataclasses import dataclass
 
@@ -167,6 +168,31 @@ def test_a_failing_run_that_breaks_a_law_needs_no_second_search():
     assert (safety.seed, safety.message) == (bug.report.seed, bug.failure.message)
 
 
+@pytest.mark.lengthy
+@pytest.mark.parametrize("checks", [(), ("--check", "safety")])
+def test_a_run_that_breaks_a_law_is_the_whole_answer(checks):
+    words = "fuzz", "--protocol", f"{__name__}:ForgetsVotes", "--max-failures", "1", "--jobs", "1"
+    words += "--out", "found", *checks
+    printed = in_process(*words)[1]
+    document = json.loads(in_process(*words, "--json")[1])
+    file = document["failures"][0]["file"]
+    failure = Failure.load(file)
+    law = simulate(failure.scenario, schedule=failure.schedule, checks=SAFETY).first_violation.check
+
+    assert printed.splitlines()[2:5] == [
+        f"The change is unsafe: the run below breaks the law {law}.", "", str(failure.violation),
+    ]  # fmt: skip
+    assert "paxos-des fuzz" not in printed + in_process("replay", file)[1]
+    assert not re.search(r"(?m)^(cluster|behaviours|varied|never \w+|not tried)  ", printed)
+    assert all(document[key] for key in ("cluster", "behaviours", "varied"))
+
+
+def test_a_change_is_not_blamed_for_what_a_setting_may_cause():
+    report = fuzz(duel(ForgetsVotes), 300, checks=["chosen-once"], max_failures=1, shrink=False)
+
+    assert (report.verdict, report.about_safety) == ("violated", None)
+
+
 class DeletesPromiseFirst(Acceptor):
     def _on_accept(self, sender, accept):
         if accept.ballot >= self._promised_ballot(accept.slot):
@@ -179,7 +205,7 @@ def test_a_lost_promise_is_not_excused_because_no_law_has_noticed_it():
     report = fuzz(protocol=DeletesPromiseFirst, seeds=45, shrink=False)
 
     assert (report.bugs[0].failure.check, report.safety.verdict) == ("durability", "ok")
-    assert "take this violation for a bug" in report.about_safety
+    assert "which is a bug unless" in report.about_safety
 
 
 def search(protocol, *options):
@@ -195,8 +221,9 @@ def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
 
     assert code == 1
     (failure,) = again["failures"]
-    assert verdict == f"The change is unsafe. It breaks the law safe-proposals: {failure['what']}."
-    assert printed.splitlines()[-1].replace(" --no-shrink", "") == f"{command} --out found-2"
+    assert verdict == f"The change is unsafe: it breaks the law {failure['check']}."
+    assert (failure["what"] in printed, printed.count("--check safety")) == (False, 1)
+    assert failure["file"].startswith("found-2")
     assert "found/proposals-" in printed.replace("\\", "/")
 
 
@@ -204,13 +231,12 @@ def test_fuzz_begins_with_the_law_and_its_command_shows_that_violation():
 def test_fuzz_says_that_a_safe_change_departs_and_how_to_test_it():
     code, printed, _ = search(SAFE, "--seeds", "8")
     departs = "The change departs from classic Paxos (the rule ballots)"
-    too_few = "These are too few schedules to call it safe: some bugs need many hundreds."
     options = "--check safety --seeds 1000 --max-failures 1"
 
     assert code == 1
     assert printed.splitlines()[2:5] == [
-        f"{departs}, but no law of safety was broken in 8 schedules. {too_few}",
-        "To test it from now on:",
+        f"{departs}, but no law of safety was broken in 8 schedules, too few to call it safe.",
+        "If that is intended, test only its safety:",
         f"  paxos-des fuzz {' '.join(DUEL)} --protocol {SAFE} {options}",
     ]
     assert search(SAFE, "--seeds", "8", "--check", "safety")[0] == 0

@@ -63,6 +63,10 @@ def plugin_options(protocol: str) -> list[str]:
     return [] if module is None else ["--plugin", module]
 
 
+def check_options(checks: Iterable[str]) -> list[str]:
+    return [word for check in checks for word in ("--check", check)]
+
+
 def file_command(name: str, file: str | Path, protocol: str, *options: str) -> str:
     """Return a command that opens a failure of this protocol."""
     folder = Path(os.path.realpath(file)).parent if os.path.isfile(file) else None  # noqa: PTH113 - never raises

@@ -38,7 +38,6 @@ from paxos_des.cluster.check_selection import (
     current_checks,
     make_check_suite,
     names_of_checks,
-    safety_checks,
 )
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.idle_settings.watch import IdleSettings
@@ -54,7 +53,7 @@ from paxos_des.search.fuzzing.five_nodes import FIVE
 from paxos_des.search.fuzzing.journal import Journal
 from paxos_des.search.fuzzing.report import DEFAULT_SEEDS, Bug, FuzzProgress, FuzzReport
 from paxos_des.search.fuzzing.safety_search import (
-    judge_as_found,
+    judge_by_safety,
     needs_safety_search,
     search_with_safety,
 )
@@ -522,7 +521,7 @@ class _Fuzzer:
         if needs_safety_search(self.report, report.check):
             self._search_with_safety(bug)
         elif self.report.safety is not None and self.report.safety.check is None:
-            self._note_if_unsafe(self.report.safety, bug.failure)
+            self._note_if_unsafe(self.report.safety, bug)
         with self._drafting(report):  # it may write a page
             self.on_bug(self.report)
 
@@ -532,9 +531,13 @@ class _Fuzzer:
         report.safety = earlier = SafetySearch() if self.journal is None else self.journal.safety
         if report.ended == "interrupted":
             return
+        self._note_if_unsafe(earlier, bug)
+        if bug.proves_unsafe:
+            return
+        # Up to its first failure, the schedules of a search do not depend on its checks.
         if earlier.check is None and len(self.bugs) == 1 and not report.not_reproduced:
             with suppress(TimeIsUp):
-                report.safety = earlier = judge_as_found(bug) or earlier
+                report.safety = earlier = judge_by_safety(bug.as_found, bug.report.seed) or earlier
         if earlier.check is None and earlier.schedules < len(report.seeds):
             rule = f"{bug.failure.check} is a rule of classic Paxos"
             self.tell(f"{rule}: searching for a violation of {SAFETY}, too")
@@ -546,11 +549,14 @@ class _Fuzzer:
                     self.journal.add(result)
                 self.on_progress(FuzzProgress(result.schedules, len(self.bugs), is_shrinking=False))
 
-    def _note_if_unsafe(self, safety: SafetySearch, failure: Failure) -> None:
-        """Correct the result of the search with `safety`: this search has other schedules."""
-        if failure.check in safety_checks(self.report.scenario):
-            changes = {"check": failure.check, "message": failure.message}
-            self.report.safety = msgspec.structs.replace(safety, **changes)
+    def _note_if_unsafe(self, safety: SafetySearch, bug: Bug) -> None:
+        """Correct what is known of `safety` if the saved run of a bug violates it."""
+        with suppress(TimeIsUp):
+            if found := judge_by_safety(bug.failure, bug.report.seed):
+                bug.proves_unsafe = True
+                self.report.safety = msgspec.structs.replace(
+                    safety, check=found.check, message=found.message, seed=found.seed
+                )
 
     def _repeat(self, finding: Finding, check: str) -> None:
         """Repeat a failure, save it, tell it, and shrink it, unless its bug is known."""

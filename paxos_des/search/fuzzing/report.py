@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from paxos_des.checks.check import Verdict
 from paxos_des.checks.suite import CLASSIC
-from paxos_des.cluster.check_selection import deadline_checks
+from paxos_des.cluster.check_selection import deadline_checks, safety_checks
 from paxos_des.cluster.untested import why_skipped
 from paxos_des.errors import missing_attribute
 from paxos_des.node.runtime.roster import BEGINS_RECOVERY, ENDS_RECOVERY
@@ -23,6 +23,7 @@ from paxos_des.scenario.groups import DEFAULT_NODES
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.shell_commands import (
+    check_options,
     file_command,
     given_words,
     is_importable,
@@ -73,6 +74,7 @@ class Bug:
     report: ShrinkReport
     count: int = 1
     is_run_of_seed: bool = False  # whether `simulate` repeats it with `report.seed`
+    proves_unsafe: bool = False  # whether its run has the violation of `FuzzReport.safety`
 
     def __str__(self) -> str:
         return f"{self.failure.check} is violated: {self.failure.message}"
@@ -243,31 +245,49 @@ class FuzzReport:
 
     @property
     def about_safety(self) -> str | None:
-        """What `safety` says, in words; None if there was no such search."""
-        if (safety := self.safety) is None:
+        """Whether a variant of Paxos is unsafe, or only departs from a classic rule, in words. None
+        if the search has shown neither.
+        """
+        safety = self.safety
+        if check := self._failed_safety_check if safety is None else safety.check:
+            is_shown = safety is None or any(bug.proves_unsafe for bug in self.bugs)
+            subject = "the run below" if is_shown else "it"
+            breaks = "breaks the law" if check in self.scenario.definition.laws else "violates"
+            return f"The change is unsafe: {subject} {breaks} {check}."
+        return None if safety is None else self._about_departure(safety)
+
+    @property
+    def _failed_safety_check(self) -> str | None:
+        """The first check of `safety` among the bugs of a variant. None if the user has set a key:
+        with some settings, such as lost disks, the built-in Paxos fails too.
+        """
+        scenario = self.scenario
+        has_settings = not self.is_drawn or set(scenario.given_keys) - {"protocol", "name"}
+        if has_settings or not (scenario.definition.laws and scenario.has_user_code):
             return None
-        if safety.check is not None:
-            is_law = safety.check in self.scenario.definition.laws
-            breaks = "breaks the law" if is_law else "violates"
-            return f"The change is unsafe. It {breaks} {safety.check}: {safety.message}."
+        checks = set(safety_checks(scenario)) - {"no-exceptions"}
+        return next((bug.failure.check for bug in self.bugs if bug.failure.check in checks), None)
+
+    def _about_departure(self, safety: SafetySearch) -> str:
         rule = next(bug.failure.check for bug in self.bugs if bug.failure.check in CLASSIC)
         departs = f"The change departs from classic Paxos (the rule {rule})"
         if safety.verdict == "unknown":
             why = "no schedule could decide that" if safety.schedules else "the search has ended"
-            return f"{departs}. Whether it is safe is unknown: {why}."
+            return f"{departs}, and whether it is safe is unknown: {why}."
         decided = pluralize(safety.schedules - safety.unknown, "schedule")
-        text = f"{departs}, but no law of safety was broken in {decided}."
-        for law, count in safety.not_checked.items():
-            why = why_skipped(law, self.scenario)
-            text += f" The law {law} could not judge {count:,} of them: {why}."
-        if rule == "durability":
-            text += (
-                " The laws notice what a node has lost only if a later message depends on it, "
-                "which can take many thousands of schedules. So take this violation for a bug, "
-                "unless the change is meant to do that."
+        kept = f"no law of safety was broken in {decided}"
+        if rule == "durability":  # a law notices a loss only if a later message depends on it
+            text = (
+                f"{departs}, which is a bug unless it is meant to lose that data: {kept}, "
+                "but that can take many thousands."
             )
         elif safety.schedules < len(DEFAULT_SEEDS):
-            text += " These are too few schedules to call it safe: some bugs need many hundreds."
+            text = f"{departs}, but {kept}, too few to call it safe."
+        else:
+            text = f"{departs}, but {kept}."
+        for law, count in safety.not_checked.items():
+            why = why_skipped(law, self.scenario)
+            text += f" The law {law} could not judge {pluralize(count, 'schedule')}: {why}."
         return text
 
     @property
@@ -360,7 +380,7 @@ class FuzzReport:
 
     @property
     def _check_options(self) -> list[str]:
-        return [word for check in self.named_checks for word in ("--check", check)]
+        return check_options(self.named_checks)
 
     @property
     def strategy_options(self) -> tuple[str, ...]:

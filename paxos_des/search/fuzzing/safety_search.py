@@ -1,7 +1,8 @@
 """Tells whether a variant of Paxos that breaks a classic rule is unsafe.
 
-The search is that of `fuzz` with the checks of `safety`, up to its first violation. So the same
-command with `--check safety` finds that violation again, and shrinks and explains it.
+The failing run itself may show that. If not, the search is that of `fuzz` with the checks of
+`safety`, up to its first violation. So the same command with `--check safety` finds that violation
+again, and shrinks and explains it.
 """
 
 import time
@@ -15,7 +16,7 @@ from paxos_des.cluster.check_selection import safety_checks
 from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.dispatcher import Dispatcher
-from paxos_des.search.fuzzing.report import Bug, FuzzReport
+from paxos_des.search.fuzzing.report import FuzzReport
 from paxos_des.search.fuzzing.worker import Chunk, SafetySearch, Worker
 
 
@@ -31,19 +32,21 @@ def needs_safety_search(report: FuzzReport, check: str) -> bool:
     return {bug.failure.check for bug in report.bugs}.isdisjoint(safety_checks(scenario))
 
 
-def judge_as_found(bug: Bug) -> SafetySearch | None:
-    """Return the result if the first failing run of a search violates `safety`, too. Up to there,
-    the schedules of a search do not depend on its checks.
+def judge_by_safety(failure: Failure | None, seed: int = 0) -> SafetySearch | None:
+    """Return the result if the run of a failure has violated `safety` by the time of its own
+    violation, where its schedule ends.
     """
-    if (found := bug.as_found) is None:
+    if failure is None:
         return None
-    checks = safety_checks(found.scenario)
+    scenario, checks = failure.scenario, safety_checks(failure.scenario)
+    if failure.check in checks:
+        return SafetySearch(check=failure.check, message=failure.message, seed=seed)
     with quiet_nodes():
-        run = found.simulate(found.scenario, found.schedule, checks=checks, record="nothing")
+        run = failure.simulate(scenario, failure.schedule, checks=checks, record="nothing")
     violation = run.first_violation
-    if violation is None or violation.time_us > found.time_us:  # the schedule ends there
+    if violation is None or violation.time_us > failure.time_us:
         return None
-    return SafetySearch(check=violation.check, message=violation.message, seed=bug.report.seed)
+    return SafetySearch(check=violation.check, message=violation.message, seed=seed)
 
 
 def search_with_safety(
