@@ -150,7 +150,7 @@ def python_api() -> str:
         contents.append(f"- **{title}:** {links}")
         parts.append(f"## {title}")
         if title in RULES:
-            parts.append(f"The rules are in {RULES[title]}.")
+            parts.append(f"The details are in {RULES[title]}.")
         parts += (part for path in paths for part in _entry(path))
     return "\n\n".join([_INTRODUCTION, "\n".join(contents), *parts])
 

@@ -69,7 +69,7 @@ def scenario_keys() -> str:
     return f"""# Scenario keys
 
 Set these keys in a TOML file, in `Scenario(…)`, or with `--set KEY=VALUE`. Those marked † exist
-only in Multi-Paxos and its variants. [Scenarios](scenarios.md) has the rules behind them.
+only in Multi-Paxos and its variants. [Scenarios](scenarios.md) has the details.
 
 A time has a unit: `500us`, `2ms`, `1.5s`, `1m` or `2h`. In Python, `horizon_us=60_000_000` is the
 same as `horizon="60s"`.
@@ -81,7 +81,7 @@ same as `horizon="60s"`.
 
 def old_rules() -> str:
     rows = _key_rows()
-    return _table(("key", "default", "old rule"), (rows[one.key] for one in CORRECTIONS))
+    return _table(("key", "default", "old behaviour"), (rows[one.key] for one in CORRECTIONS))
 
 
 def _subject(rule: Rule) -> str:
@@ -161,8 +161,8 @@ which apply to your own protocol, and [Limits](../limits.md) what a result prove
 {_table(("check", "what must hold"), rows)}
 
 With Paxos, `in-order-apply` and `linearizability` need a `state_machine`. Without one,
-`exactly-once` judges only [answers](#answers). If they all name their slot, `durability` covers
-them, so by default `exactly-once` is listed as `not checked`.
+`exactly-once` judges only [answers](#answers). It is then listed as `not checked` if `durability`
+already judges them, which it does if each answer names its slot.
 `liveness` needs a `liveness_deadline`, and is not checked if the nemesis is unbounded.
 
 The [program of 2009](../gallery.md) has further checks:
@@ -192,12 +192,10 @@ as "busy".
 
 ## Safety
 
-These checks are the *classic rules*: {classic}.
-They describe how classic Paxos is written, so [a safe change](../variants.md#safe-or-unsafe) can
-violate them.
+These checks are the [*rules*](../concepts.md#check) of classic Paxos: {classic}.
 
-The name `safety` stands for all other checks, and for your invariants; but not for `liveness` and
-`eventually`. With Paxos, it adds four *laws*, which run only if they are selected. They follow the
+[`--check safety`](../variants.md#safe-or-unsafe) leaves out the rules, `liveness` and `eventually`.
+With Paxos, it adds the four *laws*, which run only if they are selected. They follow the
 invariants of Leslie Lamport's TLA+ specifications `Voting` and `Paxos`, and read only messages: a
 vote counts once an `Accepted` or a `Promise` has told of it.
 

@@ -106,7 +106,7 @@ def saved_violation(check: str, message: str, time_us: int) -> Violation:
 
 class Check:
     """Base class of checks. A subclass sets `name`, returns its functions from `observers`, and
-    calls `violate` when the rule is broken. Only a variant of Paxos takes one: see `MULTI_PAXOS`.
+    calls `violate` when a run fails it. Only a variant of Paxos takes one: see `MULTI_PAXOS`.
     """
 
     name: ClassVar[str]  # the check's name in verdicts and violations
