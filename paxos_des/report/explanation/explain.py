@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
+from paxos_des.checks.suite import CLASSIC
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.run import Run
 from paxos_des.errors import InputError, mismatch, printable, raise_if_from_outside
@@ -154,7 +155,8 @@ def _head(run: Run, story: Story | None) -> Iterator[str]:
     if story is None:
         yield f"{_NO_STEPS}: {NO_STEPS}."
     elif story.first_broken is not None:
-        yield f"First broken rule: {story.first_broken}"
+        kind = "broken rule" if story.first_broken.check in CLASSIC else "violation"
+        yield f"First {kind}: {story.first_broken}"
     elif run.first_violation is None:
         yield " ".join(story.overview.sentences())
 
