@@ -46,24 +46,25 @@ from paxos_des.errors import InputError, printable
 from paxos_des.node.runtime.own_methods import ignores_requests
 from paxos_des.node.runtime.roster import ENDS_RECOVERY
 from paxos_des.report.explanation.explain import Explanation, explanation_of
-from paxos_des.report.failure_text import summary_of_file
 from paxos_des.report.scenario_text import besides_overrides
+from paxos_des.report.story.changes import first_lines
 from paxos_des.scenario.own_protocol import short_name
 from paxos_des.scenario.protocol.nodes_needed import declaration_of
 from paxos_des.scenario.scenario import Scenario, pluralize
 from paxos_des.search.failures.failure import SHRINKING, Failure, is_same_bug
-from paxos_des.search.failures.shell_commands import (
-    is_importable,
-    opener,
-    shell_command,
-)
+from paxos_des.search.failures.shell_commands import is_importable, opener, shell_command
 from paxos_des.search.failures.tokens import ARGUMENT_MAX, token_of
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.five_nodes import FIVE
 from paxos_des.search.fuzzing.fuzz import ALL_SEEDS, results_folder
 from paxos_des.search.fuzzing.fuzz import fuzz as fuzz_scenario
+from paxos_des.search.fuzzing.next_searches import (
+    command_for_bugs,
+    five_nodes_command,
+    is_unsafe_elsewhere,
+    safety_command,
+)
 from paxos_des.search.fuzzing.report import CONFIDENCE, DEFAULT_SEEDS, Bug, FuzzProgress, FuzzReport
-from paxos_des.search.fuzzing.strategies import DEFAULT
 from paxos_des.search.fuzzing.untried import options_for_deadline
 from paxos_des.search.fuzzing.worker import StuckSchedule
 from paxos_des.support.time_limit import TimeIsUp, closing_time_s, seconds_left, time_limit
@@ -82,7 +83,9 @@ _DECLARE_SIZES = (
     "The exit code ignores this, as the code may be written for three nodes. If it is, write "
     "cluster_sizes = (3,) in its class. If five have to work too, write cluster_sizes = (3, 5)."
 )
-_OVERRIDE = "an override is one delay, loss or fault that differs from the default"
+_OVERRIDE = "an override is one delay, loss or fault that is added to the scenario"
+_TO_EXPLAIN = "To shrink and explain the first schedule that was"
+_UNTESTED_MAX = 3
 _ENDS = {
     "max-seconds": "the time of --max-seconds is up",
     "interrupted": "it was interrupted",
@@ -153,7 +156,7 @@ def fuzz(  # noqa: PLR0913 - one for each option
                 else:
                     printer.print_new(one)
                     _write(one, words)
-                    if one.bugs and out is None and not _is_unsafe_elsewhere(one):
+                    if one.bugs and out is None and not is_unsafe_elsewhere(one):
                         _print_save_command(one, [*words, *["--no-shrink"] * no_shrink])
     return EXIT_CODES[report.verdict]
 
@@ -215,10 +218,8 @@ class _BugPrinter:
         print_page(printable(f"unshrunk  {_command(bug, report, words)}"))
         if self._has_tokens:
             token = token_of(failure, ARGUMENT_MAX)
-            command = (
-                f"paxos-des replay {token}" if token else "it would be too long: share the file"
-            )
-            print_page(f"token     {command}")
+            said = f"paxos-des replay {token}" if token else "it would be too long: share the file"
+            print_page(f"token     {said}")
 
     def _explanation(self, failure: Failure, file: Path | None) -> str:
         """Return the text of `show`; none if the run has no end, is another one in this process, or
@@ -232,10 +233,9 @@ class _BugPrinter:
             run = failure.replay("trace")
             if not is_same_bug(run.first_violation, failure):
                 return ""
-            if self._folder and file and (told := explanation_for_page(run)):
-                self._told = told
-                return told.with_next_step(opener(failure, file))
-            return str(explanation_of(run)) if file is None else summary_of_file(failure, file, run)
+            self._told = explanation_for_page(run) if self._folder else None
+            told = self._told or explanation_of(run)
+            return str(told) if file is None else told.with_next_step(opener(failure, file))
         return ""
 
 
@@ -250,17 +250,11 @@ def _printing() -> Iterator[None]:
 def _print_safety(report: FuzzReport, words: Sequence[str]) -> None:
     """Print the answer for a variant, and a command unless the run below shows that answer."""
     print_text("", report.about_safety or "")
-    if _is_unsafe_elsewhere(report):
-        command = _safety_command(report, words, "--out", new_folder())
+    if is_unsafe_elsewhere(report):
+        command = safety_command(report, words, "--out", new_folder())
         print_command("To see how (the run below shows only a broken classic rule)", command)
     elif report.safety is not None and report.safety.check is None:
-        print_command("If that is intended, test only its safety", _safety_command(report, words))
-
-
-def _is_unsafe_elsewhere(report: FuzzReport) -> bool:
-    """Return whether `safety` is violated, but in none of the runs that are printed."""
-    is_unsafe = report.safety is not None and report.safety.check is not None
-    return is_unsafe and not any(bug.proves_unsafe for bug in report.bugs)
+        print_command("If that is intended, test only its safety", safety_command(report, words))
 
 
 def _kind_of(bug: Bug) -> tuple[object, ...]:
@@ -280,71 +274,44 @@ def _write(report: FuzzReport, words: Sequence[str]) -> None:
     """Print what is known only at the end. The title stands above the bugs, if there are any."""
     if not report.bugs:
         _print_title(report)
-    _print_advice(report, words)
+    if report.verdict == "ok":  # else the bugs are the answer, or the reasons in the table
+        _print_advice(report, words)
     print_text("")
     rows = [*_verdicts(report), *caveat_rows(report.no_contact, report.tolerated, report.logged)]
     rows += reached_rows(report.reached, "schedule")
     print_table([*rows, *(() if report.bugs else _coverage(report)), *_results(report)])
+    if report.verdict != "ok":
+        _print_advice(report, words)
 
 
 def _print_advice(report: FuzzReport, words: Sequence[str]) -> None:
     """Print what the search has shown apart from its bugs, and what to do about that."""
     scenario = report.scenario
-    if report.about_five_nodes is not None:
-        print_text("", printable(report.about_five_nodes))
-        print_command("To shrink and explain it", _five_nodes_command(report, words))
+    if report.with_five_nodes is not None and not report.bugs:
+        print_text("", f"With {FIVE} nodes, {report.with_five_nodes.check} is violated.")
+        print_command("To shrink and explain it", five_nodes_command(report, words))
         print_text("", _DECLARE_SIZES)
     if report.no_contact:
         print_text("", f"This says nothing about a cluster, because {NO_CONTACT}.")
     elif report.outcome == "ok":
         print_text("", _confidence(report))
     if command := report.stuck_command("--out", new_folder()):
-        print_command(
-            "To shrink and explain the first schedule that was stuck", command, apart=True
-        )
+        print_command(f"{_TO_EXPLAIN} stuck", command, apart=True)
         kinds = scenario.definition.kinds
+        may_wait = report.unknown < report.schedules and spare_nodes(scenario)
         asked = [kind for group, kind in kinds.items() if group in scenario.groups_asked]
         if scenario.requests and asked and all(map(ignores_requests, asked)):
             print_text("", _TAKES_NO_REQUESTS)
-        elif spare_nodes(scenario) and None in map(declaration_of, kinds.values()):
+        elif may_wait and None in map(declaration_of, kinds.values()):
             print_text("", _MEANT_TO_WAIT)
     elif not report.bugs and (command := report.late_command("--out", new_folder())):
-        print_command("To shrink and explain the first schedule that was late", command, apart=True)
+        print_command(f"{_TO_EXPLAIN} late", command, apart=True)
 
 
 def _print_save_command(report: FuzzReport, words: Sequence[str]) -> None:
-    seeds = _seeds_to_find(report, report.bugs[0].report.seed, report.bugs[-1].report.seed)
-    command = _search(report, [*words, *report._check_options], seeds, "--out", new_folder())
+    command = command_for_bugs(report, words, "--out", new_folder())
     which = "it" if len(report.bugs) == 1 else "each"
     print_command(f"To save {which} with a web page and a regression test", command, apart=True)
-
-
-def _seeds_to_find(report: FuzzReport, first: int, last: int) -> str:
-    """Return the seeds of a search that has the same schedules from `first` to `last`."""
-    return f"{report.seeds.start if report.learns else first}:{last + 1}"
-
-
-def _search(report: FuzzReport, words: Sequence[str], seeds: str, *more: str) -> str:
-    strategy = [] if report.strategy == DEFAULT else ["--strategy", report.strategy]
-    return shell_command("fuzz", *words, *strategy, "--seeds", seeds, *more)
-
-
-def _safety_command(report: FuzzReport, words: Sequence[str], *more: str) -> str:
-    """Return the command that repeats the violation of the search with `safety`, or seeks one."""
-    safety, words = report.safety, [*words, "--check", SAFETY]
-    assert safety is not None, report.outcome
-    if _is_unsafe_elsewhere(report):
-        return _search(report, words, _seeds_to_find(report, safety.seed, safety.seed), *more)
-    seeds = max(safety.schedules, len(DEFAULT_SEEDS))
-    return _search(report, words, str(seeds), "--max-failures", "1")
-
-
-def _five_nodes_command(report: FuzzReport, words: Sequence[str]) -> str:
-    """Return the command whose search ends with the violation with five nodes."""
-    assert report.with_five_nodes is not None, report.outcome
-    start, stop = report.with_five_nodes.seeds
-    options = [*report._check_options, "--set", f"nodes={FIVE}", "--seeds", f"{start}:{stop}"]
-    return shell_command("fuzz", report.scenario.definition.preset, *words, *options)
 
 
 def _command(bug: Bug, report: FuzzReport, words: Sequence[str]) -> str:
@@ -363,23 +330,23 @@ def _verdicts(report: FuzzReport) -> Iterator[Row]:
     verdicts = f"{ok:,} {passed}, {report.violated:,} violated, {report.unknown:,} unknown"
     yield "schedules", f"{done:,}{early}: {verdicts}"
     if (safety := report.safety) is not None:
-        further = pluralize(safety.schedules, "further schedule")
-        counts = f"{further}: {safety.schedules - safety.unknown:,} ok, {safety.unknown:,} unknown"
+        ok = safety.schedules - safety.unknown
+        counts = f"in a second search, {ok:,} ok and {safety.unknown:,} unknown"
         yield SAFETY, counts if safety.check is None else f"{safety.check} is violated"
     if report.ended in _ENDS:
         yield "ended", _ENDS[report.ended].format(gap=report.gap)
-    if (stuck := report.first_stuck) is not None:
-        runs = pluralize(report.stuck, "schedule")
-        yield "stuck", f"{runs}, first with seed {stuck.seed}: {stuck.message}"
-    if (late := report.first_late) is not None:
-        runs = f"{pluralize(report.late, 'schedule')} missed the deadline but not a longer one"
-        yield "late", f"{runs}, first with seed {late.seed}: {late.message}"
     yield from _doubts(report)
     if not report.bugs:
         yield from _missing_marks(report)
         for one in report.reasons.values():
             yield "unknown", f"{one}{report.about_seed(one.seed)}"
         yield from _skipped(report)
+    if (stuck := report.first_stuck) is not None:
+        runs = pluralize(report.stuck, "schedule")
+        yield "stuck", f"{runs}, first with seed {stuck.seed}: {stuck.message}"
+    if (late := report.first_late) is not None:
+        runs = f"{pluralize(report.late, 'schedule')} missed the deadline but not a longer one"
+        yield "late", f"{runs}, first with seed {late.seed}: {late.message}"
 
 
 def _coverage(report: FuzzReport) -> Iterator[Row]:
@@ -416,7 +383,8 @@ def _results(report: FuzzReport) -> Iterator[Row]:
     earlier = "1 schedule was" if report.before == 1 else f"{report.before:,} schedules were"
     before = f"; {earlier} done before" if report.before else ""
     yield "took", f"{report.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
-    yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
+    if report.bugs or report.with_five_nodes is None:
+        yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
     for bug in report.bugs:
         times = pluralize(bug.count, "time")
         yield "found", f"{times}, first with seed {bug.report.seed}: {bug.failure.check}"
@@ -502,6 +470,9 @@ def _saved_for_now(failure: Failure) -> Path | None:
 def _confidence(report: FuzzReport) -> str:
     """Return what a search without a failure proves. The bound needs independent schedules."""
     advice = " Try more seeds." if report.needs_more_seeds else ""
+    has_no_deadline = report.is_drawn and report.skipped["liveness"] == report.schedules
+    if untested := ["liveness"] * has_no_deadline + list(report.never_ran):
+        advice = f" Not tested: {', '.join(first_lines(untested, _UNTESTED_MAX))}.{advice}"
     if report.learns:
         return f"No schedule violated a check, but a rare bug may remain.{advice}"
     bound = Context(prec=2, rounding=ROUND_UP).create_decimal(f"{report.failure_bound:.9g}")
@@ -583,7 +554,7 @@ def _safety_document(report: FuzzReport, words: Sequence[str]) -> dict[str, Any]
         "check": safety.check,
         "what": safety.message or None,
         "not_checked": safety.not_checked,
-        "command": None if is_among_bugs else _safety_command(report, words),
+        "command": None if is_among_bugs else safety_command(report, words),
     }
 
 
@@ -595,7 +566,7 @@ def _five_nodes_document(report: FuzzReport, words: Sequence[str]) -> dict[str, 
         "runs": report.runs_with_five_nodes,
         "check": violation and violation.check,
         "what": violation and violation.message,
-        "command": violation and _five_nodes_command(report, words),
+        "command": violation and five_nodes_command(report, words),
     }
 
 

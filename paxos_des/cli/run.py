@@ -3,7 +3,7 @@
 import os
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, nullcontext
 from pathlib import Path
 from typing import NamedTuple
@@ -142,24 +142,11 @@ def run(  # noqa: PLR0913 - one for each option
     print_table(_rows(done, wall_s))
     _print_findings(done, difference, twice=twice)
     print_pictures(html, svg)
-    if save is not None:
-        _print_what_was_saved(done, save, command_for("run", *choices))
-    elif done.verdict == "violated":
-        print_text("")
-        print_command(*_how_to_save(command_for, strategy, None if default_schedule else seeds))
+    search = ["--strategy", strategy or "random-delays", "--seeds", f"{seeds.start}:{seeds.stop}"]
+    shrink = None if default_schedule else command_for("fuzz", *search, "--out", new_folder())
+    _print_next_step(done, save, command_for("run", *choices), shrink)
     print_run_of_fuzz(of_fuzz)
     return EXIT_CODES[verdict]
-
-
-def _how_to_save(
-    command_for: Callable[..., str], strategy: str | None, seeds: range | None
-) -> tuple[str, str]:
-    """Return a title and a command. The default schedule has no `seeds`, so no search finds it."""
-    if seeds is None:
-        file = free_name("failure", ".json") + ".json"
-        return "To save this failure", command_for("run", "--default-schedule", "--save", file)
-    search = ["--strategy", strategy or "random-delays", "--seeds", f"{seeds.start}:{seeds.stop}"]
-    return "To save and shrink this failure", command_for("fuzz", *search, "--out", new_folder())
 
 
 def _write_files(done: Run, trace: Path | None, page: Path | None, picture: Path | None) -> None:
@@ -183,15 +170,22 @@ def _schedule_words(seeds: range, strategy: str | None, *, is_default: bool) -> 
     return words
 
 
-def _print_what_was_saved(done: Run, file: Path, again: str) -> None:
+def _print_next_step(done: Run, file: Path | None, again: str, shrink: str | None) -> None:
+    """`again` repeats the run. `shrink` finds it in a search, unless it is the default schedule."""
     if done.verdict != "violated":
-        print_text("", f"{file} is not written, because this run violates no check.")
-        print_command("To repeat this run", again)
-        return
-    protocol = protocol_for(file.resolve().parent, done.scenario.protocol)
-    print_text("", f"Saved this failure as {file}.")
-    print_command("To see how it happens", file_command("show", file, protocol))
-    print_command("To shrink it", file_command("shrink", file, protocol))
+        if file is not None:
+            print_text("", f"{file} is not written, because this run violates no check.")
+            print_command("To repeat this run", again)
+    elif file is not None:
+        protocol = protocol_for(file.resolve().parent, done.scenario.protocol)
+        print_text("", f"Saved this failure as {file}.")
+        print_command("To see how it happens", file_command("show", file, protocol))
+        print_command("To shrink it", file_command("shrink", file, protocol))
+    elif shrink is not None:
+        print_command("To save and shrink this failure", shrink, apart=True)
+    else:
+        name = free_name("failure", ".json")
+        print_command("To save this failure", f"{again} --save {name}.json", apart=True)
 
 
 @contextmanager

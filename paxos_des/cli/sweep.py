@@ -118,7 +118,8 @@ def sweep(  # noqa: C901, PLR0912, PLR0913, PLR0915 - one for each option
         seed, replications = seeds.start, seeds.stop - seeds.start
     has_new_options = any((vary, scenario, settings, protocol, replications, warm_up, deadline))
     plot, has_files = plot or bool(plot_file), csv or plot_file
-    if plan and out and not (has_new_options or has_files) and seed is None and _is_old_plan(plan):
+    may_be_old = out and not (has_new_options or has_files) and seed is None
+    if plan and may_be_old and names_file(str(plan)) and is_old_plan(read_toml(plan)):
         old = compat("old_sweep_commands").sweep_file
         return int(old(plan, out, jobs, dask, quick=quick, plot=plot, as_json=as_json))
     wanted = _arguments(plan, vary, scenario, settings, protocol)
@@ -228,10 +229,6 @@ def _arguments(
         inner = [f"{key}={one[0]}" for key, one in values.items() if "." in key and one]
         make = partial(scenario_of, name, [*settings, *inner])
         return {"vary": values, "scenario": common_scenario(values, make, protocol)}
-
-
-def _is_old_plan(path: Path) -> bool:
-    return names_file(str(path)) and is_old_plan(read_toml(path))
 
 
 def _first_violated(table: "pd.DataFrame", wanted: dict[str, Any], out: Path | None) -> str:

@@ -203,9 +203,9 @@ def is_same(one: Any, other: Any) -> bool:  # noqa: PLR0911 - one for each kind
     return repr(one) == repr(other) if kind in (float, Decimal) else bool(one == other)
 
 
-def snapshot_of(value: Any, earlier: Any = None, *, has_private: bool = False) -> Any:
+def snapshot_of(value: Any, earlier: Any = None) -> Any:
     """Return a copy of a value: see `Copier`."""
-    return Copier(has_private=has_private).copy(value, earlier)
+    return Copier(has_private=False).copy(value, earlier)
 
 
 class Copier:

@@ -5,12 +5,14 @@ import re
 import shlex
 from itertools import count
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 from fuzzing import NAME, FakeStrategy, shrink_nothing, use
 from shell import assert_refuses, in_process, interrupted_at_a_terminal
 
+from paxos_des import Node
+from paxos_des.paxos import Leader
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.tokens import failure_of
 from paxos_des.search.shrinking.oracle import FailingSchedule, Oracle
@@ -212,3 +214,36 @@ def test_there_are_no_more_processes_than_schedules() -> None:
     document = json.loads(in_process(*RIGHT, "--seeds", "0:1", "--jobs", "60", "--json")[1])
 
     assert document["jobs"] == 1
+
+
+class Seen(NamedTuple):
+    number: int
+
+
+class NeverAnswers(Node):
+    def on_request(self, request):
+        self.send(self.peers, Seen(request.number))
+
+    def on_message(self, sender, message):
+        pass
+
+
+class Misspelt(Leader):
+    def on_learned(self, learned):
+        raise AssertionError(learned)
+
+
+@pytest.mark.lengthy
+@pytest.mark.parametrize(
+    ("words", "answer"),
+    [
+        (["--protocol", f"{__name__}:NeverAnswers"], "no request is answered"),
+        (["--protocol", f"{__name__}:Misspelt"], "Not tested: Misspelt.on_learned."),
+        (["--set", "drop=0.1"], "Not tested: liveness."),
+    ],
+)
+def test_the_first_lines_say_what_was_not_judged(words, answer):
+    printed = in_process("fuzz", *words, "--seeds", "10", "--jobs", "1")[1]
+
+    assert answer in " ".join(printed.splitlines()[:5])
+    assert "nodes_needed" not in printed

@@ -178,10 +178,13 @@ def test_a_run_that_breaks_a_law_is_the_whole_answer(checks):
     file = document["failures"][0]["file"]
     failure = Failure.load(file)
     law = simulate(failure.scenario, schedule=failure.schedule, checks=SAFETY).first_violation.check
+    rule = "" if checks else f", and not only the rule {failure.check}"
 
     assert printed.splitlines()[2:5] == [
-        f"The change is unsafe: the run below breaks the law {law}.", "", str(failure.violation),
-    ]  # fmt: skip
+        f"The change is unsafe: the run below breaks the law {law}{rule}.",
+        "",
+        str(failure.violation),
+    ]
     assert "paxos-des fuzz" not in printed + in_process("replay", file)[1]
     assert not re.search(r"(?m)^(cluster|behaviours|varied|never \w+|not tried)  ", printed)
     assert all(document[key] for key in ("cluster", "behaviours", "varied"))

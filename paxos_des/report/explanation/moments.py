@@ -99,7 +99,7 @@ def _of_step(story: Story, step: Step) -> Moment:
     at_us = story.rows[step.row].at_us if step.at_us is None else step.at_us
     text = "".join(step.text).removeprefix(f"at {format_duration(at_us)}, ")
     row = step.row
-    if step.kind == "override" and step.override in story.delayed:  # it follows the sending step
+    if step.override in story.delayed:  # it follows the sending step
         sent, _ = story.delayed[step.override]
         at_us, row = story.entries[sent]["time_us"], min(story.row_of(sent) + 1, step.row)
     return Moment(at_us, row, (f"{step.kind}: {text}",), is_override=step.override is not None)

@@ -250,10 +250,11 @@ class FuzzReport:
         """
         safety = self.safety
         if check := self._failed_safety_check if safety is None else safety.check:
-            is_shown = safety is None or any(bug.proves_unsafe for bug in self.bugs)
-            subject = "the run below" if is_shown else "it"
+            proof = next((bug.failure.check for bug in self.bugs if bug.proves_unsafe), None)
+            subject = "the run below" if safety is None or proof else "it"
             breaks = "breaks the law" if check in self.scenario.definition.laws else "violates"
-            return f"The change is unsafe: {subject} {breaks} {check}."
+            besides = f", and not only the rule {proof}" if proof in CLASSIC else ""
+            return f"The change is unsafe: {subject} {breaks} {check}{besides}."
         return None if safety is None else self._about_departure(safety)
 
     @property
