@@ -114,7 +114,6 @@ class CommonKeys:
     """With `v1`, the records of your own acceptor are not judged once it has stored anything else.
     It may also lower a stored promise, and delete a vote before it stores its truncation point.
     Answers of your own roles are judged by the applied slots, and not by the chosen ones.
-    A leader's `on_request` is no handler if any other method calls an `on_request`.
     """
     progress_rules: Literal["v1", "v2"] = "v2"
     """With `v1`, the leaders and clients of Paxos can stall or wait needlessly after a takeover, a

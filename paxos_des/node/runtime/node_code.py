@@ -12,7 +12,6 @@ from pathlib import Path
 from types import CodeType, FunctionType, UnionType
 from typing import Any, NamedTuple, get_args
 
-from paxos_des.names import is_of_package
 from paxos_des.node import Request
 from paxos_des.support.code_caches import code_cache
 from paxos_des.support.deferred_code import annotated_names
@@ -93,20 +92,6 @@ class NodeCode:
                     place = f"{Path(code.co_filename).name}, line {line}"
                     found.append(MemberUse(place, code.co_name, is_in_method, is_sure, is_likely))
         return found
-
-    def extends(self, name: str) -> bool:
-        """Return whether a method calls the inherited `name`, as `super().name()` does."""
-        bases = [one for one in self._kind.__mro__ if is_of_package(one)]
-        for function in self._naming(name):
-            for step, (member, _, owner) in function.references() if function.method else ():
-                if member != name or owner is None:
-                    continue
-                # Python 3.11 has no instruction for it: there, `super()` is a call as any other.
-                follows_super = "super" in function.code.co_names and not owner.name
-                is_of_base = any(owner.value is one for one in bases)
-                if step.opname == "LOAD_SUPER_ATTR" or follows_super or is_of_base:
-                    return True
-        return False
 
     def _may_be_node(self, owner: Reference) -> bool:
         is_class = any(owner.value is one for one in self._kind.__mro__)

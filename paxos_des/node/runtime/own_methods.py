@@ -28,14 +28,10 @@ class OwnMethods(NamedTuple):
 
 
 @code_cache(maxsize=256)
-def own_methods(kind: type, *, has_old_helpers: bool = False) -> OwnMethods:
-    has_on_request = _has_method(kind, "on_request", 1)
-    if has_on_request and uses_member(kind, "on_request"):
-        # A helper that only has the name of the handler would not call the inherited one.
-        has_on_request = not has_old_helpers and node_code(kind).extends("on_request")
+def own_methods(kind: type) -> OwnMethods:
     return OwnMethods(
         has_run=_has_method(kind, "run", 0) and not _is_run_a_helper(kind),
-        has_on_request=has_on_request,
+        has_on_request=_has_method(kind, "on_request", 1) and not uses_member(kind, "on_request"),
     )
 
 

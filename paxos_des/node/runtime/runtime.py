@@ -92,8 +92,7 @@ class Runtime:
             self.has_made_node = self._has_run = self._opens_requests = True
             node = node.__new__(node)
         elif not self.is_ours:
-            methods = own_methods(type(node), has_old_helpers=roster.has_old_helpers)
-            self._has_run, self._opens_requests = methods
+            self._has_run, self._opens_requests = own_methods(type(node))
         node.name, node.host = self.name, self
         if self.has_made_node or not hasattr(node, "nodes"):
             node.nodes = roster.names

@@ -153,43 +153,6 @@ def test_a_leader_may_override_on_request():
     assert asked
 
 
-class Defers(Leader):
-    def on_request(self, request):
-        self.reached("handler")
-        self.admit(request)
-
-    def admit(self, request):
-        super().on_request(request)
-
-
-class NamesItsBase(Leader):
-    def on_request(self, request):
-        self.reached("handler")
-        self.admit(request)
-
-    def admit(self, request):
-        Leader.on_request(self, request)
-
-
-class AsksItself(Leader):
-    waiting = ()
-
-    def on_request(self, request):
-        self.reached("handler")
-        super().on_request(request)
-
-    def on_timer(self, timer):
-        for request in self.waiting:
-            self.on_request(request)
-        super().on_timer(timer)
-
-
-@pytest.mark.parametrize("kind", [Defers, NamesItsBase, AsksItself])
-def test_on_request_is_the_handler_if_the_class_calls_the_inherited_one(kind):
-    assert simulate(DUEL.replace(protocol=kind)).reached.get("handler")
-    assert not simulate(DUEL.replace(protocol=kind, record_rules="v1")).reached
-
-
 def tick(node):
     while True:
         yield "tick"
