@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 from dataclasses import dataclass
+from unittest.mock import patch
 
 import pytest
 from hypothesis import given, settings
@@ -26,6 +27,7 @@ from paxos_des.paxos.view.ballot_reader import BallotReader
 from paxos_des.search import Failure, fuzz
 from paxos_des.search.failures.failure import checks_for_fix
 from paxos_des.search.failures.tokens import failure_of, token_of
+from paxos_des.search.fuzzing.safety_search import judge_by_safety
 from paxos_des.testing import ClusterMachine, LiveCluster, SafetyViolation, assert_safe, runs
 
 SAFE, UNSAFE = "copies.py:Copies", "copies.py:CopiesInNewBallot"
@@ -188,6 +190,17 @@ def test_a_run_that_breaks_a_law_is_the_whole_answer(checks):
     assert "paxos-des fuzz" not in printed + in_process("replay", file)[1]
     assert not re.search(r"(?m)^(cluster|behaviours|varied|never \w+|not tried)  ", printed)
     assert all(document[key] for key in ("cluster", "behaviours", "varied"))
+
+
+def test_a_failure_is_judged_by_safety_only_up_to_its_own_violation():
+    run = simulate(duel(SAFE), seed=0)
+    failure = Failure.of(run.scenario, run.schedule, "ballots")
+    with patch.object(Acceptor, "send", autospec=True, side_effect=Acceptor.send) as send:
+        failure.replay("nothing")
+        count = send.call_count
+        assert judge_by_safety(failure) is None
+
+    assert send.call_count == 2 * count > 0
 
 
 def test_a_change_is_not_blamed_for_what_a_setting_may_cause():

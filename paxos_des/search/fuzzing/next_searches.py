@@ -27,8 +27,9 @@ def safety_command(report: FuzzReport, words: Sequence[str], *more: str) -> str:
     assert safety is not None, report.outcome
     if is_unsafe_elsewhere(report):
         return _search(report, words, _seeds_to_find(report, safety.seed, safety.seed), *more)
-    seeds = max(safety.schedules, len(DEFAULT_SEEDS))
-    return _search(report, words, str(seeds), "--max-failures", "1")
+    start = report.seeds.start if safety.check else 0  # these seeds have the failing one
+    stop = max(safety.schedules, safety.seed + 1, start + len(DEFAULT_SEEDS))
+    return _search(report, words, f"{start}:{stop}" if start else str(stop), "--max-failures", "1")
 
 
 def five_nodes_command(report: FuzzReport, words: Sequence[str]) -> str:

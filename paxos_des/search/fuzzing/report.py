@@ -42,6 +42,7 @@ from paxos_des.search.fuzzing.worker import SafetySearch, ShrinkReport, StuckSch
 DEFAULT_SEEDS = range(1_000)
 """Of a search without limits. With `safety`, some built-in bugs need half as many."""
 CONFIDENCE = 0.95
+_SHOWN_RUN = "the run below"
 UNSEEN_MAX = 0.1
 """If a new behaviour is more likely than this, more seeds are worth their time."""
 
@@ -184,7 +185,8 @@ class FuzzReport:
         head = f"{self.outcome}: {pluralize(self.schedules, 'schedule')} of {searched}"
         lines = [
             f"{head}, {counts}",
-            self.about_safety,
+            self.about_safety and self.about_safety.replace(_SHOWN_RUN, "it"),
+            self.safety.message if self.safety else None,
             self.about_five_nodes,
             *map(str, self.bugs),
             self.difference,
@@ -251,7 +253,7 @@ class FuzzReport:
         safety = self.safety
         if check := self._failed_safety_check if safety is None else safety.check:
             proof = next((bug.failure.check for bug in self.bugs if bug.proves_unsafe), None)
-            subject = "the run below" if safety is None or proof else "it"
+            subject = _SHOWN_RUN if safety is None or proof else "it"
             breaks = "breaks the law" if check in self.scenario.definition.laws else "violates"
             besides = f", and not only the rule {proof}" if proof in CLASSIC else ""
             return f"The change is unsafe: {subject} {breaks} {check}{besides}."

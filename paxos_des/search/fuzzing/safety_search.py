@@ -33,8 +33,8 @@ def needs_safety_search(report: FuzzReport, check: str) -> bool:
 
 
 def judge_by_safety(failure: Failure | None, seed: int = 0) -> SafetySearch | None:
-    """Return the result if the run of a failure has violated `safety` by the time of its own
-    violation, where its schedule ends.
+    """Return the result if the run of a failure violates `safety`, too. It ends where the failure
+    does: what follows is neither in its schedule nor in its steps.
     """
     if failure is None:
         return None
@@ -42,8 +42,9 @@ def judge_by_safety(failure: Failure | None, seed: int = 0) -> SafetySearch | No
     if failure.check in checks:
         return SafetySearch(check=failure.check, message=failure.message, seed=seed)
     with quiet_nodes():
-        run = failure.simulate(scenario, failure.schedule, checks=checks, record="nothing")
-    violation = run.first_violation
+        both = (*checks, failure.check)
+        run = failure.simulate(scenario, failure.schedule, checks=both, record="nothing")
+    violation = next((one for one in run._violations if one.check in checks), None)
     if violation is None or violation.time_us > failure.time_us:
         return None
     return SafetySearch(check=violation.check, message=violation.message, seed=seed)
