@@ -252,7 +252,7 @@ def _print_safety(report: FuzzReport, words: Sequence[str]) -> None:
     print_text("", report.about_safety or "")
     if is_unsafe_elsewhere(report):
         command = safety_command(report, words, "--out", new_folder())
-        print_command("To see how (the run below shows only a broken classic rule)", command)
+        print_command("To see how (the first run below shows only a broken classic rule)", command)
     elif report.safety is not None and report.safety.check is None:
         print_command("If that is intended, test only its safety", safety_command(report, words))
 
@@ -383,7 +383,7 @@ def _results(report: FuzzReport) -> Iterator[Row]:
     earlier = "1 schedule was" if report.before == 1 else f"{report.before:,} schedules were"
     before = f"; {earlier} done before" if report.before else ""
     yield "took", f"{report.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
-    if report.bugs or report.with_five_nodes is None:
+    if report.outcome == report.verdict:  # else "none" would contradict the title
         yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
     for bug in report.bugs:
         times = pluralize(bug.count, "time")
