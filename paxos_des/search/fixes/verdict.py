@@ -182,7 +182,8 @@ def _replay_exactly(failure: Failure, *, keeps_horizon: bool) -> Replayed:
     violation = run.first_violation
     if violation is not None and violation.check == check:
         return Replayed(failure, "violated", f"{check} is {_what(violation)}", run)
-    if other := _other_violation(failure, run):
+    as_found = None if violation else _violation_as_found(failure)
+    if other := _other_violation(failure, run, as_found):
         return Replayed(failure, "unknown", other, run)
     if keeps_horizon and _is_cut_short(failure, run):
         return Replayed(failure, "unknown", _too_short(failure), run)
@@ -240,14 +241,21 @@ def _replay(failure: Failure, *, keeps_horizon: bool) -> Replayed:
         return Replayed(failure, "violated", f"{failure.check} is again {_what(violation)}", run)
     if failure.is_edited is None and (why := compat("old_replays").doubt_about_edits(failure)):
         return Replayed(failure, "unknown", why, run)
-    others = OtherBugs(failure)
-    for where, similar in _other_failures(failure, run, others):
+    others, as_found = OtherBugs(failure), _violation_as_found(failure)
+    for where, similar in _other_failures(failure, run, as_found, others):
         if similar is not None and is_possible(similar):
             return _violated_elsewhere(failure, run, where, similar)
     searched = search_again(failure, _budget(SEARCH_SHARE), others)
     if searched.failure is not None:
         return _violated_elsewhere(failure, run, "with a seed of its search", searched.failure)
+    if doubt := _other_violation(failure, run, as_found):
+        return Replayed(failure, "unknown", doubt, run)
     return _without_the_bug(failure, run, others, searched, keeps_horizon=keeps_horizon)
+
+
+def _violation_as_found(failure: Failure) -> Violation | None:
+    """Replay the schedule that was found, before shrinking. That run may take seconds."""
+    return None if failure.original is None else failure.original.replay("nothing").first_violation
 
 
 def _budget(share: float) -> int:
@@ -266,8 +274,6 @@ def _without_the_bug(
     failure: Failure, run: Run, others: OtherBugs, searched: Searched, *, keeps_horizon: bool
 ) -> Replayed:
     """Judge a failure whose bug neither its own run nor a similar one has."""
-    if doubt := _other_violation(failure, run):
-        return Replayed(failure, "unknown", doubt, run)
     is_short = keeps_horizon and _is_cut_short(failure, run)
     doubt = _too_short(failure) if is_short else _why_undecided(failure, run, others)
     if (other := others.first) is not None:
@@ -329,13 +335,14 @@ def _longer(failure: Failure, run: Run) -> Run:
 
 
 def _other_failures(
-    failure: Failure, run: Run, others: OtherBugs
+    failure: Failure, run: Run, as_found: Violation | None, others: OtherBugs
 ) -> Iterator[tuple[str, Failure | None]]:
     """Yield the failures of the schedule that was found and of similar runs, and where each is."""
     original = failure.original
     events = _budget(SIMILAR_SHARE) * (UNFIT_FACTOR if run.unused_overrides else 1)
     if original is not None:
-        yield "by the schedule that was found, before shrinking", with_current_code(original, 0)
+        if is_same_bug(as_found, original):
+            yield "by the schedule that was found, before shrinking", with_current_code(original, 0)
         again = original.simulate(original.scenario, original.schedule, checks=others.checks())
         others.note(again, original)
     for renamed in islice(with_other_names(failure, run), RENAMINGS_MAX):
@@ -355,14 +362,14 @@ def _other_failures(
     yield "with a seed of its scenario", of_seed
 
 
-def _other_violation(failure: Failure, run: Run) -> str | None:
+def _other_violation(failure: Failure, run: Run, as_found: Violation | None) -> str | None:
     """Say which other check the schedule violates, or the one that was found; None if none."""
     violation, found = run.first_violation, failure.original
     if violation is not None:
         return f"the run now fails in another way: {violation.check} is {_what(violation)}"
     if found is None:
         return None
-    violation = found.replay("nothing").first_violation
+    violation = as_found
     # A deadline that only the search has added is not one that the protocol promises to meet.
     is_promised = as_searched(failure).scenario.liveness_deadline_us is not None
     has_deadline = is_promised and found.scenario.liveness_deadline_us is not None
