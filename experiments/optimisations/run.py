@@ -143,7 +143,9 @@ PAIRS = (
 )
 
 
-def search(keys: dict[str, Any], seeds: int, checks: Collection[str] = CHECKS) -> FuzzReport:
+def search(
+    keys: dict[str, Any], seeds: range | int, checks: Collection[str] = CHECKS
+) -> FuzzReport:
     """Run the default search up to its first failure."""
     return fuzz(seeds=seeds, checks=checks, max_failures=1, shrink=False, **keys)
 

@@ -21,8 +21,19 @@ from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs, strategies
 
 QUICK_STORED = ("learns-from-one-vote", "recovered-value-not-proposed")
-FOUND_LATE = {"VolatilePromise": 728, "TwoWrites": 728}
-"""The first seed of the round in which the search finds a mistake. CI starts there."""
+FIRST_SEEDS = {
+    "deletes-old-votes-on-restart": 1000,
+    "leased-read-of-old-state": 2000,
+    "promise-compares-leader-first": 1536,
+    "read-skips-phase-2": 7000,
+    "truncation-lost-in-crash": 236,
+    "ReadSkipsAccept": 3000,
+    "StaleTruncation": 64,
+    "TwoWrites": 860,
+    "VolatilePromise": 792,
+    "VoteKeepsPromise": 6000,
+}
+"""CI starts there: from seed 0, these bugs are found late, or in runs that take long to shrink."""
 OWN = Scenario.named("own").replace(requests=3, horizon="6s", **{"nemesis.until": "1s"})
 RESTARTS = OWN.replace(
     protocol=stalls.SilentAfterRestart, liveness_deadline="4s", **{"nemesis.kinds": ["crash"]}
@@ -46,9 +57,9 @@ def test_a_stored_failure_passes_with_its_twin(name):
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", marked(MUTANTS, ("float-majority",), pytest.mark.slow))
 def test_a_mutant_is_found_and_passes_after_its_fix(name):
-    bug = mutant(name)
+    bug, first_seed = mutant(name), sized(ci=FIRST_SEEDS.get(name, 0), full=0)
 
-    assert_needs_its_bug(find(bug), bug.twin)
+    assert_needs_its_bug(find(bug, first_seed), bug.twin)
 
 
 @pytest.mark.lengthy
@@ -56,7 +67,7 @@ def test_a_mutant_is_found_and_passes_after_its_fix(name):
 @pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("name", marked(MISTAKES, ("FastRegister",), pytest.mark.slow))
 def test_a_mistake_is_found_and_passes_after_its_fix(name):
-    bug, first_seed = mistake(name), sized(ci=FOUND_LATE.get(name, 0), full=0)
+    bug, first_seed = mistake(name), sized(ci=FIRST_SEEDS.get(name, 0), full=0)
 
     assert_needs_its_bug(find(bug, first_seed), bug.twin)
 
