@@ -40,7 +40,8 @@ def call_in(commit, script, function, *arguments, cwd):
     """
     root = ROOT if commit is None else checkout(commit)
     code = (
-        "import json, runpy, sys, paxos_des\n"
+        "import gc, json, runpy, sys, paxos_des\n"
+        "gc.set_threshold(50_000)\n"  # as on the command line
         f"assert paxos_des.__path__[0] == {str(root / 'paxos_des')!r}, paxos_des.__path__\n"
         f"result = runpy.run_path({str(script)!r})[{function!r}](*json.load(sys.stdin))\n"
         "print('\\n' + json.dumps(result))"

@@ -2,8 +2,10 @@
 
 import io
 import warnings
-from contextlib import redirect_stdout
+from contextlib import nullcontext, redirect_stdout
+from functools import cache
 from importlib import import_module
+from unittest.mock import patch
 
 from paxos_des import Scenario, simulate
 from paxos_des.cli.main import main
@@ -11,6 +13,7 @@ from paxos_des.failure import Failure, tokens
 from paxos_des.shrink.shrink import shrink
 
 SEEDS_MAX, SHRINK_RUNS = 2_000, 40
+simulate_once = cache(simulate)  # the forms of a failure have the same run
 
 
 def scenario_of(case):
@@ -75,7 +78,9 @@ def repeat_all(saved, other_rules):
 def repeat(form, text, other_rules):
     """Return the outcome of a saved run, and how it would go with other rules."""
     if form == "trace":  # `show` refuses to draw a run that differs from its trace
-        with redirect_stdout(io.StringIO()):
+        # The drawing itself takes seconds, so only the first trace gets one.
+        drawing = nullcontext() if text == "0.jsonl" else patch("paxos_des.Run.picture")
+        with redirect_stdout(io.StringIO()), drawing:
             code = main(["show", text, "--svg", "run.svg"])
         return {"check": None, "digest": None if code == 0 else f"exit code {code}"}
     if form == "example":
@@ -86,7 +91,9 @@ def repeat(form, text, other_rules):
         failure.save("again.json")
         run = Failure.load("again.json").replay()
         assert run.digest == failure.replay().digest, "it differs when it is saved again"
-    other = simulate(run.scenario.replace(**other_rules), schedule=run.overrides, checks=run.checks)
+    other = simulate_once(
+        run.scenario.replace(**other_rules), schedule=run.overrides, checks=run.checks
+    )
     return outcome(run) | {
         "differs_with_other": other.digest != run.digest,
         "fits_other": not other.unused_overrides and other.verdict,

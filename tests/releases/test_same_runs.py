@@ -2,12 +2,14 @@
 
 import shutil
 import sys
+from itertools import product
 from pathlib import Path
 from random import Random
 
 import outside_state
 import pytest
 from checkouts import COMPARED, SEED, call_in, checkout
+from sizes import sized
 
 from paxos_des import Scenario
 
@@ -105,17 +107,15 @@ def require_runnable(release, kind):
         pytest.skip(reason="this release hosts no library on this Python: run `make compare`")
 
 
-@pytest.mark.parametrize(
-    ("release", "kind", "count"),
-    [
-        *((one, *draws) for draws in ((raft, 6), (paxos, 10), (program, 4)) for one in COMPARED),
-        ("9d8db074", program, 4),
-    ],
-)
-def test_each_form_of_a_failure_repeats_its_violation_and_digest(project, release, kind, count):
+FAILURES = sized(ci={raft: 2, paxos: 3, program: 1}, full={raft: 6, paxos: 10, program: 4})
+
+
+@pytest.mark.deep
+@pytest.mark.parametrize(("release", "kind"), [*product(COMPARED, FAILURES), ("9d8db074", program)])
+def test_each_form_of_a_failure_repeats_its_violation_and_digest(project, release, kind):
     require_runnable(release, kind)
     other = NEW if release in RULES else OLD
-    saved = call_in(release, SCRIPT, "save_failures", drawn(kind, count), cwd=project)
+    saved = call_in(release, SCRIPT, "save_failures", drawn(kind, FAILURES[kind]), cwd=project)
     if release not in COMPARED:  # its seeds give other runs of a `Program`
         saved = [one for one in saved if one["form"] != "trace"]
 
@@ -201,11 +201,12 @@ def preset(random):
     return {"preset": random.choice(sorted(names)), "keys": {}}
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize(("kind", "count"), [(preset, 40), (raft, 40), (paxos, 80), (program, 20)])
 @pytest.mark.parametrize("release", COMPARED)
 def test_a_scenario_and_a_seed_give_the_run_of_a_release(project, release, kind, count):
     require_runnable(release, kind)
-    cases = drawn(kind, count)
+    cases = drawn(kind, sized(ci=count // 2, full=count))
     rules = RULES.get(release, {}) | OLD_PROGRESS
     with_rules = [one | {"keys": one["keys"] | rules} for one in cases]
 
