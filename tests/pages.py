@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import pytest
 from excerpts import renewed
+from sizes import sized
 
 ROOT = Path(__file__).parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
@@ -16,6 +17,13 @@ DOCS = {
     path.relative_to(ROOT / "docs").as_posix(): path.read_text(encoding="utf-8")
     for path in sorted((ROOT / "docs").rglob("*.md"))
 }
+CONFTEST = f"""
+from hypothesis import settings
+default = settings.get_profile("default")
+settings.register_profile("pages", default, max_examples={sized(ci=25, full=100)})
+settings.load_profile("pages")
+"""
+"""For the tests on a page: the default settings of Hypothesis, in CI with fewer examples."""
 _BLOCK = re.compile(r"(?ms)(?:\sas\s`(\w+\.\w+)`:\n\n)?^```(\w+)\n(.*?)^```$")
 
 

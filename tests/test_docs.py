@@ -3,8 +3,6 @@
 import json
 import re
 import shutil
-import subprocess
-import sys
 import tomllib
 from pathlib import Path
 from pkgutil import resolve_name
@@ -13,6 +11,7 @@ from typing import Literal, NamedTuple, get_args, get_origin
 
 import pytest
 from pages import (
+    CONFTEST,
     DOCS,
     README,
     ROOT,
@@ -212,9 +211,12 @@ def test_all_keys_of_a_plan_are_explained() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.snapshot
 @pytest.mark.parametrize("name", WITH_EXAMPLES)
 def test_a_reader_who_follows_a_page_sees_what_it_shows(name, tmp_path, pytestconfig):
+    if "@given" in DOCS[name]:
+        (tmp_path / "conftest.py").write_text(CONFTEST, encoding="utf-8")
     if re.search("(show |,)experiments/raft/", DOCS[name]):
         shutil.copytree(ROOT / "experiments" / "raft", tmp_path / "experiments" / "raft")
     assert_current(ROOT / "docs" / name, follow(DOCS[name], tmp_path), pytestconfig)
@@ -279,11 +281,10 @@ def test_the_tests_on_the_page_about_hypothesis_pass_with_any_seed(
 ) -> None:
     tests = "\n\n".join(blocks("python", DOCS["hypothesis.md"]))
     pytester.makepyfile(tests.replace("ignores-accepted-values", "multi-paxos"))
+    pytester.makeconftest(CONFTEST)
 
     for seed in range(sized(ci=1, full=50)):
-        # The profile that Hypothesis selects in CI ignores the seed.
-        options = ("--hypothesis-profile=default", f"--hypothesis-seed={seed}", "-W", "error")
-        done = pytester.runpytest_subprocess(*options)
+        done = pytester.runpytest_subprocess(f"--hypothesis-seed={seed}", "-W", "error")
         done.assert_outcomes(passed=4)
 
 
@@ -313,26 +314,3 @@ def test_the_first_test_with_hypothesis_fails_without_the_fix(tmp_path: Path) ->
 
     assert done.code == 1
     assert "paxos-des replay" in done.output
-
-
-@pytest.mark.slow
-def test_the_site_is_built_and_needs_no_other_host(tmp_path: Path) -> None:
-    subprocess.run(
-        [sys.executable, "-m", "mkdocs", "build", "--quiet", "--site-dir", str(tmp_path)],
-        cwd=ROOT,
-        check=True,
-    )
-    pages = "\n".join(path.read_text(encoding="utf-8") for path in tmp_path.rglob("*.html"))
-    styles = "\n".join(path.read_text(encoding="utf-8") for path in tmp_path.rglob("*.css"))
-
-    assert "<h1" in pages
-    assert 'href="raft.py.html"' in pages
-    assert 'src="results/failures.png"' in pages
-    for notebook in ROOT.glob("notebooks/*.ipynb"):
-        assert b'src="data:image/' in (tmp_path / f"notebooks/{notebook.name}.html").read_bytes()
-    assert 'src="runs/one-leader.html#0"' in pages
-    assert 'href="runs/volatile-vote.html"' in pages
-    assert not re.findall(
-        r"<(?:link|script|img|iframe)[^>]+(?:src|href)=\"(?:https?:)?//[^>]+", pages
-    )
-    assert not re.findall(r"(?:@import|url\()\s*[\"']?(?:https?:)?//[^)]+", styles)

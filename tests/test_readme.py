@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from pages import README, ROOT, assert_current, blocks, follow, type_all
+from pages import CONFTEST, README, ROOT, assert_current, blocks, follow, type_all
 
 from paxos_des.paxos.mutants.mutant import SCHEDULES
 
@@ -37,8 +37,10 @@ def test_its_hypothesis_test_fails_with_the_bug_that_it_names(pytester: pytest.P
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 @pytest.mark.snapshot
 def test_a_reader_who_follows_it_sees_what_it_shows_and_says(tmp_path, pytestconfig):
+    (tmp_path / "conftest.py").write_text(CONFTEST, encoding="utf-8")
     assert_current(ROOT / "README.md", follow(README, tmp_path), pytestconfig)
 
     assert (tmp_path / "failed-acceptors.png").is_file()

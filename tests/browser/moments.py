@@ -88,11 +88,12 @@ class Moments:
         vars(env)["run"] = run
 
     def _ask(self, cluster: Cluster) -> None:
+        recorder = self._view.recorder(has_all_checks=False)  # a new one knows no earlier moment
         self._answers[cluster.trace.events] = {
             (name, slot): lines
             for name, machine in cluster.machines.items()
             for slot in self._slots
-            if (lines := _lines_of(machine, slot, self._view))
+            if (lines := _lines_of(machine, slot, recorder))
         }
 
     def _constant_lines(self) -> frozenset[str]:
@@ -148,7 +149,7 @@ class Moments:
                 if [slot, last[node]] not in [vote[:2] for vote in entry.get("votes", ())]:
                     cells = table[format_ballot(last.pop(node))]
                     cells[node] = f"lost: {cells[node]}"
-            elif what == "durable" and isinstance(value, dict) and value.get("slot", -1) == slot:
+            elif what == "durable" and _is_promise_or_vote(value, slot):
                 ballot = format_ballot(value["ballot"])
                 cells = table.setdefault(ballot, {})
                 cells[node] = "promise"
@@ -173,8 +174,12 @@ class Moments:
                         cells.setdefault(entry["node"], "promise")
 
 
-def _lines_of(machine: Machine, slot: int | None, view) -> tuple[Line, ...]:
+def _is_promise_or_vote(value: object, slot: int | None) -> bool:
+    """A snapshot has a slot too, but no ballot."""
+    return isinstance(value, dict) and "ballot" in value and value.get("slot", -1) == slot
+
+
+def _lines_of(machine: Machine, slot: int | None, recorder) -> tuple[Line, ...]:
     status = STATUS[machine.state]
     lines: tuple[Line, ...] = ((status, None),) if status and slot is None else ()
-    recorder = view.recorder(has_all_checks=False)  # a new one knows nothing of earlier moments
     return lines + recorder.state_of(machine.node, slot) if machine.is_up else lines

@@ -13,7 +13,7 @@
     return (content.classList.contains("lost") ? "lost: " : "") + said;
   };
   document.querySelector("#diagram").scrollIntoView({ block: "end" });
-  const top = document.querySelector("#lanes").getBoundingClientRect().bottom;
+  const top = Math.max(0, document.querySelector("#lanes").getBoundingClientRect().bottom);
   const bottom = document.querySelector("#diagram").getBoundingClientRect().bottom;
   return JSON.stringify({
     event: cursor,

@@ -1,5 +1,6 @@
 """Runs whose pages are tested."""
 
+from functools import cache
 from typing import Any
 
 from pages import ROOT
@@ -7,10 +8,14 @@ from pages import ROOT
 from paxos_des import Scenario, simulate
 from paxos_des.cluster.run import Run
 from paxos_des.paxos.mutants.mutant import schedule_path
+from paxos_des.report.page.page import page_of
 from paxos_des.search.failures import Failure
 
 LONG = {"2009": 100, "2009-adversarial": 40}
 """Requests in the presets that otherwise have hundreds of them."""
+
+cached_page_of = cache(page_of)
+"""A page takes seconds to make, and several tests open the same one."""
 
 
 def of_preset(name: str, seed: int = 1, **keys: Any) -> Run:  # noqa: ANN401 - of `Scenario`
@@ -20,11 +25,13 @@ def of_preset(name: str, seed: int = 1, **keys: Any) -> Run:  # noqa: ANN401 - o
     return simulate(Scenario.named(name).replace(**keys), seed=seed)
 
 
+@cache
 def of_mutant(name: str) -> Run:
     """Replay the saved failure of a mutant."""
     return Failure.load(schedule_path(name)).replay()
 
 
+@cache
 def of_raft(**keys: Any) -> Run:  # noqa: ANN401 - of `Scenario`
     """Simulate a protocol that the package does not know."""
     return of_preset("own", requests=10, protocol=f"{ROOT}/experiments/raft/raft.py:Raft", **keys)

@@ -1,15 +1,15 @@
 """axe-core finds nothing serious on any kind of page."""
 
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
 import pytest
-from browser.runs import of_mutant, of_preset, of_raft
+from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
 from pages import ROOT
 from playwright.sync_api import Page
 
 from paxos_des.cluster.run import Run
-from paxos_des.report.page.page import page_of
 
 pytestmark = pytest.mark.browser
 
@@ -29,7 +29,7 @@ LOOKS: dict[str, dict[str, Any]] = {
 RUNS: dict[str, Callable[[], Run]] = {
     "a failure": lambda: of_mutant("accept-below-promise"),
     "a request without an answer": lambda: of_mutant("refuses-higher-accept"),
-    "a long run": lambda: of_preset("crashes"),
+    "a long run": cache(lambda: of_preset("crashes")),
     "Raft": of_raft,
 }
 
@@ -45,7 +45,7 @@ RUNS: dict[str, Callable[[], Run]] = {
     ],
 )
 def test_everybody_can_use_the_page(name: str, look: str, open_page: Callable[..., Page]) -> None:
-    page = open_page(page_of(RUNS[name]()), **LOOKS[look])
+    page = open_page(cached_page_of(RUNS[name]()), **LOOKS[look])
     page.evaluate(AXE.read_text(encoding="utf-8"))
 
     steps = page.locator("#steps .step")
@@ -58,7 +58,7 @@ def test_everybody_can_use_the_page(name: str, look: str, open_page: Callable[..
 def test_everybody_can_use_the_page_without_an_override(
     look: str, open_page: Callable[..., Page]
 ) -> None:
-    page = open_page(page_of(of_mutant("accept-below-promise")), **LOOKS[look])
+    page = open_page(cached_page_of(of_mutant("accept-below-promise")), **LOOKS[look])
     page.evaluate(AXE.read_text(encoding="utf-8"))
 
     page.locator("#steps .link").first.click()

@@ -4,12 +4,11 @@ import re
 from html import escape
 
 import pytest
-from browser.runs import of_mutant, of_preset
+from browser.runs import cached_page_of, of_mutant, of_preset
 from playwright.sync_api import expect
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.report.page.opened_steps import OPENED_MAX
-from paxos_des.report.page.page import page_of
 
 pytestmark = pytest.mark.browser
 
@@ -24,7 +23,7 @@ def open_step(page):
 
 def test_a_step_has_what_the_command_prints_and_the_lines_that_do_not_run(open_page):
     run = of_mutant("accept-below-promise")
-    page = open_page(page_of(run))
+    page = open_page(cached_page_of(run))
 
     expect(page.locator("#sharing")).to_contain_text("contains source code")
     for button in page.locator("#why .call").all():
@@ -40,7 +39,7 @@ def test_a_step_has_what_the_command_prints_and_the_lines_that_do_not_run(open_p
 
 
 def test_links_lead_to_other_steps_and_the_back_button_returns(open_page):
-    page = open_page(page_of(of_mutant("accept-below-promise")))
+    page = open_page(cached_page_of(of_mutant("accept-below-promise")))
     page.locator("#why .call").last.click()
     expect(page.locator("#debugger")).to_be_visible()
     last, cause = open_step(page), page.locator("#cause-of-step").text_content()
@@ -57,7 +56,7 @@ def test_links_lead_to_other_steps_and_the_back_button_returns(open_page):
 
 
 def test_an_arrow_opens_its_step_and_the_keys_go_on_from_there(open_page):
-    page = open_page(page_of(of_preset("duel", seed=0)))
+    page = open_page(cached_page_of(of_preset("duel", seed=0)))
     page.locator("#rows .event", has_text="Promise").last.click()
 
     expect(page.locator("#cause-of-step")).to_contain_text("gets Promise")
@@ -73,7 +72,7 @@ def test_an_arrow_opens_its_step_and_the_keys_go_on_from_there(open_page):
 
 
 def test_a_step_that_a_long_run_leaves_out_says_how_to_open_it(open_page):
-    page = open_page(page_of(of_preset("2009", seed=0, requests=40)))
+    page = open_page(cached_page_of(of_preset("2009", seed=0, requests=40)))
     page.evaluate(f"location.hash = 'step-{OPENED_MAX + 1}'")
 
     expect(page.locator("#cause-of-step")).to_contain_text(f"show --step {OPENED_MAX + 1}")
@@ -86,7 +85,7 @@ class Marked(Node):
 
 
 def test_code_and_values_stay_text(open_page):
-    page = open_page(page_of(simulate(Scenario(protocol=Marked, nodes=1))))
+    page = open_page(cached_page_of(simulate(Scenario(protocol=Marked, nodes=1))))
     page.locator("#why .call").click()
 
     expect(page.locator("#listing")).to_contain_text("# <b>bold</b>")
@@ -95,7 +94,7 @@ def test_code_and_values_stay_text(open_page):
 
 
 def test_links_work_in_the_frame_of_a_notebook(open_page):
-    html = page_of(of_mutant("accept-below-promise"))
+    html = cached_page_of(of_mutant("accept-below-promise"))
     frame = f'<iframe width="1200" height="800" srcdoc="{escape(html)}"></iframe>'
     inner = open_page(f"<body data-ready>{frame}").frame_locator("iframe")
     inner.locator("#why .call").last.click()

@@ -3,10 +3,8 @@
 from collections.abc import Callable
 
 import pytest
-from browser.runs import of_mutant, of_preset, of_raft
+from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
 from playwright.sync_api import Page, expect
-
-from paxos_des.report.page.page import page_of
 
 pytestmark = pytest.mark.browser
 
@@ -49,7 +47,7 @@ def focus(page: Page, name: str) -> None:
 
 
 def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> None:
-    page = open_page(page_of(of_mutant("refuses-higher-accept")))
+    page = open_page(cached_page_of(of_mutant("refuses-higher-accept")))
     page.keyboard.press("Home")
     folds = page.evaluate("items.filter((item) => typeof item !== 'number').length")
     others = page.locator("button:visible, input:visible, select:visible, summary").count()
@@ -62,7 +60,7 @@ def test_tab_reaches_all_that_can_be_clicked(open_page: Callable[..., Page]) -> 
 
 
 def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
-    page = open_page(page_of(of_mutant("refuses-higher-accept")))
+    page = open_page(cached_page_of(of_mutant("refuses-higher-accept")))
     title = page.title()
 
     focus(page, "phase 1 of ballot (12,")
@@ -93,7 +91,7 @@ def test_enter_uses_what_has_the_focus(open_page: Callable[..., Page]) -> None:
 
 
 def test_a_slot_is_chosen_by_its_number(open_page: Callable[..., Page]) -> None:
-    page = open_page(page_of(of_preset("lossy")))
+    page = open_page(cached_page_of(of_preset("lossy")))
 
     focus(page, "slot")
     page.keyboard.press("Control+A")
@@ -104,7 +102,7 @@ def test_a_slot_is_chosen_by_its_number(open_page: Callable[..., Page]) -> None:
 
 
 def test_keys_move_through_the_run(open_page: Callable[..., Page]) -> None:
-    page = open_page(page_of(of_mutant("accept-below-promise")))
+    page = open_page(cached_page_of(of_mutant("accept-below-promise")))
     page.locator("#mode").select_option("all")
     page.locator("#mode").blur()
     moments = []
@@ -117,7 +115,7 @@ def test_keys_move_through_the_run(open_page: Callable[..., Page]) -> None:
 
 
 def test_space_plays_up_to_the_last_event_and_stops(open_page: Callable[..., Page]) -> None:
-    page = open_page(page_of(of_mutant("accept-below-promise")))
+    page = open_page(cached_page_of(of_mutant("accept-below-promise")))
     page.keyboard.press("End")
     page.keyboard.press("ArrowLeft")
 
@@ -129,7 +127,7 @@ def test_space_plays_up_to_the_last_event_and_stops(open_page: Callable[..., Pag
 
 
 def test_an_arrow_key_brings_the_diagram_into_the_window(open_page):
-    page = open_page(page_of(of_raft()))
+    page = open_page(cached_page_of(of_raft()))
     is_below = "document.getElementById('diagram').getBoundingClientRect().bottom > innerHeight + 1"
     assert page.evaluate(is_below)
 

@@ -1,10 +1,10 @@
 """The overview, narrow windows, and viewers without scripts."""
 
-import pytest
-from browser.runs import of_mutant, of_preset, of_raft
-from playwright.sync_api import expect
+from functools import cache
 
-from paxos_des.report.page.page import page_of
+import pytest
+from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
+from playwright.sync_api import expect
 
 pytestmark = pytest.mark.browser
 
@@ -15,6 +15,7 @@ CUT_OFF = """() => [...document.querySelectorAll("#lanes > div, .row bdi, #chart
   }).map((one) => one.textContent)"""
 
 
+@cache
 def crash():
     return of_preset("steady", leaders=3, horizon="3s", faults=[{"at": "1s", "crash": "primary"}])
 
@@ -22,13 +23,13 @@ def crash():
 @pytest.mark.parametrize("width", [390, 1366])
 @pytest.mark.parametrize("make_run", [crash, of_raft, lambda: of_mutant("stale-local-read")])
 def test_nothing_is_cut_off(make_run, width, open_page):
-    page = open_page(page_of(make_run()), viewport={"width": width, "height": 768})
+    page = open_page(cached_page_of(make_run()), viewport={"width": width, "height": 768})
 
     assert page.evaluate(CUT_OFF) == []
 
 
 def test_a_click_on_the_overview_goes_to_that_moment(open_page):
-    page = open_page(page_of(crash()))
+    page = open_page(cached_page_of(crash()))
 
     page.locator("#charts rect", has_text="down from 1 s").click(position={"x": 1, "y": 5})
 

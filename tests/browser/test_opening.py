@@ -1,16 +1,34 @@
-"""The pages of all mutants and presets open, with everything that they offer to choose."""
+"""The website is built. Its pages of mutants, and the pages of all presets, open with everything
+that they offer to choose.
+"""
 
+import re
+import subprocess
+import sys
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
-from browser.runs import of_mutant, of_preset
+from browser.runs import of_preset
+from pages import ROOT
 from playwright.sync_api import Page
+from sizes import sized
 
 from paxos_des import Scenario
 from paxos_des.paxos.mutants import MUTANTS
+from paxos_des.report.page import opened_steps
 from paxos_des.report.page.page import page_of
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.deep]
+
+WORK_MAX = opened_steps._WORK_MAX // sized(ci=20, full=1)
+"""The code of the steps takes most of the time of a page, and these tests open no step."""
+MKDOCS = f"""
+from mkdocs.__main__ import cli
+from paxos_des.report.page import opened_steps
+opened_steps._WORK_MAX = {WORK_MAX}
+cli()
+"""
 
 CHOOSE_EVERYTHING = """() => {
   const wrong = [];
@@ -32,11 +50,37 @@ CHOOSE_EVERYTHING = """() => {
 }"""
 
 
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Build the website. Its pages of mutants take long, so one worker runs this whole file."""
+    folder = tmp_path_factory.mktemp("site")
+    command = [sys.executable, "-c", MKDOCS, "build", "--quiet", "--site-dir", str(folder)]
+    subprocess.run(command, cwd=ROOT, check=True)
+    return folder
+
+
+def test_the_site_is_built_and_needs_no_other_host(site: Path) -> None:
+    pages = "\n".join(path.read_text(encoding="utf-8") for path in site.rglob("*.html"))
+    styles = "\n".join(path.read_text(encoding="utf-8") for path in site.rglob("*.css"))
+
+    assert "<h1" in pages
+    assert 'href="raft.py.html"' in pages
+    assert 'src="results/failures.png"' in pages
+    for notebook in ROOT.glob("notebooks/*.ipynb"):
+        assert b'src="data:image/' in (site / f"notebooks/{notebook.name}.html").read_bytes()
+    assert 'src="runs/one-leader.html#0"' in pages
+    assert 'href="runs/volatile-vote.html"' in pages
+    assert not re.findall(
+        r"<(?:link|script|img|iframe)[^>]+(?:src|href)=\"(?:https?:)?//[^>]+", pages
+    )
+    assert not re.findall(r"(?:@import|url\()\s*[\"']?(?:https?:)?//[^)]+", styles)
+
+
 @pytest.mark.parametrize("name", MUTANTS)
 def test_the_page_of_a_mutant_opens_at_the_violation(
-    name: str, open_page: Callable[..., Page]
+    name: str, site: Path, open_page: Callable[..., Page]
 ) -> None:
-    page = open_page(page_of(of_mutant(name)))
+    page = open_page((site / "runs" / f"{name}.html").read_text(encoding="utf-8"))
 
     assert "is violated" in str(page.locator("#head").text_content())
     assert "broken" in str(page.locator("#steps .here").get_attribute("class"))
@@ -44,7 +88,8 @@ def test_the_page_of_a_mutant_opens_at_the_violation(
 
 
 @pytest.mark.parametrize("name", Scenario.names())
-def test_the_page_of_a_preset_opens(name: str, open_page: Callable[..., Page]) -> None:
+def test_the_page_of_a_preset_opens(name: str, open_page: Callable[..., Page], monkeypatch) -> None:
+    monkeypatch.setattr(opened_steps, "_WORK_MAX", WORK_MAX)
     page = open_page(page_of(of_preset(name)))
 
     assert page.locator("#head").text_content() == "No check is violated."

@@ -7,17 +7,18 @@ from typing import Any
 
 import pytest
 from browser.moments import Moments
-from browser.runs import of_mutant, of_preset, of_raft
+from browser.runs import cached_page_of, of_mutant, of_preset, of_raft
 from playwright.sync_api import Page
+from sizes import sized
 
 from paxos_des.cluster.run import Run
-from paxos_des.report.page.page import page_of
 from paxos_des.sim.choices import Random
 
 pytestmark = pytest.mark.browser
 
 READ = (Path(__file__).parent / "read_page.js").read_text(encoding="utf-8")
-STEPS = 200
+STEPS = sized(ci=80, full=200)
+STEPS_WITHOUT_AN_OVERRIDE = 20
 FEW = 5
 TABLE_ROWS = 6
 """The table has at least this many rows, if there are more."""
@@ -36,10 +37,11 @@ RUNS: dict[str, Callable[[], Run]] = {
 }
 
 
+@pytest.mark.deep
 @pytest.mark.parametrize("name", RUNS)
 def test_each_moment_shows_what_the_nodes_knew(name: str, open_page: Callable[..., Page]) -> None:
     run = RUNS[name]()
-    page = open_page(page_of(run))
+    page = open_page(cached_page_of(run))
     slots = [int(slot) for slot in page.evaluate("Object.keys(run.slots)")]
 
     walk(page, Moments(run, slots), slots, STEPS)
@@ -49,13 +51,13 @@ def test_without_an_override_the_page_shows_what_the_nodes_knew_then(
     open_page: Callable[..., Page],
 ) -> None:
     run = of_mutant("accept-below-promise")
-    page = open_page(page_of(run, command="paxos-des replay accept-below-promise"))
+    page = open_page(cached_page_of(run, command="paxos-des replay accept-below-promise"))
     for number in range(len(run.overrides)):
         page.locator(f"#without-{number + 1}").click()
         assert page.locator("#repeat").is_hidden()  # its command repeats the original run
         others = [*run.overrides[:number], *run.overrides[number + 1 :]]
 
-        walk(page, Moments(run, [0], others), [0], STEPS // 10)
+        walk(page, Moments(run, [0], others), [0], STEPS_WITHOUT_AN_OVERRIDE)
 
         page.locator("#original").click()
         assert page.locator("#repeat").is_visible()

@@ -4,11 +4,10 @@ from collections.abc import Callable
 from itertools import pairwise
 
 import pytest
-from browser.runs import of_mutant, of_preset
+from browser.runs import cached_page_of, of_mutant, of_preset
 from playwright.sync_api import Page, expect
 
 from paxos_des.cluster.run import Run
-from paxos_des.report.page.page import page_of
 
 pytestmark = pytest.mark.browser
 
@@ -20,7 +19,7 @@ ROWS = """() => [...document.querySelectorAll("#rows .row")].map((row) => {
 
 
 def test_what_if_not_shows_the_run_without_an_override(open_page: Callable[..., Page]) -> None:
-    page = open_page(page_of(of_mutant("accept-below-promise")))
+    page = open_page(cached_page_of(of_mutant("accept-below-promise")))
     title, head = page.locator("h1").inner_text(), page.locator("#head").inner_text()
 
     page.locator("#steps .link").first.click()
@@ -37,7 +36,7 @@ def test_what_if_not_shows_the_run_without_an_override(open_page: Callable[..., 
 
 def test_each_step_of_the_explanation_leads_to_its_event(open_page):
     run = of_mutant("volatile-vote")
-    page = open_page(page_of(run))
+    page = open_page(cached_page_of(run))
     steps, text = page.locator("#why .call").all(), run.explain()
 
     assert len(steps) > 3
@@ -57,7 +56,7 @@ def test_each_step_of_the_explanation_leads_to_its_event(open_page):
 def test_paper_has_the_whole_diagram(
     make_run: Callable[[], Run], open_page: Callable[..., Page]
 ) -> None:
-    page = open_page(page_of(make_run()), viewport={"width": 794, "height": 1123})
+    page = open_page(cached_page_of(make_run()), viewport={"width": 794, "height": 1123})
     count = page.evaluate("items.length")
     page.evaluate("""() => addEventListener("beforeprint", () => {
       document.body.dataset.printed = document.querySelectorAll("#rows .row").length;
