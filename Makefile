@@ -5,6 +5,8 @@ PYTHON ?= python3
 BIN := .venv/bin
 NEEDS := pyproject.toml constraints.txt
 AXE := .cache/axe-core/4.14.1.stamp
+# With it, each process that a test starts would compile the package again.
+unexport PYTHONDONTWRITEBYTECODE
 
 # Only wheels are installed. The exceptions have none, and are pure Python.
 # To compile a package that has no wheel for your Python, add WHEELS= to the command.
@@ -18,9 +20,13 @@ PIP = $(DOTS) $(BIN)/python $(INSTALL) -c constraints.txt
 PYTHONS := 3.11 3.12 3.13 3.14 3.15
 OLDEST := .cache/python-$(firstword $(PYTHONS))/bin/python
 NEWEST := .cache/python-$(lastword $(PYTHONS))/bin/python
-PYTEST := -m pytest -q -n 2 --dist worksteal
+WORKERS := 2
+PYTEST := -m pytest -q -n $(WORKERS) --dist worksteal
 QUICK_AND_LENGTHY := -m 'not slow and not browser and not compare'
 FIXES := tests/search/test_fixes.py
+WITH_RELEASES := tests/releases tests/laws/test_blame.py
+# The tests of a file share their pages.
+IN_BROWSER := --dist loadfile tests/browser
 WITH_WORKERS := tests/workers tests/cli/test_fuzz.py tests/cli/test_sweep.py tests/sweep/test_sweep.py \
   tests/search/fuzzing/test_fuzz.py tests/search/fuzzing/test_journal.py
 
@@ -30,7 +36,7 @@ OTHER_PYTHON := $(shell [ "$$($(PYTHON) -V 2>&1)" = "$$($(BIN)/python -V 2>&1)" 
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: other-python snapshots spawn lengthy newest pythons windows
+.PHONY: other-python snapshots spawn lengthy newest extras pythons windows
 .PHONY: help demo test suite lint slow platforms deep fixes browser picture sweeps notebook notebook-outputs reference docs nightly bench fuzz-parsers compare clean
 
 help:  ## list these targets
@@ -49,7 +55,7 @@ test: .venv/dev.stamp  ## run the linters, the type checker and the tests
 
 suite: .venv/dev.stamp
 	@echo "test: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST)
+	@$(BIN)/python $(PYTEST)
 
 lint: .venv/dev.stamp  ## run the linters and the type checker
 	@echo "lint: ruff check"
@@ -64,46 +70,50 @@ lint: .venv/dev.stamp  ## run the linters and the type checker
 
 lengthy: .venv/dev.stamp  ## run the tests that take a second or more, and the commands of the README
 	@echo "lengthy: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m 'lengthy and not slow' --ignore $(FIXES) --durations 10
+	@$(BIN)/python $(PYTEST) -m 'lengthy and not slow' --ignore $(FIXES) --durations 10
 
 slow: .venv/slow.stamp  ## run the slow tests: documentation, notebooks, Dask, SimPy
 	@echo "slow: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m slow --ignore $(FIXES) --durations 10
+	@$(BIN)/python $(PYTEST) -m slow --ignore $(FIXES) --durations 10
 
 platforms: .cache/lowest/made.stamp  ## run the quick tests on the oldest Python, with the lowest versions
 	@echo "platforms: pytest, on the oldest Python with the lowest versions"
-	@env -u PYTHONDONTWRITEBYTECODE .cache/lowest/bin/python $(PYTEST)
+	@.cache/lowest/bin/python $(PYTEST)
 
 spawn: .cache/lowest/made.stamp  ## run the tests of worker processes with the start method of macOS and Windows
 	@echo "spawn: pytest, on the oldest Python with the lowest versions"
-	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY) $(WITH_WORKERS)
+	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY) $(WITH_WORKERS)
 
 newest: $(NEWEST)  ## install the newest Python in .cache, and make .venv with it
 	@$(MAKE) --no-print-directory .venv/made.stamp PYTHON=$(NEWEST)
 
+extras: .venv/slow.stamp .venv/browser.stamp $(AXE)
+
 BETWEEN := $(filter-out $(firstword $(PYTHONS)) $(lastword $(PYTHONS)),$(PYTHONS))
 pythons: .cache/lowest/made.stamp $(BETWEEN:%=.cache/venv-%/made.stamp)  ## test the Pythons between, and spawn
 	@echo "pythons: the lengthy tests too, with the lowest versions and the start method of macOS and Windows"
-	@env -u PYTHONDONTWRITEBYTECODE START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY)
+	@START_METHOD=spawn .cache/lowest/bin/python $(PYTEST) $(QUICK_AND_LENGTHY)
 	@for version in $(BETWEEN); do \
 	  echo "pythons: pytest, on Python $$version"; \
-	  env -u PYTHONDONTWRITEBYTECODE .cache/venv-$$version/bin/python $(PYTEST) || exit; \
+	  .cache/venv-$$version/bin/python $(PYTEST) || exit; \
 	done
 
 windows: .venv/dev.stamp  ## test with Python for Windows, under Wine, which has to be installed
 	@bash tests/windows/wine.sh
 
-deep: .venv/slow.stamp  ## run the tests that have two sizes at their full size, for hours
+deep: extras .cache/lowest/made.stamp  ## run the tests that have two sizes at their full size, for hours
 	@echo "deep: pytest -m deep at full size, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE FULL_SIZE=1 $(BIN)/python $(PYTEST) -m deep --durations 10
+	@FULL_SIZE=1 $(BIN)/python $(PYTEST) -m 'deep and not browser and not compare' --durations 10
+	@FULL_SIZE=1 $(BIN)/python $(PYTEST) -m deep $(IN_BROWSER)
+	@FULL_SIZE=1 .cache/lowest/bin/python $(PYTEST) -m 'deep and compare' $(WITH_RELEASES)
 
 fixes: .venv/dev.stamp  ## find each known bug, shrink it, and replay it with the bug fixed
 	@echo "fixes: pytest, on two cores"
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python $(PYTEST) -m '' $(FIXES) --durations 5
+	@$(BIN)/python $(PYTEST) -m '' $(FIXES) --durations 5
 
-browser: .venv/browser.stamp $(AXE)  ## test the run pages in Chromium, which has to be installed
+browser: .venv/browser.stamp $(AXE)  ## build the website, and test run pages in Chromium, which has to be installed
 	@echo "browser: pytest -m browser, on two cores"
-	@$(BIN)/python -m pytest -q -m browser -n 2 tests/browser
+	@$(BIN)/python $(PYTEST) -m browser $(IN_BROWSER)
 
 picture: .venv/browser.stamp .venv/sweeps.stamp  ## make the pictures of the manual again; needs Chromium
 	@PYTHONPATH=. $(BIN)/python docs/take_picture.py
@@ -139,14 +149,14 @@ nightly: .venv/core.stamp  ## try millions of schedules, which continues where i
 	@$(MAKE) --no-print-directory fuzz-parsers deep
 
 bench: .venv/bench.stamp  ## measure what users wait for, beside plain SimPy and musil
-	@env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m experiments.bench.run
+	@$(BIN)/python -m experiments.bench.run
 
 fuzz-parsers: .venv/core.stamp  ## give damaged files to each parser, for CPU_SECONDS=60 each
 	@$(BIN)/python -m tests.parser_fuzzing --cpu-seconds $(or $(CPU_SECONDS),60) $(ARGS)
 
 compare: .cache/lowest/made.stamp  ## compare runs, failures and measured times with those of the releases
 	@echo "compare: pytest -m compare, on the oldest Python, on which all releases run"
-	@env -u PYTHONDONTWRITEBYTECODE .cache/lowest/bin/python $(PYTEST) -m compare --durations 5
+	@.cache/lowest/bin/python $(PYTEST) -m compare $(WITH_RELEASES) --durations 5
 
 clean:  ## remove .venv and all caches
 	@echo "clean: removing .venv and caches"
@@ -185,7 +195,7 @@ clean:  ## remove .venv and all caches
 
 .venv/browser.stamp: .venv/dev.stamp
 	@echo "setup: installing the packages for browser tests"
-	@$(PIP) -e '.[dev,browser]'
+	@$(PIP) -e '.[dev,browser,docs]'
 	@touch $@
 
 .PRECIOUS: .cache/python-%/bin/python

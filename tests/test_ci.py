@@ -22,8 +22,9 @@ for option in ("-n", "--dist", "--durations", "--import-mode"):
 
 def calls_of_pytest():
     """Return the arguments of each call of pytest in the stages of CI."""
-    [stages] = re.findall(r"(?m)^stages=\((.*)\)$", (ROOT / ".ci/run").read_text(encoding="utf-8"))
-    command = ["make", "--dry-run", *stages.split()]
+    script = (ROOT / ".ci/run").read_text(encoding="utf-8")
+    stages, beside = re.findall(r"(?m)^(?:stages|beside)=\((.*)\)$", script)
+    command = ["make", "--dry-run", *stages.split(), *beside.split()]
     printed = subprocess.check_output(
         command, cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True
     )
