@@ -30,7 +30,7 @@ FIRST_SEEDS = {
     "ReadSkipsAccept": 3000,
     "StaleTruncation": 64,
     "TwoWrites": 860,
-    "VolatilePromise": 792,
+    "VolatilePromise": 728,
     "VoteKeepsPromise": 6000,
 }
 """CI starts there: from seed 0, these bugs are found late, or in runs that take long to shrink."""
