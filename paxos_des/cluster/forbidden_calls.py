@@ -15,7 +15,7 @@ import uuid
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache, wraps
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import Any
 
 from paxos_des.errors import refuse
@@ -88,10 +88,26 @@ def replacements_for(protocol: str) -> tuple[Replacement, ...]:
                 guard = make(function, module, name, instead)
                 replaced[name] = guards[id(function)] = guard
         found.append((vars(module), replaced))
+    return (*found, *_imported_by_name(modules, guards))
+
+
+def _imported_by_name(
+    modules: list[dict[str, Any]], guards: dict[int, Any]
+) -> Iterator[Replacement]:
+    """Yield what to replace in each module. `guards` are by the id of their function.
+
+    Most values are ruled out without `id`, which is slow once a `Program` has added its audit hook.
+    """
+    guarded = (guard.__wrapped__ for guard in guards.values())
+    plain_functions = {function for function in guarded if type(function) is FunctionType}
     for names in modules:
-        stored = {name: guards[id(one)] for name, one in names.items() if id(one) in guards}
-        found.append((names, stored))
-    return tuple(found)
+        stored = {}
+        for name, value in names.items():
+            if type(value) is FunctionType and value not in plain_functions:
+                continue
+            if callable(value) and type(value) is not type and id(value) in guards:
+                stored[name] = guards[id(value)]
+        yield names, stored
 
 
 def _original(function: Any) -> Any:  # noqa: ANN401
