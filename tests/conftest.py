@@ -3,6 +3,7 @@
 import gc
 import multiprocessing
 import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,9 @@ from hypothesis import settings
 from sizes import sized
 
 from paxos_des.errors import SimulatorError
+from paxos_des.report.explanation import watching
+from paxos_des.scenario import user_code
+from paxos_des.search.failures.fresh_process import FreshProcess
 from paxos_des.search.fixes import verdict
 from paxos_des.testing.profiles import PROFILES
 
@@ -20,6 +24,9 @@ settings.load_profile("tests")
 os.environ.pop("CI", None)
 
 multiprocessing.set_start_method(os.environ.get("START_METHOD"), force=True)
+# The first number is that of the command line. The others keep old garbage from piling up, because
+# hosting searches all objects.
+gc.set_threshold(50_000, 3, 3)
 
 HERE = Path(__file__).parent
 FIRST = HERE / "search" / "failures" / "schedules"
@@ -52,6 +59,29 @@ def few_similar_runs(monkeypatch):
     monkeypatch.setattr(verdict, "SIMILAR_EVENTS", events)
 
 
+@pytest.fixture
+def few_watched_steps(monkeypatch):
+    """For tests that read no explanation. At the size of CI, it follows the code of fewer steps."""
+    for name in ("WATCHED_BEFORE", "WATCHED_AFTER"):
+        monkeypatch.setattr(watching, name, getattr(watching, name) // sized(ci=50, full=1))
+
+
+@pytest.fixture
+def no_fresh_process(monkeypatch):
+    """For tests that are not about reproducibility. At the size of CI, no second process repeats
+    their runs: it would take a second to import the test's file.
+    """
+    if sized(ci=True, full=False):
+        monkeypatch.setattr(FreshProcess, "start", lambda _: None)
+        monkeypatch.setattr(FreshProcess, "repeat", lambda *_: None)
+
+
+@pytest.fixture
+def restored_import_path(monkeypatch):
+    """Loading a protocol adds its folder to `sys.path`, and two experiments have a `raft.py`."""
+    monkeypatch.setattr(sys, "path", sys.path.copy())
+
+
 @pytest.fixture(scope="module")
 def paused_collector():
     """For inputs that take a parser to the limit of recursion: a finalizer of another test's
@@ -60,6 +90,27 @@ def paused_collector():
     gc.disable()
     yield
     gc.enable()
+
+
+@pytest.fixture(scope="session")
+def collected_files():
+    return {str(item.path) for item in COLLECTED}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _without_other_test_files(request, collected_files):
+    """Count other test files as a user's code only if they define the protocol, as if this file ran
+    alone. Each new scenario looks at all names in that code.
+    """
+    others, find_all = collected_files - {str(request.path)}, user_code._user_modules
+
+    def find(homes, imported):
+        found = find_all(homes, imported).items()
+        return {file: one for file, one in found if file not in others or one.__name__ in homes}
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(user_code, "_user_modules", find)
+        yield
 
 
 @pytest.fixture(autouse=True)

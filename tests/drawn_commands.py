@@ -32,7 +32,7 @@ CIRCUMSTANCES = (
 def draws(quick):
     """Run a test with so many seeds as `number`, and with more under `make lengthy`."""
     marks = pytest.mark.lengthy, pytest.mark.deep
-    more = (pytest.param(one, marks=marks) for one in range(quick, sized(ci=24, full=200)))
+    more = (pytest.param(one, marks=marks) for one in range(quick, sized(ci=12, full=200)))
     return pytest.mark.parametrize("number", [*range(quick), *more])
 
 

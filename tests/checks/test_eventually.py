@@ -31,6 +31,8 @@ from paxos_des.testing import (
     scenarios,
 )
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 FILE = ROOT / "tests" / "converging.py"
 SMALL = {"clients": 1, "requests": 1, "delay": "1ms", "liveness_deadline": "1s", "horizon": "5s"}
 

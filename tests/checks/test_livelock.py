@@ -68,9 +68,9 @@ class Beacon(Program):
         pass
 
 
-def run_of(protocol, **params):
+def run_of(protocol, record="digest", **params):
     keys = {"requests": 1, "delay": "1ms", "liveness_deadline": "1s", "horizon": "2s"}
-    return simulate(Scenario(protocol=protocol, params=params, **keys), seed=0)
+    return simulate(Scenario(protocol=protocol, params=params, **keys), seed=0, record=record)
 
 
 def test_it_names_what_repeats_and_nothing_else():
@@ -129,7 +129,7 @@ def test_timers_that_differ_in_a_number_count_as_one():
 @pytest.mark.parametrize(("protocol", "named"), [(SplitVote, "Campaign ("), (Beacon, "Beat (")])
 @pytest.mark.lengthy
 def test_a_saved_trace_gives_the_same_message(protocol, named, tmp_path):
-    run = run_of(protocol)
+    run = run_of(protocol, "trace")
     run.trace.save(tmp_path / "run.jsonl")
 
     _, printed, _ = in_process("check", str(tmp_path / "run.jsonl"), "--json")

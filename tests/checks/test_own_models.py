@@ -16,6 +16,7 @@ from drawn_values import DIFFERENT, WRAPPERS
 from fixes import Bug, assert_needs_its_bug, find
 from pages import DOCS, blocks
 from shell import assert_refuses, in_process
+from sizes import sized
 
 from paxos_des import UNKNOWN, Node, Scenario, simulate
 from paxos_des.checks.linearizability import search
@@ -25,6 +26,8 @@ from paxos_des.errors import ScenarioError
 from paxos_des.node.values import copy_of, recorded, same_value
 from paxos_des.node.values.restoring import restored
 from paxos_des.report.failure_text import failure_page
+
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
 RESULTS = (0, 1, 2)
 
@@ -85,7 +88,13 @@ def with_outcomes_of(history, known):
 
 @pytest.mark.lengthy
 @pytest.mark.parametrize(
-    "seeds", [range(200), pytest.param(range(200, 3_000), marks=pytest.mark.slow)]
+    "seeds",
+    [
+        range(200),
+        pytest.param(
+            range(200, sized(ci=600, full=3_000)), marks=(pytest.mark.slow, pytest.mark.deep)
+        ),
+    ],
 )
 def test_verdicts_and_counterexamples_are_those_of_brute_force(seeds):
     verdicts = []
@@ -113,7 +122,13 @@ def _only_guesses(monkeypatch):
 
 @pytest.mark.usefixtures("_only_guesses")
 @pytest.mark.parametrize(
-    "seeds", [range(300), pytest.param(range(300, 3_000), marks=pytest.mark.slow)]
+    "seeds",
+    [
+        range(300),
+        pytest.param(
+            range(300, sized(ci=800, full=3_000)), marks=(pytest.mark.slow, pytest.mark.deep)
+        ),
+    ],
 )
 def test_a_guess_of_which_operations_only_read_changes_no_verdict(seeds):
     for seed in seeds:

@@ -19,6 +19,8 @@ from paxos_des.paxos.leader import Leader
 from paxos_des.search.exploring import explore
 from paxos_des.testing import LiveCluster, UntestedWarning, assert_histories_agree, runs
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 DIFFERENT = [
     (0, None), (0, "x"), (1, "x"), (0, ""), (0, ()), (0, ("x",)), (0, ("x", 0)), (0, ("x", "0")),
     ("x", None), ("0", None), (("x",), None), ("0", "x"), (("x", 0, 0), None), (10**12, "x"),
@@ -245,6 +247,8 @@ class ReusesIndexes(OwnLogs):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_bug_in_one_of_several_logs_is_found_shrunk_and_fixed():
     own = Scenario.named("own").with_settings(["requests=8", "nemesis.until=1s"])
     assert {simulate(own.replace(protocol=OwnLogs), seed=seed).verdict for seed in range(15)} == {

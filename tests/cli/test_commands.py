@@ -68,6 +68,7 @@ def test_a_violation_exits_with_1_and_shows_what_proves_it(tmp_path: Path) -> No
     assert (code, json.loads(printed)["verdict"]) == (1, "violated")
 
 
+@pytest.mark.lengthy
 def test_the_command_that_a_violation_prints_saves_the_same_failure(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -112,7 +112,7 @@ def test_the_command_is_a_plain_seed_if_that_is_the_same_run():
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("_without_shrinking")
+@pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
 @pytest.mark.parametrize("strategy", STRATEGIES)
 @pytest.mark.deep
 @pytest.mark.parametrize("first", sized(ci=[1001], full=[0, 1001]))
@@ -138,7 +138,8 @@ def test_the_command_of_fuzz_repeats_the_run(scenario, first, strategy):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("_without_shrinking")
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_watched_steps", "_without_shrinking")
 def test_runs_of_later_rounds_are_repeated(monkeypatch):
     monkeypatch.setattr("paxos_des.search.fuzzing.strategies.coverage_guided.ROUND_WORK", 1)
     monkeypatch.setattr("paxos_des.search.fuzzing.fuzz.KNOWN_IN_A_ROW_MAX", 1000)
@@ -196,6 +197,8 @@ def test_every_place_has_a_command_that_a_shell_understands(name):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_after_the_fix_the_commands_end_with_0():
     printed = in_process("fuzz", *OWN, "--seeds", "0:99", *ONE, "--out", "found")[1]
     (file,) = Path("found").glob("*.json")

@@ -202,6 +202,7 @@ def test_a_changed_module_that_a_handler_imports_is_noticed(tmp_path: Path) -> N
     assert found == [0, 1]
 
 
+@pytest.mark.lengthy
 def test_a_row_says_how_many_of_its_runs_are_violated(tmp_path):
     command = "sweep --scenario duel --deadline 1ms --replications 8 --vary"
     protocols = "protocol=multi-paxos,accept-below-promise"

@@ -43,6 +43,7 @@ def test_a_row_is_one_line_in_a_pipe() -> None:
     assert all(line == line.rstrip() and line.isprintable() for line in lines)
 
 
+@pytest.mark.lengthy
 def test_letters_that_the_output_cannot_hold_are_escaped() -> None:
     done = subprocess.run(
         [sys.executable, "-m", "paxos_des", "run", "duel"],

@@ -105,6 +105,7 @@ def test_an_old_file_that_is_edited_does_not_get_the_verdict_of_its_original(cha
     assert (replayed()[0], replayed("--exact")[0]) == (code, 0)
 
 
+@pytest.mark.lengthy
 def test_no_override_is_applied_to_another_message_in_silence():
     edit(as_version_2, name_no_message)
 

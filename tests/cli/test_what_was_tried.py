@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 from shell import in_process
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 LATE = """
 from paxos_des import Node
 
@@ -56,6 +58,8 @@ def test_a_missed_deadline_is_late_or_stuck(seconds, late, stuck):
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_watched_steps")
 def test_the_seed_of_a_search_leads_to_its_run():
     protocol = "fragile.py", "--set", "requests=5"
     search = "--max-failures", "1", "--no-shrink", "--jobs", "1", "--json"

@@ -17,6 +17,8 @@ from paxos_des.search.exploring import explore
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.testing import UntestedWarning, assert_safe, runs, scenarios
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 
 def said_by(function, *arguments, **options):
     with warnings.catch_warnings(record=True, action="always") as caught:

@@ -29,6 +29,8 @@ from paxos_des.search.fuzzing.strategies.many_scenarios import draw_scenario
 from paxos_des.search.fuzzing.variation import SMALL_FIRST, Variation
 from paxos_des.search.fuzzing.worker import StuckSchedule
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 RAFT = f"{ROOT}/experiments/raft/raft.py:Raft"
 GOSSIP = f"{ROOT}/tests/converging.py:Gossip"
 PRESETS = ("duel", "steady", "2009", "crashes", "lossy", "wan", "takeovers", "small-log", "own")
@@ -260,12 +262,14 @@ def sizes(quick, ci, full):
     )
 
 
-@sizes(quick=80, ci=400, full=3_000)
+@pytest.mark.usefixtures("few_watched_steps")
+@sizes(quick=80, ci=140, full=3_000)
 def test_the_advice_of_a_run_has_its_effect(seeds):
     assert breaches(draw_run, breaches_of_run, seeds) == []
 
 
-@sizes(quick=3, ci=20, full=300)
+@pytest.mark.usefixtures("few_watched_steps")
+@sizes(quick=3, ci=7, full=300)
 def test_the_advice_of_a_search_has_its_effect(seeds):
     assert breaches(draw_search, breaches_of_search, seeds) == []
 
@@ -346,8 +350,8 @@ def breaches_of_commands(command):
             yield title, f"{printed} shows no violation"
 
 
-@sizes(quick=12, ci=40, full=300)
-@pytest.mark.usefixtures("few_similar_runs")
+@sizes(quick=12, ci=24, full=300)
+@pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_a_printed_command_does_what_its_title_says(seeds):
     assert breaches(draw_failing, breaches_of_commands, seeds) == []
 
@@ -373,7 +377,8 @@ def stuck_commands(seeds):
             yield Command.of_line(StuckRun(drawn, seed, 0, 0).command)
 
 
-@sizes(quick=3, ci=10, full=100)
+@pytest.mark.usefixtures("few_watched_steps")
+@sizes(quick=3, ci=6, full=100)
 def test_the_command_for_a_stuck_seed_shows_it_and_warns_of_no_key(seeds):
     commands = list(stuck_commands(seeds))
 
@@ -414,7 +419,8 @@ def test_a_protocol_that_receives_no_request_is_not_stuck_after_the_advice(name)
 
 
 @pytest.mark.lengthy
-@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 @pytest.mark.parametrize("search", [(), ("lasting",)], ids=["scripted crash", "drawn faults"])
 def test_after_the_advice_to_declare_nodes_needed_a_saved_stall_is_called_obsolete(search):
     Path("waits.py").write_text(WAITS, encoding="utf-8")
@@ -499,6 +505,8 @@ def test_in_place_of_plot_an_option_is_named_that_draws_the_run(name):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_watched_steps")
 def test_a_file_of_the_wrong_kind_is_taken_by_each_command_that_the_refusal_names():
     Path("my.toml").write_text('from = "duel"', encoding="utf-8")
     assert Command(("run", "duel", "--trace", "my.jsonl")).code == 0

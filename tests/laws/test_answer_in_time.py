@@ -25,6 +25,8 @@ from paxos_des.search.fuzzing.worker import Worker
 from paxos_des.search.shrinking.shrink import Shrunk
 from paxos_des.support.time_limit import TimeIsUp, time_limit
 
+pytestmark = pytest.mark.usefixtures("restored_import_path")
+
 SEARCH = ("fuzz", "duel", "--protocol", "accept-below-promise", "--jobs", "1")
 MENCIUS = "experiments/own_protocols/mencius.py:RevokesWithoutVote"
 SUMMARY = "To see the code and the values of any step"

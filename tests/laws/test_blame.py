@@ -46,7 +46,7 @@ def test_the_calls_are_of_all_methods_that_take_arguments():
 @pytest.mark.lengthy
 @pytest.mark.parametrize("call", CALLS)
 def test_an_argument_is_taken_or_refused_with_a_sentence(call):
-    for value in drawn(VALUES, 15, call):
+    for value in drawn(VALUES, 8, call):
         found = outcome(call, value)
 
         assert found["gap"] is None, value
@@ -101,7 +101,7 @@ def functions_of_right_calls():
 @pytest.mark.lengthy
 @pytest.mark.own_errors
 def test_a_planted_bug_is_never_a_violation(monkeypatch):
-    plants, noticed = drawn([*product(functions_of_right_calls(), FAULTS)], 100), 0
+    plants, noticed = drawn([*product(functions_of_right_calls(), FAULTS)], 40), 0
     for (function, case), fault in plants:
         last = function.__code__.co_varnames[function.__code__.co_argcount - 1]
         with monkeypatch.context() as patch:

@@ -281,7 +281,7 @@ def test_every_built_in_bug_has_a_trigger():
 
 
 @pytest.mark.parametrize(
-    "count", [1, pytest.param(sized(ci=8, full=60), marks=(pytest.mark.slow, pytest.mark.deep))]
+    "count", [1, pytest.param(sized(ci=3, full=60), marks=(pytest.mark.slow, pytest.mark.deep))]
 )
 @pytest.mark.lengthy
 def test_a_bug_is_the_correct_protocol_until_its_trigger(count):

@@ -11,6 +11,8 @@ from sizes import sized
 
 from paxos_des import Scenario, simulate
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 VERDICTS = ("ok", "violated", "unknown")
 
 
@@ -81,6 +83,7 @@ def assert_counts_of_search(text, found):
         assert number_in(text, f"unknown {check} in N") == count <= found["unknown"]
 
 
+@pytest.mark.usefixtures("few_watched_steps")
 @draws(4)
 @pytest.mark.lengthy
 def test_the_counts_of_fuzz(number):

@@ -26,6 +26,8 @@ from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing.failures import assert_fixed
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 EVENTS = 15_000
 
 
@@ -320,6 +322,8 @@ class GivesUpAfterNack(Leader):
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_watched_steps")
 def test_the_command_and_the_regression_test_name_a_stuck_seed_of_paxos(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     search = "fuzz duel --check agreement --strategy random-delays --seeds 0:200 --jobs 1"

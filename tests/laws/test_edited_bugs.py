@@ -19,7 +19,10 @@ from paxos_des.paxos.records import Promised, Voted
 from paxos_des.paxos.types import NULL_BALLOT
 from paxos_des.search import Failure, replay_failure
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning"),
+    pytest.mark.usefixtures("no_fresh_process"),
+]
 
 
 def label(value):

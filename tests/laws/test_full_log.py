@@ -12,6 +12,8 @@ from shell import in_process
 from paxos_des import Scenario, simulate
 from paxos_des.paxos import Accept, Acceptor, Leader
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 DUEL = Scenario.named("duel").replace(liveness_deadline="500ms")
 
 

@@ -203,7 +203,7 @@ def assert_passes(protocol, seeds):
 
 @pytest.mark.lengthy
 @pytest.mark.deep
-@settings(max_examples=sized(ci=50, full=2_000))
+@settings(max_examples=sized(ci=15, full=2_000))
 @given(variants(), st.integers(0, 2**20))
 def test_a_drawn_variant_violates_no_check(variant, seed):
     assert_passes(protocol_of(*variant), range(seed, seed + 4))

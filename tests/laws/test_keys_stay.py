@@ -9,6 +9,7 @@ from typing import NamedTuple
 import pytest
 from hypothesis import given, settings
 from shell import in_process
+from sizes import sized
 
 from paxos_des import Node, Request, Scenario, simulate
 from paxos_des.cluster.check_selection import checks_of
@@ -18,7 +19,10 @@ from paxos_des.search.fuzzing.worker import FuzzConfig, Worker
 from paxos_des.sim.fault_kinds import RULES
 from paxos_des.testing import runs, scenarios
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::paxos_des.cluster.untested.UntestedWarning"),
+    pytest.mark.usefixtures("no_fresh_process"),
+]
 START_US, HOUR_US = 20_000, 3_600_000_000
 
 
@@ -126,23 +130,26 @@ def traces_of_search(keys, seeds):
     for seed in range(seeds):
         attempt = strategy.attempt(seed)
         assert attempt.violation is None, attempt.violation
-        yield list(simulate(attempt.scenario, schedule=attempt.schedule()).trace)
+        yield list(simulate(attempt.scenario, schedule=attempt.schedule(), record="trace").trace)
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 @pytest.mark.parametrize("name", cases(""))
 @pytest.mark.parametrize(("protocol", "node"), [("multi-paxos", "acceptor-0"), (Gossip, "node-0")])
 def test_no_run_of_the_default_search_undoes_a_key(protocol, node, name):
     keys, rule = cases(node)[name]
 
-    for trace in traces_of_search({"protocol": protocol, "requests": 3, **keys}, 16):
+    seeds = sized(ci=10, full=16)  # scripts and lasting faults begin after 8
+    for trace in traces_of_search({"protocol": protocol, "requests": 3, **keys}, seeds):
         rule(node, trace)
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 @pytest.mark.parametrize("key", ["failed_acceptors", "failed_nodes"])
 def test_nothing_is_learned_in_any_example_without_a_majority(key):
-    @settings(max_examples=15)
+    @settings(max_examples=sized(ci=6, full=15))
     @given(runs(scenarios(acceptors=5, requests=3, **{key: 3})))
     def check(run):
         assert not any(run.leader_histories.values())
@@ -151,13 +158,15 @@ def test_nothing_is_learned_in_any_example_without_a_majority(key):
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 def test_a_search_without_any_acceptor_decides_nothing():
-    words = "--set acceptors=5 --set failed_acceptors=5 --set requests=2 --seeds 8 --jobs 1"
+    seeds = sized(ci=3, full=8)
+    words = "--set acceptors=5 --set failed_acceptors=5 --set requests=2 --jobs 1"
 
-    code, printed, _ = in_process("fuzz", *words.split())
+    code, printed, _ = in_process("fuzz", *words.split(), f"--seeds={seeds}")
 
     assert code == 3
-    assert "8: 0 ok, 0 violated, 8 unknown" in printed
+    assert f"{seeds}: 0 ok, 0 violated, {seeds} unknown" in printed
 
 
 @pytest.mark.parametrize(("ends", "answered"), [(None, 2), ("all", 2), ("own", 0)])

@@ -163,7 +163,8 @@ HISTORIES = {
 """By exit code, the worst first."""
 
 
-@pytest.mark.parametrize("worst", [2, *(pytest.param(one, marks=lengthy) for one in (0, 1, 3))])
+@pytest.mark.lengthy
+@pytest.mark.parametrize("worst", range(4))
 def test_of_several_files_the_worst_counts(worst):
     codes = list(HISTORIES)[worst:]
     names = [f"one/{code}.edn" for code in codes]
@@ -178,6 +179,8 @@ def test_of_several_files_the_worst_counts(worst):
 
 
 @lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_a_folder_of_fuzz_stands_for_its_failures():
     report = in_process("fuzz", BUG, "--seeds", "2", "--jobs", "1", "--out", "found", "--json")[1]
     in_process("shrink", "ignores-accepted-values", "--out", "found/second.json")
@@ -195,6 +198,7 @@ def test_a_folder_of_fuzz_stands_for_its_failures():
     assert in_process("replay", "found", "--protocol", "multi-paxos")[0] == 2
 
 
+@pytest.mark.lengthy
 def test_a_folder_does_not_hide_a_preset():
     Path("duel").mkdir()
 

@@ -10,6 +10,8 @@ from experiments.raft.raft import Raft
 from paxos_des import Scenario, simulate
 from paxos_des.search import fuzz
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 SEEDS = 3
 
 

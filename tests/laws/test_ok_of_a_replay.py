@@ -11,6 +11,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from shell import in_process
+from sizes import sized
 
 from paxos_des import InputError, Node, Scenario, simulate
 from paxos_des.cluster.simulation import Simulation
@@ -24,6 +25,8 @@ from paxos_des.search.failures.tokens import token_of
 from paxos_des.search.fixes import verdict
 from paxos_des.search.fuzzing.strategies import random_delays
 from paxos_des.testing.failures import assert_fixed
+
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
 
 CHECKS = {"raises": "no-exceptions", "disagrees": "agreement", "breaks": "whole"}
 
@@ -78,7 +81,8 @@ def _few_runs(monkeypatch):
 
 
 @pytest.mark.lengthy
-@settings(max_examples=25, derandomize=True, deadline=None)
+@pytest.mark.deep
+@settings(max_examples=sized(ci=6, full=25), derandomize=True, deadline=None)
 @given(
     st.sampled_from(list(CHECKS)),
     st.sampled_from([*CHECKS, "none"]),

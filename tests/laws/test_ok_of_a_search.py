@@ -11,10 +11,13 @@ from paxos_des import simulate
 from paxos_des.checks.suite import Suite
 from paxos_des.search.failures.shell_commands import scenario_words
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 OPTIONS = {"run": (), "fuzz": ("--seeds", "0:4", "--jobs", "1", "--strategy", "random-delays")}
 CHECKS = (("--check", "agreement"), (), ("--check", "stable-history", "--check", "validity"))
 
 
+@pytest.mark.usefixtures("few_watched_steps")
 @draws(quick=4)
 @pytest.mark.parametrize("command", OPTIONS)
 def test_ok_needs_progress_in_one_run_and_a_violation_in_none(command, number):

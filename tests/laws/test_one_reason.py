@@ -18,6 +18,8 @@ from paxos_des.search.fixes.verdict import replay_failure
 from paxos_des.sim.describe import format_duration
 from paxos_des.testing import UntestedWarning, assert_safe, runs
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 NO_QUORUM = Scenario(
     acceptors=3, requests=3, failure_probability=0.9, liveness_deadline="1s", horizon="2s"
 )
@@ -65,6 +67,7 @@ def test_each_unknown_check_has_a_reason_that_is_true_of_the_trace():
     assert len(seen) >= 7, seen
 
 
+@pytest.mark.usefixtures("few_watched_steps")
 @draws(6)
 @pytest.mark.lengthy
 def test_run_prints_the_reasons_that_fuzz_prints(number):

@@ -15,7 +15,10 @@ from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.shrinking.cuts import without_nemesis
 from paxos_des.search.shrinking.scenario_passes import as_schedule_faults
 
-pytestmark = pytest.mark.filterwarnings("ignore::paxos_des.support.text.InputWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore::paxos_des.support.text.InputWarning"),
+    pytest.mark.usefixtures("no_fresh_process"),
+]
 
 
 class Ask(NamedTuple):
@@ -223,6 +226,8 @@ def test_a_run_without_answers_says_if_its_timers_were_not_drawn(seed, up_to):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 @pytest.mark.parametrize("wrong", [Deaf, Unreported])
 def test_a_shrunk_failure_passes_with_the_fix(wrong, tmp_path):
     report = fuzz(draw(1, wrong), range(40), max_failures=1)

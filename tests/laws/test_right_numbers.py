@@ -5,6 +5,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from shell import in_process
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
@@ -74,7 +75,8 @@ def throughput_and_remark(warm_up, **keys):
 
 
 @pytest.mark.lengthy
-@settings(max_examples=25)
+@pytest.mark.deep
+@settings(max_examples=sized(ci=8, full=25))
 @given(
     st.integers(50, 2_000),
     st.integers(0, 1_500),

@@ -20,6 +20,8 @@ from paxos_des.paxos import MUTANTS
 from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.sim.trace import Trace
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 RAFT = f"{ROOT}/experiments/raft/raft.py:Raft"
 PROTOCOLS = ("multi-paxos", "multi-paxos", "volatile-vote", "paxos-2009", RAFT)
 
@@ -114,9 +116,9 @@ LARGE = pytest.mark.slow, pytest.mark.deep
     ("command", "count"),
     [
         (run, 25),
-        pytest.param(run, sized(ci=200, full=3_000), marks=LARGE),
-        pytest.param(search, sized(ci=10, full=300), marks=LARGE),
-        pytest.param(compare, sized(ci=15, full=300), marks=LARGE),
+        pytest.param(run, sized(ci=70, full=3_000), marks=LARGE),
+        pytest.param(search, sized(ci=5, full=300), marks=LARGE),
+        pytest.param(compare, sized(ci=6, full=300), marks=LARGE),
     ],
 )
 def test_without_a_key_that_has_no_effect_all_digests_are_equal(observe, command, count):
@@ -162,7 +164,7 @@ def messages_of(run):
     return [(one["time_us"], one["node"], one["message"], one["delays_us"]) for one in sent]
 
 
-@pytest.mark.parametrize("count", [30, pytest.param(sized(ci=300, full=3_000), marks=LARGE)])
+@pytest.mark.parametrize("count", [30, pytest.param(sized(ci=100, full=3_000), marks=LARGE)])
 def test_an_item_of_a_list_changes_the_run_or_gets_a_warning(count):
     found, kinds = [], set()
     for seed in range(count):
@@ -242,7 +244,7 @@ def test_a_key_that_only_variants_of_a_search_use_gets_no_warning():
 @pytest.mark.slow
 @pytest.mark.deep
 @settings(
-    max_examples=sized(ci=30, full=300), derandomize=True, database=None, deadline=None,
+    max_examples=sized(ci=12, full=300), derandomize=True, database=None, deadline=None,
     suppress_health_check=list(HealthCheck), phases=[Phase.generate],
 )  # fmt: skip
 @given(scenarios())

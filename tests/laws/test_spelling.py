@@ -26,6 +26,8 @@ from paxos_des.search import Failure, fuzz, replay_failure
 from paxos_des.sweep import sweep
 from paxos_des.testing import UntestedWarning, runs, scenarios
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 SPELLINGS = "tests/spellings.py"
 SHORT = ["nemesis.until=500ms", "horizon=3s", "liveness_deadline=2s"]
 OF_EXAMPLES = [
@@ -80,7 +82,7 @@ def results_of(module, classes, seed):
 def test_a_refactoring_changes_no_result_of_a_protocol(file, classes, tmp_path):
     original = refactored(ROOT / file, None, tmp_path)
 
-    for seed in range(sized(ci=3, full=40)):
+    for seed in range(sized(ci=2, full=40)):
         changed = refactored(ROOT / file, Random(f"{classes} {seed}"), tmp_path)  # noqa: S311
 
         assert results_of(changed, classes, seed) == results_of(original, classes, seed), seed

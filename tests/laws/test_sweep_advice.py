@@ -13,6 +13,7 @@ from typing import NamedTuple
 import pandas as pd
 import pytest
 from shell import in_process
+from sizes import seeds
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.errors import InputError
@@ -114,11 +115,6 @@ class Silent(Node):
 
     def on_timer(self, _):
         self.on_start()
-
-
-def seeds(quick, lengthy):
-    more = (pytest.param(one, marks=pytest.mark.lengthy) for one in range(quick, lengthy))
-    return pytest.mark.parametrize("seed", [*range(quick), *more])
 
 
 def swept(scenario, vary=None, **settings):

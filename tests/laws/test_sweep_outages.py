@@ -9,6 +9,7 @@ from random import Random
 import numpy as np
 import pytest
 from shell import in_process
+from sizes import seeds
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import InputError
@@ -24,11 +25,6 @@ REGIONS = STEADY.replace(
     regions={"*": "north", "acceptor-3": "south", "acceptor-4": "south", "leader-0": "south"},
 )  # fmt: skip
 CRASH = {"at": "1s", "crash": "north"}
-
-
-def seeds(quick, lengthy):
-    more = (pytest.param(one, marks=pytest.mark.lengthy) for one in range(quick, lengthy))
-    return pytest.mark.parametrize("seed", [*range(quick), *more])
 
 
 def swept(scenario, vary=None, **settings):

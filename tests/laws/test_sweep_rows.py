@@ -16,6 +16,7 @@ import numpy as np
 import pandas as pd
 import pytest
 from shell import in_process
+from sizes import seeds
 
 from paxos_des import Node, Scenario, simulate
 from paxos_des.cli.sweep import _print_columns
@@ -32,11 +33,6 @@ UNITS = {"%": 0.01, "/s": 1, " µs": 1, " ms": 1e3, " s": 1e6}
 class Echo(Node):
     def on_request(self, request):
         self.reply(request)
-
-
-def seeds(quick, lengthy):
-    more = (pytest.param(one, marks=pytest.mark.lengthy) for one in range(quick, lengthy))
-    return pytest.mark.parametrize("seed", [*range(quick), *more])
 
 
 def printed(options, out):

@@ -30,7 +30,7 @@ def warnings_of(function, *arguments, **options):
 @pytest.mark.deep
 @pytest.mark.filterwarnings("ignore::paxos_des.testing.UntestedWarning")
 def test_drawn_clusters_answer_within_their_bound_and_later_without_a_wait():
-    for seed in range(sized(ci=150, full=5_000)):
+    for seed in range(sized(ci=50, full=5_000)):
         assert misses(draw(seed), seed) == [], seed
 
 

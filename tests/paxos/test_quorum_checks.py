@@ -1,6 +1,7 @@
 """`check_quorum`: a primary without a quorum steps down, and another leader takes over."""
 
 import pytest
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.errors import ScenarioError
@@ -211,10 +212,11 @@ def lasting(leaves, seed):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.parametrize("leaves", [["deaf"], ["one-link", "crash"], STATES], ids="-".join)
 def test_only_with_the_key_does_paxos_survive_all_lasting_faults(leaves):
     def verdicts(**keys):
-        for seed in range(48):
+        for seed in range(sized(ci=24, full=48)):
             scenario = lasting(leaves, seed).replace(horizon="12s", **keys)
             yield simulate(scenario, seed=seed, record="nothing").verdict
 

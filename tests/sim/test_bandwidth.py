@@ -20,6 +20,8 @@ from paxos_des.report.wording import Wording
 from paxos_des.search.failures import Failure
 from paxos_des.search.fuzzing.fuzz import fuzz
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 LINK = ["node-0", "node-1"]
 
 

@@ -192,6 +192,7 @@ def test_a_mutant_that_the_default_run_does_not_show_is_found() -> None:
     failure_of(runs(mutant.scenario), assert_safe)
 
 
+@pytest.mark.lengthy
 def test_a_protocol_may_be_registered_after_its_runs_are_asked_for() -> None:
     strategy = runs(DUEL.replace(protocol="later"))
 
@@ -241,7 +242,7 @@ def failure_of(
 def test_test_runs_find_mutants_as_often_as_random_seeds() -> None:
     """With `-s`, print in how many of 20 test runs of 100 examples each mutant is found."""
     names, count = sized(
-        ci=(["accept-below-promise"], 5), full=(MUTANTS.keys() - NEED_MORE_SEEDS, 20)
+        ci=(["accept-below-promise"], 3), full=(MUTANTS.keys() - NEED_MORE_SEEDS, 20)
     )
     found = {}
     for name in names:

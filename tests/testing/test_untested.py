@@ -20,7 +20,10 @@ from paxos_des.testing import (
     runs,
 )
 
-pytestmark = pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning")
+pytestmark = [
+    pytest.mark.filterwarnings("error::paxos_des.testing.UntestedWarning"),
+    pytest.mark.usefixtures("no_fresh_process"),
+]
 
 DUEL = Scenario.named("duel")
 BROKEN = DUEL.replace(protocol="accept-below-promise")

@@ -22,6 +22,8 @@ from paxos_des.testing import (
 )  # fmt: skip
 from paxos_des.testing.examples import example_of
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 DUEL = Scenario.named("duel")
 
 

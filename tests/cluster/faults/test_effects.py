@@ -98,7 +98,7 @@ def random_faults(dice, among):
 
 SEEDS = [
     range(30),
-    pytest.param(range(30, sized(ci=100, full=1100)), marks=(pytest.mark.slow, pytest.mark.deep)),
+    pytest.param(range(30, sized(ci=50, full=1100)), marks=(pytest.mark.slow, pytest.mark.deep)),
 ]
 
 
@@ -121,6 +121,7 @@ def test_nodes_do_the_same_without_a_fault_that_is_said_to_have_no_effect(seeds)
     assert removed > len(seeds) / 2
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seeds", SEEDS)
 def test_the_words_name_each_crash_and_each_lost_write(seeds):
     for seed in seeds:

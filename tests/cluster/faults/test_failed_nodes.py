@@ -21,6 +21,8 @@ from paxos_des.search.exploring import explore
 from paxos_des.testing import scenarios
 from paxos_des.testing.property_hooks import property_hooks_of
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 DOWN = Scenario(failed_acceptors=3, requests=1, horizon="2s")
 BRIEFLY = {"at": "1ms", "fail": "acceptor-*", "duration": "5ms"}
 OFTEN = {"node": "acceptor-*", "time_to_failure": "300ms", "time_to_repair": "1ms", "fault": "fail"}
@@ -229,6 +231,8 @@ class NeedsThird(Leaderless):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("at", ["0us", "100us"])
 def test_a_bug_that_needs_a_certain_failed_node_is_found_shrunk_and_fixed(at):
     scenario = Scenario(

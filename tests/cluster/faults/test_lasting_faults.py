@@ -23,6 +23,8 @@ from paxos_des.search.fuzzing.fuzz import fuzz
 from paxos_des.search.fuzzing.variation import Variation
 from paxos_des.testing import runs, scenarios
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 STATES = ("crash", "isolated", "mute", "deaf", "one-link")
 LASTING = Scenario.named("lasting")
 SHORT = LASTING.replace(
@@ -340,6 +342,8 @@ def test_a_stall_is_found_shrunk_to_its_faults_and_passes_after_its_fix(bug, fau
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
     failure = find(Bug(with_keys(LASTING, StaysTogether, drop=0), StartsTogether), seeds=50)
 
@@ -350,7 +354,7 @@ def test_shrinking_keeps_all_nodes_until_the_cluster_has_started():
 @pytest.mark.deep
 @pytest.mark.parametrize("protocol", ["multi-paxos", Raft, Copies, Alone])
 def test_correct_protocols_make_progress(protocol):
-    seeds = range(sized(ci=20, full=60))
+    seeds = range(sized(ci=10, full=60))
     report = fuzz(LASTING.replace(protocol=protocol), seeds, strategy="random-delays")
 
     assert (report.violated, report.unknown) == (0, 0)

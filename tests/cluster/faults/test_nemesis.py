@@ -102,6 +102,7 @@ def test_in_the_end_all_is_healed_and_all_is_chosen() -> None:
         assert all(one["time_us"] <= 2_000_000 for one in run.trace if one["event"] == "nemesis")
 
 
+@pytest.mark.lengthy
 def test_a_bounded_nemesis_never_harms_more_than_a_minority_and_an_unbounded_one_does() -> None:
     """As the trace has it: crashed, paused or deaf; and who has refused to come back."""
     kinds = ["crash", "crash-loop", "pause", "fail", "corrupt", "fsync-fails"]

@@ -16,6 +16,8 @@ from paxos_des.report.timeline import with_deliveries
 from paxos_des.search.exploring import explore
 from paxos_des.search.fuzzing.fuzz import fuzz
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 OWN = Scenario.named("own")
 
 
@@ -213,8 +215,9 @@ def test_the_checks_of_paxos_object_only_to_what_has_to_wait():
 def test_fuzz_finds_the_bug_and_names_the_lost_write(name, twin, sent):
     bug = Bug(OWN.replace(protocol=getattr(early_nodes, name)), getattr(early_nodes, twin))
 
-    # CI starts the longest search with the round of seeds that finds the bug.
-    first_seed = sized(ci=1456, full=0) if name == "RepliesBeforeMajority" else 0
+    # CI starts the longest searches with the round of seeds that finds the bug.
+    found_late = {"CountsItselfAtOnce": 728, "RepliesBeforeMajority": 2184}
+    first_seed = sized(ci=found_late.get(name, 0), full=0)
     failure = find(bug, first_seed, seeds=3_000)
 
     assert f"which its {sent}" in " ".join(failure.words().overrides)

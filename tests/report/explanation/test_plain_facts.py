@@ -58,7 +58,8 @@ def test_each_built_in_failure_has_its_delayed_messages_and_points_at_no_step():
     compared = 0
     for name in MUTANTS:
         run = Failure.load(schedule_path(name)).replay()
-        told, text = assert_explained(run), run.explain()
+        told = assert_explained(run)
+        text = told.with_next_step()
         shown = {(one["node"], one["time_us"]) for one in told.to_json()["why"]}
         delayed = set(steps_that_get_delayed_messages(run))
         compared += len(delayed)

@@ -113,6 +113,7 @@ class Gossips(Busy):
         super().on_start()
 
 
+@pytest.mark.lengthy
 @pytest.mark.parametrize("seed", range(3))
 def test_a_state_is_that_of_the_deadline_and_keeps_the_entry_of_the_violation(seed):
     random = Random(seed)

@@ -13,6 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from report.explanation.diary import SIMPLE, Diary
 from shell import ROOT
+from sizes import sized
 
 from paxos_des import Scenario, simulate
 from paxos_des.report.explanation.listing import Detail, Listing, text_of
@@ -261,9 +262,10 @@ def test_lines_values_outcomes_changes_and_losses_are_true(tmp_path_factory, see
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 @pytest.mark.parametrize("first", [0, 30])
 def test_they_are_true_of_many_more_protocols(tmp_path, first):
-    for seed in range(first, first + 30):
+    for seed in range(first, first + sized(ci=8, full=30)):
         check_drawn_protocol(tmp_path, seed)
 
 

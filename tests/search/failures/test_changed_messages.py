@@ -5,6 +5,8 @@ from pathlib import Path
 import pytest
 from shell import in_process
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 PROTOCOL = """
 from collections import namedtuple
 
@@ -108,7 +110,7 @@ def replay_after(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.deep
-@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch):
     monkeypatch.setattr("paxos_des.cli.shrink.SEARCH_EVENTS", 1_000)
     replay = replay_after("Store", STALE_READS, *QUIET, "--set", "requests=9")
@@ -123,7 +125,7 @@ def test_a_fix_that_only_stops_answering_does_not_pass(replay_after, monkeypatch
 
 @pytest.mark.slow
 @pytest.mark.deep
-@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
     crashes = ("--set", "nodes=1", "--set", "requests=30", "--set", "nemesis.kinds=['crash']")
     replay = replay_after("Store", {}, *crashes, *PATIENT)
@@ -153,6 +155,8 @@ def test_a_fix_that_stops_answering_later_does_not_pass(replay_after):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_what_had_no_answer_with_the_bug_needs_none_after_the_fix(replay_after):
     silent = {"class Lease(Node):": "class Lease(Node):\n    def on_request(self, _): ..."}
     replay = replay_after("Lease", silent, *QUIET, "--set", "horizon=1s")
@@ -161,6 +165,8 @@ def test_what_had_no_answer_with_the_bug_needs_none_after_the_fix(replay_after):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_an_override_does_not_undo_a_fix_of_a_timeout(replay_after):
     replay = replay_after("Lease", {}, *IDLE)
 

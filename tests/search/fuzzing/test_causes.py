@@ -16,6 +16,8 @@ from paxos_des.paxos import Accept, Acceptor, Prepare
 from paxos_des.search import Failure, fuzz
 from paxos_des.search.failures import is_same_bug
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 HERE = "test_causes.py"
 
 

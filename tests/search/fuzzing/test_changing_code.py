@@ -120,7 +120,7 @@ QUICK = "a renamed field"
 )
 @pytest.mark.lengthy
 @pytest.mark.deep
-@pytest.mark.usefixtures("few_similar_runs")
+@pytest.mark.usefixtures("few_watched_steps", "few_similar_runs")
 def test_each_change_gets_the_right_answer(
     case: tuple[str, bool, str, int, str],
     failure: str,

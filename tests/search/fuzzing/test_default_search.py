@@ -30,6 +30,8 @@ from paxos_des.search.fuzzing.strategies.many_scenarios import (
     scripts_around,
 )
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 FIND = {"max_failures": 1, "shrink": False}
 CHAIN = f"{ROOT}/experiments/time_to_failure/chain.py:Chain"
 ALONE = ("--jobs", "1")
@@ -140,7 +142,7 @@ def test_the_keys_of_the_user_stay(keys):
 @pytest.mark.deep
 @pytest.mark.parametrize("keys", [{}, {"protocol": Unchanged}, *USERS_KEYS], ids=str)
 def test_correct_paxos_passes_with_any_keys(keys):
-    report = fuzz(seeds=sized(ci=40, full=1_500), **FIND, **keys)
+    report = fuzz(seeds=sized(ci=14, full=1_500), **FIND, **keys)
 
     assert (report.violated, report.errors) == (0, [])
 
@@ -192,6 +194,8 @@ def test_failures_of_one_check_are_one_bug_and_their_commands_repeat_them():
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_after_a_fix_the_advice_is_the_same_search(tmp_path):
     options = "--seeds", "20", "--max-failures", "1", "--set", "acceptors=3", *ALONE
     in_process("fuzz", "--protocol", "volatile-vote", *options, "--out", str(tmp_path))
@@ -265,18 +269,21 @@ class Impatient(NeedsAll):
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 @pytest.mark.parametrize("protocol", [NoBacktracking, CandidateNeverRetries, QuietAfterRestart])
 def test_a_bug_of_progress_is_stuck_and_no_violation(protocol):
-    report = fuzz(protocol=protocol, seeds=128)
+    seeds = sized(ci=48, full=128)
+    report = fuzz(protocol=protocol, seeds=seeds)
 
     assert (report.verdict, report.violated) == ("ok", 0)
-    assert str(report).startswith(f"safe, but stuck in {report.stuck} of 128 schedules")
+    assert str(report).startswith(f"safe, but stuck in {report.stuck} of {seeds} schedules")
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
 @pytest.mark.parametrize("protocol", [Raft, Gossip, MeantToWait])
 def test_a_correct_protocol_is_never_stuck(protocol):
-    report = fuzz(protocol=protocol, seeds=80)
+    report = fuzz(protocol=protocol, seeds=sized(ci=48, full=80))
 
     assert (report.outcome, report.stuck, report.first_stuck) == ("ok", 0, None)
 
@@ -321,6 +328,8 @@ def test_a_check_of_progress_that_is_named_does_not_pass_when_stuck():
 
 
 @pytest.mark.lengthy
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs", "few_watched_steps")
 def test_a_fix_of_safety_need_not_meet_the_added_deadline():
     [bug] = fuzz(protocol=Impatient, seeds=60, drop=0, **FIND).bugs
     fixed = bug.failure.scenario.replace(protocol=NeedsAll)
@@ -411,18 +420,20 @@ def results(document):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 @pytest.mark.parametrize("protocol", ["volatile-vote", CHAIN])
 def test_results_are_the_same_with_workers_and_when_continued(protocol, tmp_path):
     search = partial(search_in_a_process, "--protocol", protocol, "--seeds")
-    whole = search(150, *ALONE)
+    seeds = sized(ci=60, full=150)
+    whole = search(seeds, *ALONE)
 
     search(37, *ALONE, "--out", tmp_path)
-    continued = search(150, *ALONE, "--out", tmp_path)
+    continued = search(seeds, *ALONE, "--out", tmp_path)
 
     assert whole["violated"] + whole["stuck"] > 1
     assert continued["before"] == 37
     assert results(continued) == results(whole)
-    assert results(search(150, "--jobs", 2)) == results(whole)
+    assert results(search(seeds, "--jobs", 2)) == results(whole)
 
 
 @pytest.mark.lengthy

@@ -15,6 +15,7 @@ from fuzzing import BROKEN, FakeStrategy, fuzz_with, shrink_nothing, summary
 from hypothesis import given
 from hypothesis import strategies as st
 from shell import fuzzed_a_little, mutations
+from sizes import sized
 
 from paxos_des.errors import InputError
 from paxos_des.search.fuzzing import journal
@@ -60,13 +61,14 @@ def test_a_finished_run_is_reported_without_running_anything(
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 def test_continues_from_a_journal_that_is_cut_off_anywhere(
     run: Callable[..., FuzzReport], tmp_path: Path
 ) -> None:
     whole = run()
     path = tmp_path / "found" / JOURNAL
     content = path.read_bytes()
-    for end in range(0, len(content), 517):
+    for end in range(0, len(content), 517 * sized(ci=5, full=1)):
         path.write_bytes(content[:end])
 
         assert summary(run()) == summary(whole), end

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from fuzzing import BROKEN
 from shell import in_process
+from sizes import sized
 
 from paxos_des.search.failures import Failure
 
@@ -17,10 +18,11 @@ COMMAND = (
     sys.executable, "-m", "paxos_des", "fuzz", "duel", "--protocol", BROKEN.protocol,
     "--strategy", "random-delays", "--seeds", "0:100000", "--jobs", "2", "--out", "found",
 )  # fmt: skip
-MOMENTS = 20
+MOMENTS = sized(ci=5, full=20)
 
 
 @pytest.mark.slow
+@pytest.mark.deep
 def test_no_failure_that_was_told_is_lost(tmp_path: Path) -> None:
     moments = random.Random(20)  # noqa: S311 - for times, not for secrets
     told: set[str] = set()

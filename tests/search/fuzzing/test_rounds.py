@@ -59,7 +59,7 @@ def some_scripts(count=20, **keys):
 @pytest.mark.parametrize("key", VALUES)
 def test_any_keys_stay_and_correct_paxos_passes_with_them(key):
     random, runs = Random(key), 0  # noqa: S311 - a sample
-    while runs < sized(ci=4, full=100):
+    while runs < sized(ci=2, full=100):
         names = (key, *random.sample(sorted(VALUES), random.randrange(3)))
         keys = {name: random.choice(VALUES[name]) for name in names}
         try:

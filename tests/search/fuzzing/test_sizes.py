@@ -13,6 +13,8 @@ from shell import in_process
 from paxos_des import Node, Scenario, simulate
 from paxos_des.search import fuzz
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 FOR_THREE = """
 from paxos_des import Node
 

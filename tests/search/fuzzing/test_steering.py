@@ -21,6 +21,8 @@ from paxos_des.search.fuzzing.strategies.coverage_guided import CoverageGuided
 from paxos_des.search.fuzzing.strategies.pct import Pct
 from paxos_des.testing import assert_safe, runs
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 
 def nothing_is_lost(nodes):
     for node in nodes:
@@ -174,6 +176,8 @@ def test_chances_replay_from_a_schedule(kind):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_failure_shrinks_to_the_chance_that_it_needs_and_passes_with_its_fix():
     (bug,) = fuzz(small(FlushesOne, nodes=3, requests=20), range(20), max_failures=1).bugs
     failure = bug.failure
@@ -187,6 +191,8 @@ def test_a_failure_shrinks_to_the_chance_that_it_needs_and_passes_with_its_fix()
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_stall_names_its_chance_and_its_fix_may_rely_on_another_one():
     seeds, deadline = range(30), {"liveness_deadline": "3s", "horizon": "60s"}
     (bug,) = fuzz(small(RestsForEver, **deadline), seeds, max_failures=1).bugs

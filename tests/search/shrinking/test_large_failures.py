@@ -17,6 +17,8 @@ from paxos_des.search.shrinking.oracle import BudgetExhaustedError, Oracle
 from paxos_des.search.shrinking.script_cuts import ScriptCutter
 from paxos_des.search.shrinking.shrink import shrink
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 
 def raft_failure(mistake, seed):
     protocol = f"{ROOT}/experiments/raft/mistakes.py:{mistake}"
@@ -112,6 +114,8 @@ def crash(at, duration="5ms"):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 @pytest.mark.parametrize("transport", ["datagram", "ordered"])
 def test_a_bug_that_needs_hundreds_of_requests_keeps_them_without_their_delays(transport):
     scenario = COUNTING.replace(transport=transport, faults=[crash("1s"), crash("7s")])
@@ -317,6 +321,8 @@ class DeafAfterTwoRestarts(Sleeper):
 
 
 @pytest.mark.slow
+@pytest.mark.deep
+@pytest.mark.usefixtures("few_similar_runs")
 def test_a_long_stall_is_shrunk_with_a_short_deadline_but_misses_the_whole_one():
     scenario = COUNTING.replace(
         protocol=DeafAfterTwoRestarts, requests=10, liveness_deadline="10s", horizon="11s",

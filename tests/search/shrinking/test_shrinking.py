@@ -231,6 +231,7 @@ def test_shrinking_again_changes_nothing() -> None:
     assert again.is_minimal
 
 
+@pytest.mark.lengthy
 def test_a_result_that_is_cut_short_says_so_until_it_is_shrunk_to_the_end() -> None:
     cut = shrink(first_failure("a promise ignored"), runs_max=8).failure
 

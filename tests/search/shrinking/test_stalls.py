@@ -14,6 +14,8 @@ from paxos_des.search.failures.failure import with_default_seed
 from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.search.shrinking.stall_resampling import closer_together
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 
 @cache
 def stall_of(protocol, seed):

@@ -19,6 +19,8 @@ from paxos_des.search.shrinking.shrink import shrink
 from paxos_des.testing import runs
 from paxos_des.testing.examples import example_of
 
+pytestmark = pytest.mark.usefixtures("no_fresh_process")
+
 OWN = Scenario.named("own")
 RAFT = OWN.replace(protocol=f"{ROOT}/experiments/raft/raft.py:Raft")
 OLD_TERM = OWN.replace(protocol=f"{ROOT}/experiments/raft/mistakes.py:OldTermCommitted")
