@@ -163,8 +163,7 @@ HISTORIES = {
 """By exit code, the worst first."""
 
 
-@pytest.mark.lengthy
-@pytest.mark.parametrize("worst", range(4))
+@pytest.mark.parametrize("worst", [2, *(pytest.param(one, marks=lengthy) for one in (0, 1, 3))])
 def test_of_several_files_the_worst_counts(worst):
     codes = list(HISTORIES)[worst:]
     names = [f"one/{code}.edn" for code in codes]

@@ -60,7 +60,7 @@ def test_a_scenario_with_faults_is_survived(name: str) -> None:
 @pytest.mark.deep
 @pytest.mark.parametrize("name", SHIPPED)
 def test_a_scenario_with_faults_is_survived_and_has_each_of_its_faults(name: str) -> None:
-    scenario, seeds = Scenario.named(name), range(sized(ci=10, full=1_000))
+    scenario, seeds = Scenario.named(name), range(sized(ci=20, full=1_000))
     with ProcessPoolExecutor(2) as pool:
         outcomes = list(pool.map(partial(outcome_of, scenario), seeds, chunksize=5))
 
