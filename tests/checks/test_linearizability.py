@@ -245,6 +245,7 @@ def test_many_requests_for_one_lock_at_once_take_few_steps() -> None:
     assert found.steps < len(history)
 
 
+@pytest.mark.lengthy
 def test_a_long_list_is_decided() -> None:
     history = []
     for length, moment in enumerate(range(0, 1_800, 6)):

@@ -391,6 +391,7 @@ answers = (
 )
 
 
+@pytest.mark.lengthy
 @fuzzed_a_little
 @given(data=st.data())
 def test_any_schedule_is_safe_or_refused(run: Run, data: st.DataObject) -> None:

@@ -91,6 +91,7 @@ def test_a_throughput_is_that_of_the_load_or_has_a_remark(wait_ms, warm_up_ms, k
     assert remark or throughput == pytest.approx(50, rel=0.04)
 
 
+@pytest.mark.lengthy
 def test_a_longer_horizon_ends_the_remark_on_a_short_run():
     keys = {"batch_size": 200, "batch_wait": "1600ms"}
 

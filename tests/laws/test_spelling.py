@@ -262,6 +262,7 @@ def test_no_verdict_is_ok_if_a_process_waits_for_clients_that_were_left_out(tmp_
             search_with_hypothesis(drawn)
 
 
+@pytest.mark.lengthy
 def test_hypothesis_draws_no_requests_for_processes_that_take_none():
     @settings(max_examples=5, database=None, deadline=None, derandomize=True)
     @given(scenarios(protocol=spellings.TakesNoRequests))

@@ -193,6 +193,7 @@ def test_the_state_of_a_node_includes_what_is_wrong_with_it() -> None:
     ]
 
 
+@pytest.mark.lengthy
 def test_a_page_says_if_its_command_repeats_the_run_before_shrinking():
     run = simulate(Scenario.named("duel"))
 

@@ -147,6 +147,7 @@ def test_a_wrong_size_is_refused_only_if_it_is_needed(size):
     assert arrivals_ms(run_of([0, size], bandwidth="unlimited")) == [5]
 
 
+@pytest.mark.lengthy
 def test_a_hosted_library_sends_its_real_bytes():
     class Sending(Program):
         packages = ()

@@ -59,6 +59,7 @@ def test_processes_and_executors_make_the_same_table(tmp_path: Path) -> None:
             assert_frame_equal(found, whole)
 
 
+@pytest.mark.lengthy
 def test_finished_points_are_not_run_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Not even by a sweep with other values, and not those whose file is damaged."""
     seeds: list[tuple[object, int]] = []

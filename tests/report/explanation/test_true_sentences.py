@@ -59,6 +59,7 @@ def faults_told(*faults, **keys):
     return lines
 
 
+@pytest.mark.lengthy
 def test_each_kind_of_fault_and_its_end_have_their_sentences(snapshot):
     told = {}
     for kind, rule in RULES.items():

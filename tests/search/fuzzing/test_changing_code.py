@@ -162,9 +162,9 @@ def test_a_script_that_runs_its_own_protocol_is_only_imported(
     script = (
         "from paxos_des import Scenario, simulate\nsimulate(Scenario(protocol=Counter))\n1 / 0\n"
     )
-    Path("counter.py").write_text(source(has_bug=False) + script)
+    Path("self_running.py").write_text(source(has_bug=False) + script)
 
-    assert in_process("run", "--protocol", "counter.py:Counter")[0] == 0
+    assert in_process("run", "--protocol", "self_running.py:Counter")[0] == 0
 
 
 @pytest.mark.slow

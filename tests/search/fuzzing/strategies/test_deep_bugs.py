@@ -74,6 +74,7 @@ def test_a_node_is_often_cut_off_with_the_one_before_it():
     assert sum(with_rival) > len(with_rival) / 4  # by chance, it is an eighth
 
 
+@pytest.mark.lengthy
 def test_clients_become_patient_only_in_keys_that_the_user_has_left_open():
     assert "arrivals" in varied_keys(ONCE, "coverage-guided")
     assert "arrivals" not in varied_keys(ONCE.replace(arrivals="closed"), "coverage-guided")
