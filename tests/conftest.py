@@ -31,12 +31,16 @@ gc.set_threshold(50_000, 3, 3)
 HERE = Path(__file__).parent
 FIRST = HERE / "search" / "failures" / "schedules"
 COLLECTED: list[pytest.Item] = []
+SIZED_FIXTURES = {"few_similar_runs", "few_watched_steps", "no_fresh_process"}
+"""They save work in CI, so `make deep` repeats their tests with all of it."""
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     COLLECTED.append(item)
     if "snapshot" in getattr(item, "fixturenames", ()):
         item.add_marker("snapshot")
+    if sized(ci=False, full=True) and SIZED_FIXTURES & {*getattr(item, "fixturenames", ())}:
+        item.add_marker("deep")
 
 
 @pytest.fixture
