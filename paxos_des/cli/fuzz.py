@@ -336,11 +336,10 @@ def _verdicts(report: FuzzReport) -> Iterator[Row]:
     if report.ended in _ENDS:
         yield "ended", _ENDS[report.ended].format(gap=report.gap)
     yield from _doubts(report)
-    if not report.bugs:
-        yield from _missing_marks(report)
-        for one in report.reasons.values():
-            yield "unknown", f"{one}{report.about_seed(one.seed)}"
-        yield from _skipped(report)
+    yield from () if report.bugs else _missing_marks(report)
+    for one in report.reasons.values():
+        yield "unknown", str(one) if report.bugs else f"{one}{report.about_seed(one.seed)}"
+    yield from () if report.bugs else _skipped(report)
     if (stuck := report.first_stuck) is not None:
         runs = pluralize(report.stuck, "schedule")
         yield "stuck", f"{runs}, first with seed {stuck.seed}: {stuck.message}"

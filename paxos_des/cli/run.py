@@ -142,9 +142,10 @@ def run(  # noqa: PLR0913 - one for each option
     print_table(_rows(done, wall_s))
     _print_findings(done, difference, twice=twice)
     print_pictures(html, svg)
-    search = ["--strategy", strategy or "random-delays", "--seeds", f"{seeds.start}:{seeds.stop}"]
-    shrink = None if default_schedule else command_for("fuzz", *search, "--out", new_folder())
-    _print_next_step(done, save, command_for("run", *choices), shrink)
+    if save is not None or done.verdict == "violated":
+        search = ["--strategy", strategy or "random-delays", "--seeds", f"{seeds.start}:{seed + 1}"]
+        shrink = None if default_schedule else command_for("fuzz", *search, "--out", new_folder())
+        _print_next_step(done, save, command_for("run", *choices), shrink)
     print_run_of_fuzz(of_fuzz)
     return EXIT_CODES[verdict]
 
@@ -173,9 +174,8 @@ def _schedule_words(seeds: range, strategy: str | None, *, is_default: bool) -> 
 def _print_next_step(done: Run, file: Path | None, again: str, shrink: str | None) -> None:
     """`again` repeats the run. `shrink` finds it in a search, unless it is the default schedule."""
     if done.verdict != "violated":
-        if file is not None:
-            print_text("", f"{file} is not written, because this run violates no check.")
-            print_command("To repeat this run", again)
+        print_text("", f"{file} is not written, because this run violates no check.")
+        print_command("To repeat this run", again)
     elif file is not None:
         protocol = protocol_for(file.resolve().parent, done.scenario.protocol)
         print_text("", f"Saved this failure as {file}.")

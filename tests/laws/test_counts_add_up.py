@@ -76,7 +76,7 @@ def assert_counts_of_search(text, found):
     )
     assert found["behaviours_once"] <= found["behaviours"] <= found["schedules"]
     shown = found["behaviours"] if found["behaviours"] > 1 else 0  # one tells no schedules apart
-    assert number_in(text, "behaviours N") == shown
+    assert number_in(text, "behaviours N") == (0 if found["failures"] else shown)
     assert number_in(text, "requests in N") in (0, found["unanswered"])
     assert found["unknown"] <= sum(found["undecided"].values())
     for check, count in found["undecided"].items():

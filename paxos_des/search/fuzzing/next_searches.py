@@ -36,13 +36,8 @@ def five_nodes_command(report: FuzzReport, words: Sequence[str]) -> str:
     """Return the command whose search ends with the violation with five nodes."""
     assert report.with_five_nodes is not None, report.outcome
     start, stop = report.with_five_nodes.seeds
-    options = [
-        *check_options(report.named_checks),
-        "--set",
-        f"nodes={FIVE}",
-        "--seeds",
-        f"{start}:{stop}",
-    ]
+    options = check_options(report.named_checks)
+    options += ["--set", f"nodes={FIVE}", "--seeds", f"{start}:{stop}"]
     return shell_command("fuzz", report.scenario.definition.preset, *words, *options)
 
 
