@@ -36,8 +36,10 @@ from paxos_des.sim.fault_kinds import RULES
 
 ENOUGH_SCHEDULES = 200
 """More seeds are unlikely to bring a situation that so many have not had."""
-_DRAWS = 100
-"""So many drawn scenarios have each situation that the keys of the user allow."""
+_DRAWS = 12
+"""Without settings, this many generated scenarios allow every situation that a protocol does."""
+_PROTOCOL_KEYS = ("protocol", "nodes", "params")
+"""A protocol may not run without these keys."""
 _LEAVES = 'nemesis.leaves=["crash","isolated","mute"]'
 _BLOCK_LINKS = frozenset(("cut", "hold", "flap", "partition", "leave"))
 
@@ -65,11 +67,17 @@ class Untried:
         if len(scenario.roles.servers) == 1:
             wanted = [RESTARTS, PAUSES]
         self._missing = [one for one in wanted if one not in seen]
-        self._ruled_out = _ruled_out(self._missing, scenario, strategy, is_default=is_default)
+        self._is_drawn = is_default and scenario.definition.draws_scenarios
+        # Telling bad luck from a setting would take hundreds of generated scenarios.
+        self._ruled_out = self._missing
+        if not self._is_drawn:
+            self._ruled_out = _ruled_out(self._missing, scenario, strategy, is_default=is_default)
 
     @property
     def has_better_search(self) -> bool:
-        """Whether the default search has a situation that no seed of this one can bring."""
+        """Whether the default search has a situation that this one seems to rule out."""
+        if self._is_drawn and not _optional_keys(self._scenario):
+            return False
         return bool(self._in_default_search)
 
     @cached_property
@@ -90,9 +98,13 @@ class Untried:
         """Yield what was not tried in so many schedules, with the way to try it."""
         scenario, elsewhere = self._scenario, list(self._in_default_search)
         yield from program_hooks().untried_in_scenario(scenario)
-        is_drawn = self._is_default and scenario.definition.draws_scenarios
+        if self._is_drawn:
+            if elsewhere:
+                advice = _advice_for_drawn(_keys_in_the_way(elsewhere, scenario), schedules)
+                yield f"{_listed(elsewhere)}: no schedule had any{advice}"
+            return
         lacks_only_faults = lacks_lasting_faults(scenario) and _is_judged(scenario, self._strategy)
-        if LASTING_FAULTS in self._ruled_out and lacks_only_faults and not is_drawn:
+        if LASTING_FAULTS in self._ruled_out and lacks_only_faults:
             elsewhere = [one for one in elsewhere if one != LASTING_FAULTS]
             advice = _how_to_add_lasting_faults(scenario)
             yield f"faults during the deadline: no node was down or cut off then. {advice}"
@@ -118,6 +130,14 @@ class Untried:
         return f"{advice}, or fuzz the preset {name}"
 
 
+def _advice_for_drawn(keys: list[str], schedules: int) -> str:
+    is_short = schedules < ENOUGH_SCHEDULES
+    if not keys:
+        return ". More seeds may bring some" if is_short else ""
+    cause = ", because of too few seeds or one of your settings" if is_short else ""
+    return f"{cause}. Fuzz without setting {_listed(keys)}"
+
+
 def _ruled_out(
     situations: list[str], scenario: Scenario, strategy: str, *, is_default: bool
 ) -> list[str]:
@@ -133,19 +153,27 @@ def _ruled_out(
 def _keys_in_the_way(situations: list[str], scenario: Scenario) -> list[str]:
     """Return keys of the user without which the default search allows all these situations.
 
-    Beginning without any, each key is put back if it rules out none of them.
+    Beginning without any, each key is put back if it rules out none of them. If the search
+    generates its scenarios, that would take longer than the search, so all keys are returned.
     """
+    optional = _optional_keys(scenario)
+    if scenario.definition.draws_scenarios:
+        return optional
     values = scenario.to_full_dict()
-    given = {key: values[key] for key in values if key in scenario.given_keys - {"name"}}
-    kept = {"protocol": scenario.protocol}
-    # The class of a protocol may need these two.
-    kept |= {key: given[key] for key in ("nodes", "params") if key in given}
+    kept = {key: values[key] for key in _PROTOCOL_KEYS if key in scenario.given_keys}
+    kept["protocol"] = scenario.protocol
     if not _allows_all(situations, kept):
         return []
-    for key in (*given, *given):  # twice, as a key may need a later one
-        if key not in kept and _allows_all(situations, kept | {key: given[key]}):
-            kept[key] = given[key]
-    return [key for key in given if key not in kept]
+    for key in (*optional, *optional):  # twice, as a key may need a later one
+        if key not in kept and _allows_all(situations, kept | {key: values[key]}):
+            kept[key] = values[key]
+    return [key for key in optional if key not in kept]
+
+
+def _optional_keys(scenario: Scenario) -> list[str]:
+    """Return the keys that the user has set and could omit."""
+    optional = scenario.given_keys - {"name", *_PROTOCOL_KEYS}
+    return [key for key in scenario.to_full_dict() if key in optional]
 
 
 def _allows_all(situations: list[str], keys: Mapping[str, object]) -> bool:
