@@ -179,7 +179,7 @@ class ChosenAnswers(ExactlyOnce):
         None if they are not known.
         """
         first = self._skip_applied()
-        last = max(self._log.slots_from(first), default=first)
+        last = max(self._log.last_slot(), first)
         if first < self._watermark.slot or last - first > UNAPPLIED_MAX:
             return None
         unapplied: dict[CommandId, Command] = {}
@@ -263,4 +263,5 @@ class ChosenAnswers(ExactlyOnce):
 
     def _drop(self, old: Slot, new: Slot) -> None:
         self._skip_applied()
+        self._log.drop_below(new)
         super()._drop(old, new)

@@ -1,10 +1,33 @@
 """The chosen value of each slot, as far as votes and learners show it."""
 
+from collections import defaultdict
+from typing import Any
+
 from paxos_des.checks.agreement import LearnedValues
-from paxos_des.node.runtime.commands import Command, Slot
+from paxos_des.checks.replicas import CommandId
+from paxos_des.node.runtime.commands import Command, Slot, commands_in
 from paxos_des.paxos.checks.ballot_history import BallotHistory
 from paxos_des.paxos.checks.votes import Votes, has_command
 from paxos_des.paxos.types import Ballot
+
+
+class _NewSlots:
+    """Finds the slots that were added to a dict, without reading the older ones."""
+
+    def __init__(self, table: dict[Slot, Any]) -> None:
+        self.table = table
+        self._newest: tuple[Slot, object] | None = None
+
+    def take(self) -> list[Slot]:
+        """Return the slots since the last call; all slots if its newest has been truncated."""
+        slots, newest = [], self._newest
+        for slot, item in reversed(self.table.items()):
+            if newest is not None and slot == newest[0] and item is newest[1]:
+                break
+            slots.append(slot)
+        if slots:
+            self._newest = slots[0], self.table[slots[0]]
+        return slots
 
 
 class ChosenLog:
@@ -16,12 +39,41 @@ class ChosenLog:
 
     def __init__(self, votes: Votes, learned: LearnedValues, history: BallotHistory | None) -> None:
         self._votes, self._learned, self._history = votes, learned, history
+        self._sources = [_NewSlots(votes.chosen), _NewSlots(learned.first)]
+        if history is not None:
+            self._sources.append(_NewSlots(history.slots))
+        # An index, so that the work for one answer does not grow with the log. Most runs never
+        # need it, so it is updated on demand.
+        self._last: Slot = -1
+        self._unsettled: set[Slot] = set()  # neither learned nor chosen by durable votes
+        self._only_learned: defaultdict[CommandId, set[Slot]] = defaultdict(set)
 
-    def slots_from(self, first: Slot) -> list[Slot]:
-        """Return the slots from `first` on that may have a value, in order."""
-        proposed = () if self._history is None else self._history.slots
-        known = {*self._votes.chosen, *self._learned.first, *proposed}
-        return sorted(slot for slot in known if slot >= first)
+    def _update_index(self) -> None:
+        for source in self._sources:
+            for slot in source.take():
+                self._last = max(self._last, slot)
+                if slot in self._learned.first or slot in self._votes.chosen:
+                    self._settle(slot)
+                else:
+                    self._unsettled.add(slot)
+
+    def _settle(self, slot: Slot) -> None:
+        self._unsettled.discard(slot)
+        for command in commands_in(self.value_in(slot)):
+            if not self._votes.commands.has(command.client, command.sequence):
+                self._only_learned[command.client, command.sequence].add(slot)
+
+    def drop_below(self, first: Slot) -> None:
+        """Remove truncated slots from the index."""
+        self._unsettled = {slot for slot in self._unsettled if slot >= first}
+        for command_id, slots in list(self._only_learned.items()):
+            if max(slots) < first:
+                del self._only_learned[command_id]
+
+    def last_slot(self) -> Slot:
+        """Return the highest slot that may have a value, or -1."""
+        self._update_index()
+        return self._last
 
     def value_in(self, slot: Slot) -> object:
         """Return the value of a slot; None if the slot is open or truncated."""
@@ -41,14 +93,14 @@ class ChosenLog:
             return True
         if likely_slot is not None and has_command(self.value_in(likely_slot), command):
             return True
-        slots = reversed(self.slots_from(0))
+        self._update_index()
+        slots = *self._only_learned.get((command.client, command.sequence), ()), *self._unsettled
         return any(has_command(self.value_in(slot), command) for slot in slots)
 
     def may_have(self, command: Command) -> bool:
         """Return whether votes that are not readable may have chosen a command."""
-        slots = self.slots_from(0)
-        unseen = max(slots, default=-1) + 1  # it stands for all slots of which nothing is known
-        open_slots = [slot for slot in (*slots, unseen) if self.value_in(slot) is None]
+        unseen = self.last_slot() + 1  # it stands for all slots of which nothing is known
+        open_slots = [slot for slot in (*self._unsettled, unseen) if self.value_in(slot) is None]
         return any(self.may_be_chosen(slot, command) for slot in open_slots)
 
     def may_be_chosen(self, slot: Slot, command: Command | None = None) -> bool:
