@@ -9,11 +9,12 @@ from functools import cached_property
 from paxos_des.checks.check import Violation
 from paxos_des.checks.suite import FINAL_CHECKS
 from paxos_des.cluster.guard.endless_handlers import recognising_loops
+from paxos_des.cluster.guard.guard import quiet_nodes
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.cluster.untested import UntestedWarning, warn_of_no_contact
 from paxos_des.errors import InputError, NotSimulatedError, SimulatorError, describe_input, mismatch
 from paxos_des.report.failure_text import summary_of_file
-from paxos_des.report.page.page import save_page
+from paxos_des.report.page.page import explanation_for_page, save_page
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure
 from paxos_des.search.failures.failure import SHRINKING, note_on_checks
@@ -79,7 +80,9 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         except (OSError, InputError) as error:
             return f"It happens in {failure.replay()!r}\nThe failure is not saved: {error}\n"
         run = failure.replay("trace")
-        text = summary_of_file(failure, file, run)
+        with quiet_nodes():
+            told = None if failure.violation.runaway else explanation_for_page(run)
+        text = summary_of_file(failure, file, run, told)
         is_same = self.run.seed is None and len(failure.schedule) == len(self.run.overrides)
         if not (is_same and failure.message == self.violation.message):
             text += "Shrinking has made the run smaller.\n"
@@ -89,7 +92,7 @@ class SafetyViolation(AssertionError):  # noqa: N818 - pytest shows the name
         if SHRINKING in failure.found:
             command = file_command("shrink", str(file), run.scenario.protocol)
             text += f"shrink     {command}  # shrinking was cut short\n"
-        if save_page(failure, file):
+        if save_page(failure, file, told):
             text += f"diagram    open {file.with_suffix('.html')} in a browser\n"
         request = RunRequest.of(run.scenario, schedule=run.overrides, checks=run.checks)
         with closing(FreshProcess(run.scenario.protocol)) as process:

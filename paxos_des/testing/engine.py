@@ -220,6 +220,22 @@ def _lift_time_limits() -> None:
             )
 
 
+def choices_made() -> int | None:
+    """Return how many choices the running example has made; None if that is not known."""
+    nodes = getattr(getattr(_context(), "data", None), "nodes", None)
+    return None if nodes is None else len(nodes)
+
+
+def skip_shrinking() -> None:
+    """Keep Hypothesis from varying the failing example. The `shrink` of `per_test` still runs."""
+    hypothesis = sys.modules["hypothesis"]
+    with suppress(AttributeError):
+        runner, skipped = _execution()._runner, (hypothesis.Phase.shrink, hypothesis.Phase.explain)
+        if not runner.interesting_test_cases:  # an earlier failure may have other draws
+            phases = [phase for phase in runner.settings.phases if phase not in skipped]
+            runner.settings = hypothesis.settings(runner.settings, phases=phases)
+
+
 def skip_own_constants() -> None:
     """Keep Hypothesis from parsing the modules of this package for constants that it could draw.
 

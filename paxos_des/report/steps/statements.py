@@ -50,6 +50,7 @@ class Statement:
     names: dict[str, Expression] = field(default_factory=dict)
     expressions: dict[tuple[type, _Position], Expression] = field(default_factory=dict)  # by end
     assigned: set[str] = field(default_factory=set)
+    has_parts: bool = False  # the last three are filled only if its function runs
 
     @property
     def first(self) -> int:
@@ -154,6 +155,7 @@ def _function_of(code: CodeType, file: str, source: str) -> Function | None:
         if statement is None or not (own.contains(statement) or (is_unnamed and statement is own)):
             continue
         if _is_written(instruction, statement):
+            _find_parts(statement)
             reads = [statement.names[name] for name in loaded if name in statement.names]
             reads += _expression_of(instruction, statement)
             assigns = tuple(name for name in assigned if name in statement.assigned)
@@ -240,7 +242,7 @@ def _is_outdated(code: CodeType, source: str) -> bool:
     """Return whether a function was edited in its file after it was imported."""
     file = Path(code.co_filename)
     is_of_pytest = any(name.startswith("@py") for name in (*code.co_names, *code.co_varnames))
-    if is_of_pytest or not _compiled(code.co_filename, source) or hash_of(file) is not None:
+    if is_of_pytest or hash_of(file) is not None or not _compiled(code.co_filename, source):
         return False
     compiled = _compiled(code.co_filename, source)
     return file.is_file() and _outline(code) not in map(_outline, compiled)
@@ -307,12 +309,19 @@ def _statement_of(node: Any, file: str, lines: list[str]) -> Statement:  # noqa:
     statement = Statement(file, node, start, end, last=end[0])
     if block := getattr(node, "body", None) or getattr(node, "cases", None):
         statement.last = _last_line_of_head(statement, block[0], lines)
+    return statement
+
+
+def _find_parts(statement: Statement) -> None:
+    if statement.has_parts:
+        return
+    node = statement.node
     for part in ast.iter_child_nodes(node):
         if not isinstance(part, ast.stmt | ast.match_case | ast.ExceptHandler):
             _add_parts(statement, part, frozenset())
     if isinstance(node, ast.AugAssign):  # `count += 1` reads its target, too
         _add_expression(statement, Expression(node.target, "", is_shown=True))
-    return statement
+    statement.has_parts = True
 
 
 def _last_line_of_head(statement: Statement, first: Any, lines: list[str]) -> int:  # noqa: ANN401 - as above
@@ -338,7 +347,7 @@ def _add_parts(
     elif isinstance(node, ast.Name) and isinstance(context, ast.Store):
         statement.assigned |= {node.id} - inner
     elif isinstance(node, ast.expr) and not isinstance(context, ast.Store):
-        is_varying = not inner.isdisjoint(_names_in(node))
+        is_varying = bool(inner) and not inner.isdisjoint(_names_in(node))
         is_shown = not (is_target or is_varying or isinstance(context, ast.Del))
         _add_expression(statement, Expression(node, "", is_shown, is_varying))
     is_changed = is_target or isinstance(context, ast.Store | ast.Del)
