@@ -4,7 +4,7 @@ import json
 import sys
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from hashlib import sha256
 from itertools import product
 from pathlib import Path
@@ -41,11 +41,13 @@ from paxos_des.errors import InputError, NotSimulatedError, mismatch, printable
 from paxos_des.report.ascii_diagram import diagram_of
 from paxos_des.report.explanation.explain import Explanation, explanation_of
 from paxos_des.report.explanation.opening import known_node, node_text, step_text
+from paxos_des.report.explanation.watching import is_stalled
 from paxos_des.report.failure_text import failure_page, labelled, variation
 from paxos_des.report.mermaid import mermaid_of
 from paxos_des.report.perfetto import perfetto_of
 from paxos_des.report.run_diagram import diagram_of_run
 from paxos_des.report.shiviz import shiviz_of
+from paxos_des.report.telling import outline_of
 from paxos_des.report.view import view_of
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.search.failures import Failure, limit_trace
@@ -249,15 +251,18 @@ def _seeded(run: Run, command: Callable[..., str], *, has_text: bool) -> Shown:
     return text, run.first_violation, run.trace, run.scenario, run, told
 
 
-def _run_of_trace(path: Path, *, trust: bool) -> Run:
+def _run_of_trace(path: Path, *, trust: bool, digest: str | None = None) -> Run:
     """Repeat the run that a trace records. It is an InputError if the protocol has changed, so that
-    it is another run now.
+    it is another run now. With the file's `digest`, it need not be decoded again.
     """
     header, lines = read_trace(path)
     schedule = read_schedule(header.schedule)
     given = RunInput(scenario_of_trace(path, header, trust=trust), schedule, header.seed)
     scenarios = rules_of_file(given, has_made_with=bool(header.made_with))
-    saved = _unordered_digest(json.loads(line.decode(errors="replace")) for line, _ in lines)
+    entries = (json.loads(line.decode(errors="replace")) for line, _ in lines)
+    saved = cache(partial(_unordered_digest, entries))
+    if digest is None:
+        saved()  # report a damaged file before anything runs
     # A trace does not say which violations it passed.
     for stop_at, scenario in product((None, ("agreement",), ()), scenarios):
         with naming_versions(header.made_with):
@@ -265,11 +270,12 @@ def _run_of_trace(path: Path, *, trust: bool) -> Run:
                 scenario,
                 seed=header.seed,
                 schedule=schedule,
+                record="trace",
                 checks=header.checks,
                 extend=limit_trace,
                 stop_at=stop_at,
             )
-        if _unordered_digest(run.trace) == saved:
+        if run.digest == digest or _unordered_digest(run.trace) == saved():
             return require_simulated(run)
     changed = " or ".join((*changes_since(header.made_with, scenario.protocol), "the code"))
     message = (
@@ -316,14 +322,16 @@ def _warn_of_moves(failure: Failure, run: Run) -> None:
 def _trace(path: Path, *, trust: bool, has_text: bool) -> Shown:
     header, _ = read_trace(path)
     try:
-        scenario, suite, *_ = judge_trace(path, header, partial(suite_with_code, trust=trust))
+        scenario, suite, _, digest = judge_trace(
+            path, header, partial(suite_with_code, trust=trust)
+        )
         named = variation(scenario)
     except NotSimulatedError:
         raise
     except InputError:
         if trust:
             raise
-        scenario, suite, *_ = judge_trace(path, header, suite_without_code)
+        scenario, suite, _, digest = judge_trace(path, header, suite_without_code)
         named = f"{scenario.name}, protocol {header.protocol} (not imported: see --trust)"
     if suite.gap is not None and not suite.violations:
         raise NotSimulatedError(suite.gap)
@@ -337,12 +345,14 @@ def _trace(path: Path, *, trust: bool, has_text: bool) -> Shown:
     # The file has no attributes, and only the first bytes of what a program sends.
     if has_text or violation is not None or scenario.definition.declared.has_programs:
         with suppress(InputError), limited_time(), quiet_nodes():
-            again = _run_of_trace(path, trust=trust)
+            again = _run_of_trace(path, trust=trust, digest=digest)
             entries = again.trace
             run = again if again.stop_at is None else None
     if run is None or not has_text:
         return f"{printable(verdict)}\n{origin}", violation, entries, scenario, run, None
-    told = explanation_of(run)
+    has_programs = scenario.definition.declared.has_programs
+    needs_steps = run.first_violation or is_stalled(run) or run.overrides or has_programs
+    told = explanation_of(run, None if needs_steps else outline_of(run))
     heading = told.with_next_step(partial(file_command, "show", path, scenario.protocol), origin)
     # A run without a violation has no steps to show, so it gets the diagram of the whole trace.
     return heading, violation, entries, scenario, run if violation else None, told

@@ -11,7 +11,7 @@ from dataclasses import replace
 from paxos_des.checks.check import Violation
 from paxos_des.errors import printable
 from paxos_des.names import NodeId, group_of
-from paxos_des.report.selection import LINES_MAX, proves, select_events
+from paxos_des.report.selection import LINES_MAX, proves, select_events, select_first_events
 from paxos_des.report.story.changes import first_lines
 from paxos_des.report.timeline import TimelineEvent, signs_of, timeline
 from paxos_des.report.value_text import hanging, packed
@@ -31,8 +31,10 @@ def diagram_of(
     """Return a trace as an ASCII diagram: see `select_events`. The events that prove the violation
     are marked.
     """
-    events = list(timeline(entries, wording))
-    return draw(select_events(events, violation, lines_max), wording, violation)
+    events = timeline(entries, wording)
+    if violation is None:
+        return draw(select_first_events(events, lines_max), wording)
+    return draw(select_events(list(events), violation, lines_max), wording, violation)
 
 
 def _heading(name: str) -> str:

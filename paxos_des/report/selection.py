@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
-from itertools import groupby
+from itertools import chain, groupby, takewhile
 
 from paxos_des.checks.check import Violation
 from paxos_des.names import NodeId
@@ -16,6 +16,7 @@ _FOLD_MIN = 3
 """Fewer repeated events in a row are easier to read than a line about them."""
 _ROUTINE_MIN = 5
 _NAMES_MAX = 5
+_LEFT_OUT = "… {:,} left out"
 _WITHOUT_EFFECT = frozenset(("deliver", "drop", "timer", *SENDS))
 _PROGRESS = frozenset(("invoke", "complete", "learn"))
 
@@ -60,6 +61,35 @@ def select_events(
     return selected
 
 
+def select_first_events(
+    events: Iterator[TimelineEvent], lines_max: int
+) -> list[TimelineEvent | str]:
+    """Return what `select_events` shows of a run without a violation, without keeping all events.
+
+    Progress is never folded. After `lines_max` such events, only faults are left to show.
+    """
+    first, progress = [], 0
+    for event in events:
+        first.append(event)
+        progress += _is_progress(event)
+        if progress > lines_max and event.mark != "!":
+            break
+    else:
+        return select_events(first, None, lines_max)
+    selected = select_events(first, None, lines_max)[:-1]  # the last item counts omitted events
+    omitted = takewhile(lambda event: not selected or event is not selected[-1], first[::-1])
+    for is_fault, group in groupby(chain(list(omitted), events), lambda one: one.mark == "!"):
+        if is_fault:
+            selected += group
+        else:
+            selected.append(_LEFT_OUT.format(sum(1 for _ in group)))
+    return selected
+
+
+def _is_progress(event: TimelineEvent) -> bool:
+    return any(entry["event"] in _PROGRESS for entry in event.entries)
+
+
 def proves(event: TimelineEvent, violation: Violation | None) -> bool:
     return violation is not None and not set(violation.evidence).isdisjoint(event.numbers)
 
@@ -90,8 +120,7 @@ def _routine(
     alike: defaultdict[tuple[int, str], list[int]] = defaultdict(list)
     since = 0
     for place, (event, shape) in enumerate(zip(events, shapes, strict=True)):
-        is_progress = any(one["event"] in _PROGRESS for one in event.entries)
-        if is_progress or place in needed or shape not in known:
+        if _is_progress(event) or place in needed or shape not in known:
             since = place
         known.add(shape)
         alike[since, shape].append(place)
@@ -108,6 +137,10 @@ def _shape(event: TimelineEvent) -> str:
 
 def _blurred(value: object) -> object:
     """Return a value with 0 in place of each number."""
+    if type(value) is str:
+        return value
+    if type(value) is dict:  # a shortcut for trace entries
+        return [*map(_blurred, value), *map(_blurred, value.values())] or value
     return 0 if type(value) in (int, float) else list(map(_blurred, parts_of(value))) or value
 
 
@@ -117,7 +150,7 @@ def _content(event: TimelineEvent) -> str:
 
 
 def _left_out(events: Sequence[TimelineEvent], *, repeats: bool) -> str:
-    text = f"… {len(events):,} left out"
+    text = _LEFT_OUT.format(len(events))
     if not repeats:
         return text
     causes = (one for one in events if one.label or one.mark == "t")

@@ -8,13 +8,17 @@ from typing import Any
 from paxos_des.cluster.check_selection import is_final_check
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.cluster.guard.guard import quiet_nodes
+from paxos_des.cluster.narrator import Narrator
 from paxos_des.cluster.run import Run, simulate
 from paxos_des.errors import RunTooLongError, raise_if_from_outside
 from paxos_des.report.steps.call_recorder import NO_ATTENTION, Attention, CallRecorder
 from paxos_des.report.steps.handler_calls import HandlerCall
+from paxos_des.report.story.recorder import Recorder
 from paxos_des.report.story.story import Story
+from paxos_des.report.timeline import SENDS
 from paxos_des.report.value_text import words_of_violation
 from paxos_des.report.view import view_of
+from paxos_des.report.wording import Entry
 from paxos_des.search.failures import limit_trace
 
 
@@ -56,6 +60,23 @@ def tell(
 
     again = _simulate(run, schedule, checks, extend, attention)
     return Story(again, recorder, view.wording, view.reader, until_us)
+
+
+def outline_of(run: Run) -> Story:
+    """Return a story without messages, timers and steps. It is read from the trace alone, and is
+    enough for the summary of a passing run without overrides.
+    """
+    view = view_of(run.scenario)
+    recorder = Recorder(has_all_checks=False)
+    recorder.narrator = Narrator(run.scenario)
+    entries = filter(_is_in_outline, run.trace)
+    return Story(run, recorder, view.wording, view.reader, entries=entries)
+
+
+def _is_in_outline(entry: Entry) -> bool:
+    if entry["event"] == "drop":
+        return bool(entry["reason"] == "loss")
+    return entry["event"] not in (*SENDS, "deliver", "timer", "apply", "emit", "phase1-complete")
 
 
 def record_again(run: Run, attention: Attention) -> list[HandlerCall]:

@@ -189,12 +189,12 @@ def with_deliveries(entries: Iterable[Entry]) -> Iterator[Entry]:
     `sent_us`. On a link with a bandwidth, they also have `size` and `wire_us`; of a copy,
     `is_duplicate`; and of a message that a filter has lost, `is_filtered`.
     """
-    entries = list(entries._for_reports() if isinstance(entries, RunTrace) else entries)
+    entries = entries if isinstance(entries, RunTrace) else list(entries)  # they are read twice
     exceptions = {(one["message_id"], one["node"]) for one in entries if "message_id" in one}
     sent: dict[int, Entry] = {}
     faults: _LinkFaults = {}
     due: list[tuple[int, int, NodeId]] = []  # the time, the number of the message, and the receiver
-    for entry in entries:
+    for entry in entries._for_reports() if isinstance(entries, RunTrace) else entries:
         # Messages that are handled before: earlier ones, and one for the same node at the same
         # time, because a message comes first there.
         now_us, node = entry["time_us"], entry["node"]

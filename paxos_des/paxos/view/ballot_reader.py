@@ -102,6 +102,7 @@ class BallotReader(Reader):
             self.elections[ballot].append(row)
             self.lasting_promises.append((row, written.get("from_slot") or 0, ballot, node))
             return
+        self.slots.setdefault(slot, [])  # an outline has no messages
         cells = self.tables[slot].cells
         if written["type"] == "Promised":
             last = self.votes[node].get(slot)

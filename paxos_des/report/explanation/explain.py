@@ -50,8 +50,7 @@ class Explanation:
         """Return the text, some `notes`, and how to open any step: in Python, or with a `command`
         that shows this run with further options.
         """
-        calls = self.story.recorder.calls if self.story else ()
-        node = next((call.node for call in calls if not call.is_of_client), None)
+        node = self.story and _first_active_node(self.story)
         if any(one.call for one in self.moments):
             title = "To see the code and the values of any step, put its number for N"
             how = "explain(step=N)" if command is None else command("--step", "N")
@@ -71,6 +70,13 @@ class Explanation:
             else:
                 steps.append(said | {"node": call.node, "line": one.line, "step": call.number})
         return {"why": steps, "faults": faults}
+
+
+def _first_active_node(story: Story) -> str | None:
+    if calls := story.recorder.calls:
+        return next((call.node for call in calls if not call.is_of_client), None)
+    stopped = {row.node for row in story.rows if row.mark == "!" and not row.at_us}
+    return next((node for node in story.run.scenario.roles.servers if node not in stopped), None)
 
 
 def text_for_run(run: Run, step: object = None, node: object = None) -> str:
