@@ -8,6 +8,7 @@ import atexit
 import gc
 import os
 import sys
+import time
 
 _PROGRAMS = ("paxos-des", "paxos-des.exe", "paxos_des")
 SKIP = 125
@@ -35,7 +36,8 @@ def main() -> int:
         sys.stderr.write(f"paxos-des: cannot be imported: {type(error).__name__}: {error}\n")
         return SKIP
     try:
-        return run()
+        # Starting Python and importing are CPU-bound, and the CPU clock survives `execve`.
+        return run(startup_s=time.process_time() if _is_program() else 0)
     except SystemExit:
         raise
     except BaseException as error:  # noqa: BLE001 - of a signal handler; Python would end with 1
@@ -43,13 +45,17 @@ def main() -> int:
         return 130
 
 
+def _is_program() -> bool:
+    """Return whether this process was started for the command, rather than by a script."""
+    program = sys.orig_argv[-len(sys.argv) :][0]  # with `python -m`, the name of the module
+    return os.path.basename(program) in _PROGRAMS  # noqa: PTH119 - quick
+
+
 def _fix_order_of_sets() -> None:
     """Start Python again if the order of sets would differ from one process to the next: a user's
     protocol may depend on it, and its failures could not be replayed.
     """
-    program = sys.orig_argv[-len(sys.argv) :][0]  # with `python -m`, the name of the module
-    is_started = os.path.basename(program) in _PROGRAMS  # noqa: PTH119 - quick
-    if not is_started or "PYTHONHASHSEED" in os.environ:
+    if not _is_program() or "PYTHONHASHSEED" in os.environ:
         return
     command = [sys.executable, *sys.orig_argv[1:]]
     environment = {**os.environ, "PYTHONHASHSEED": "0"}

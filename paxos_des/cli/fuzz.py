@@ -36,6 +36,7 @@ from paxos_des.cli.files import (
     scenario_of,
     words_of_scenario,
 )
+from paxos_des.cli.stopwatch import WAITED
 from paxos_des.cluster.check_selection import deadline_checks
 from paxos_des.cluster.contact import NO_CONTACT
 from paxos_des.cluster.faults.lasting_faults import spare_nodes
@@ -376,12 +377,14 @@ def _coverage(report: FuzzReport) -> Iterator[Row]:
 
 
 def _results(report: FuzzReport) -> Iterator[Row]:
-    """Yield how long the search took, and what became of its failures."""
+    """Yield how long the command took, and what became of its failures."""
     now = max(0, report.schedules - report.before)  # before, more schedules may have been tried
-    speed = f", {rate(now, report.seconds)} schedules/s" if now and not report.safety else ""
+    speed = ""
+    if now and not report.safety:
+        speed = f", {rate(now, report.seconds)} schedules/s while searching"
     earlier = "1 schedule was" if report.before == 1 else f"{report.before:,} schedules were"
     before = f"; {earlier} done before" if report.before else ""
-    yield "took", f"{report.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
+    yield "took", f"{WAITED.seconds:.2f} s{speed}, --jobs {report.jobs}{before}"
     if report.outcome == report.verdict:  # else "none" would contradict the title
         yield "failures", f"{len(report.bugs):,} distinct" if report.bugs else "none"
     for bug in report.bugs:

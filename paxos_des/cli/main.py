@@ -20,6 +20,7 @@ from click.shell_completion import shell_complete
 
 from paxos_des.cli.calls import INTERRUPTED, UNKNOWN, WRONG_INPUT
 from paxos_des.cli.commands import PROGRAM, usage_message
+from paxos_des.cli.stopwatch import WAITED
 from paxos_des.errors import InputError, NotSimulatedError, from_outside, printable
 from paxos_des.support.first_release import compat
 from paxos_des.support.shell_words import is_windows
@@ -34,8 +35,16 @@ _SPELL_OUT = "paxos-des"
 _IN_ASCII = str.maketrans({"→": "->", "↔": "<->", "…": "...", "✗": "x"})
 
 
-def main(arguments: Sequence[str] | None = None, call: Callable[[], int] | None = None) -> int:
-    """Return the exit code of the command that the arguments name, or of `call` in its place."""
+def main(
+    arguments: Sequence[str] | None = None,
+    call: Callable[[], int] | None = None,
+    *,
+    startup_s: float = 0,
+) -> int:
+    """Return the exit code of the command that the arguments name, or of `call` in its place.
+    `startup_s` is how long the user has already waited.
+    """
+    WAITED.start(startup_s)
     given = sys.argv[1:] if arguments is None else list(arguments)
     is_bisecting = "--bisect" in given  # asked before parsing: `git bisect` takes 2 for a bug
     try:

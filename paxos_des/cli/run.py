@@ -35,6 +35,7 @@ from paxos_des.cli.files import (
     words_of_scenario,
 )
 from paxos_des.cli.run_progress import RunProgress
+from paxos_des.cli.stopwatch import WAITED
 from paxos_des.cluster.check_selection import (
     checks_of,
     current_checks,
@@ -139,7 +140,7 @@ def run(  # noqa: PLR0913 - one for each option
     )
     sent = done.stats.answered + done.stats.unanswered
     print_text(done.scenario.summary_of_run(has_seed=not default_schedule, requests_sent=sent), "")
-    print_table(_rows(done, wall_s))
+    print_table(_rows(done))
     _print_findings(done, difference, twice=twice)
     print_pictures(html, svg)
     if save is not None or done.verdict == "violated":
@@ -286,7 +287,7 @@ def _of_strategy(wanted: _Wanted, strategy: str, seeds: range, *, is_named: bool
     return _Wanted(attempt.scenario, None, schedule, checks or wanted.checks, attempt.verdict)
 
 
-def _rows(done: Run, wall_s: float) -> Iterator[Row]:
+def _rows(done: Run) -> Iterator[Row]:
     stats = done.stats
     rows = summary_of(done.scenario).summary_rows(done.scenario, stats)
     messages = rows.pop("messages", format_counts(stats.messages))
@@ -315,7 +316,7 @@ def _rows(done: Run, wall_s: float) -> Iterator[Row]:
     yield from verdict_rows(done.verdicts)
     yield from _reasons(done)
     yield "digest", done.digest or "none"
-    yield "took", f"{wall_s:.2f} s for {stats.events:,} events"
+    yield "took", f"{WAITED.seconds:.2f} s for {stats.events:,} events"
 
 
 def _why_unanswered(done: Run) -> str:
