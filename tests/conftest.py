@@ -4,6 +4,7 @@ import gc
 import multiprocessing
 import os
 import sys
+from functools import lru_cache
 from pathlib import Path
 
 import pytest
@@ -108,6 +109,7 @@ def _without_other_test_files(request, collected_files):
     """
     others, find_all = collected_files - {str(request.path)}, user_code._user_modules
 
+    @lru_cache(maxsize=4)
     def find(homes, imported):
         found = find_all(homes, imported).items()
         return {file: one for file, one in found if file not in others or one.__name__ in homes}

@@ -13,6 +13,7 @@ from paxos_des.checks.suite import CHECKS, CLASSIC, FINAL_CHECKS, LAWS, SAFETY, 
 from paxos_des.cluster.cluster import once_per_scenario
 from paxos_des.errors import InputError, describe_input, mismatch
 from paxos_des.node.values.encoding import encodable, to_json
+from paxos_des.scenario.protocol.definition import ProtocolDefinition
 from paxos_des.scenario.protocols import protocol_named
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.sim.trace import VERSION_WITH_CLASSES, Trace
@@ -44,10 +45,12 @@ def current_checks(scenario: Scenario, checks: Collection[str]) -> tuple[str, ..
     """Return the names of checks, with today's in place of those of version 0.1.0, and with those
     that `safety` stands for.
     """
+    if checks is CHECKS:
+        return CHECKS
     names = names_of_checks(checks)
-    if names is not CHECKS and not OLD_CHECKS.isdisjoint(names):
+    if not OLD_CHECKS.isdisjoint(names):
         names = compat("old_keys").new_checks(names, known_checks(scenario))
-    if names is CHECKS or set(names) == set(CHECKS):
+    if set(names) == set(CHECKS):
         return CHECKS
     if SAFETY in names and SAFETY not in known_checks(scenario):
         others = (name for name in names if name != SAFETY)
@@ -70,7 +73,7 @@ def safety_checks(scenario: Scenario) -> tuple[str, ...]:
 
 def checks_of(scenario: Scenario) -> tuple[str, ...]:
     """Return the names of the checks that are run by default."""
-    return _usual(scenario, _protocol_checks(scenario))
+    return _usual(scenario.definition, scenario, _protocol_checks(scenario))
 
 
 def with_something_chosen(scenario: Scenario, checks: tuple[str, ...]) -> tuple[str, ...]:
@@ -87,12 +90,13 @@ def make_check_suite(scenario: Scenario, checks: Collection[str], trace: Trace) 
 
     Violations have all their evidence only if the trace is kept, which needs more memory anyway.
     """
-    further = _protocol_checks(scenario)
-    usual = _usual(scenario, further)
+    protocol = protocol_named(scenario.protocol)
+    further = _checks_brought_by(protocol, scenario)
+    usual = _usual(protocol, scenario, further)
     if tuple(checks) == CHECKS:  # compare with ==, as `checks` may come from another process
         checks = usual
     selection = Selection(checks, further, usual, keeps_evidence=trace.recording == "trace")
-    suite = scenario.definition.make_suite(scenario, make_check_context(scenario), selection)
+    suite = protocol.make_suite(scenario, make_check_context(scenario), selection)
     suite.observe(trace.observers)
     return suite
 
@@ -179,17 +183,20 @@ def deadline_checks(scenario: Scenario) -> tuple[str, ...]:
 
 def _protocol_checks(scenario: Scenario) -> tuple[Check, ...]:
     """Return new instances of the checks that the scenario's protocol brings."""
-    protocol = protocol_named(scenario.protocol)
-    return (
-        *protocol.further_checks(scenario),
-        *map(NoErrors, protocol.declared.invariant_names),
-        *(
-            Eventually(name, scenario.liveness_deadline_us)
-            for name in protocol.declared.eventually_names
-        ),
-        *(Eventually(name, None) for name in protocol.declared.unclear_names if name not in CHECKS),
-    )
+    return _checks_brought_by(protocol_named(scenario.protocol), scenario)
 
 
-def _usual(scenario: Scenario, further: tuple[Check, ...]) -> tuple[str, ...]:
-    return scenario.definition.usual_checks(scenario) + tuple(check.name for check in further)
+def _checks_brought_by(protocol: ProtocolDefinition, scenario: Scenario) -> tuple[Check, ...]:
+    declared = protocol.declared
+    checks = [*protocol.further_checks(scenario), *map(NoErrors, declared.invariant_names)]
+    checks += [
+        Eventually(name, scenario.liveness_deadline_us) for name in declared.eventually_names
+    ]
+    checks += [Eventually(name, None) for name in declared.unclear_names if name not in CHECKS]
+    return tuple(checks)
+
+
+def _usual(
+    protocol: ProtocolDefinition, scenario: Scenario, further: tuple[Check, ...]
+) -> tuple[str, ...]:
+    return protocol.usual_checks(scenario) + tuple(check.name for check in further)

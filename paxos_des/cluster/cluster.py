@@ -13,7 +13,7 @@ from paxos_des.cluster.faults.fault_injector import FaultInjector
 from paxos_des.cluster.faults.nemesis import FaultBudget, FaultTolerance, Nemesis
 from paxos_des.cluster.faults.script import Script
 from paxos_des.cluster.faults.spared_nodes import spared_nodes
-from paxos_des.cluster.forbidden_calls import Replacement, replacements_for
+from paxos_des.cluster.forbidden_calls import ForbiddenCalls
 from paxos_des.cluster.stop_condition import StopCondition
 from paxos_des.cluster.workload import client_config, client_of
 from paxos_des.names import NodeId
@@ -78,7 +78,6 @@ class PreparedScenario(NamedTuple):
     client_config: ClientConfig
     params: dict[str, object]
     costs: dict[NodeId, tuple[Delay, Delay]]  # of receiving and sending, if a node has any
-    replacements: tuple[Replacement, ...]  # see `forbidden_calls`
     has_old_hooks: bool
 
 
@@ -93,9 +92,13 @@ def prepare(scenario: Scenario) -> PreparedScenario:
         client_config(scenario),
         dict(scenario.params),
         _costs(scenario),
-        replacements_for(scenario.protocol),
         has_old_hooks(scenario.definition),
     )
+
+
+@once_per_scenario
+def forbidden_calls(scenario: Scenario) -> ForbiddenCalls:
+    return ForbiddenCalls(scenario.protocol)
 
 
 def assumptions_of(
@@ -141,7 +144,12 @@ def _costs(scenario: Scenario) -> dict[NodeId, tuple[Delay, Delay]]:
 
 def _plan(scenario: Scenario, roles: Topology) -> NetworkPlan:
     """Prepare the links of a scenario for all its runs."""
-    links = [(*pair, scenario.link_model(*pair)) for pair in roles.pairs()]
+    pairs = roles.pairs()
+    if scenario.links or scenario.latency_matrix is not None or scenario.client_retries == "off":
+        links = [(*pair, scenario.link_model(*pair)) for pair in pairs]
+    else:
+        config = scenario.link_model("", "")  # all links are alike
+        links = [(*pair, config) for pair in pairs]
     links += [(name, name, TO_ITSELF) for name in roles.loops]
     return NetworkPlan(links)
 

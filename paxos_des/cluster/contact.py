@@ -2,7 +2,7 @@
 send if they answer nothing.
 """
 
-from itertools import permutations
+from itertools import permutations, starmap
 
 from paxos_des.cluster.cluster import Cluster
 from paxos_des.node.runtime.messages import Reply, Request
@@ -20,10 +20,7 @@ def why_no_contact(cluster: Cluster) -> str | None:
     roster, network, protocol = cluster.roster, cluster.network, cluster.protocol
     if len(roster.names) <= 1 or not protocol.kinds:
         return None
-    has_sent = any(
-        target in network.plan.links[source] and network.link(source, target).has_carried
-        for source, target in permutations(roster.names, 2)
-    )
+    has_sent = any(starmap(network.has_carried, permutations(roster.names, 2)))
     if (cause := program_hooks().why_unreached(cluster, has_sent=has_sent)) is not None:
         return f"{NO_CONTACT}: {cause}"
     if has_sent:

@@ -12,11 +12,10 @@ import secrets
 import sys
 import time
 import uuid
-from collections.abc import Callable, Hashable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable
 from functools import lru_cache, wraps
-from types import FunctionType, ModuleType
-from typing import Any
+from types import ModuleType
+from typing import Any, NamedTuple
 
 from paxos_des.errors import refuse
 from paxos_des.program_hooks import program_hooks
@@ -42,72 +41,79 @@ _FORBIDDEN: tuple[tuple[ModuleType, tuple[str, ...], str], ...] = (
     (time, ("sleep",), "self.set_timer"),
 )  # fmt: skip
 
-Replacement = tuple[dict[str, Any], dict[str, Any]]
-"""The names of a module, and what replaces some of them."""
-_CALLERS: list[set[int]] = []
+Namespace = dict[str, Any]
+_CALLERS: list[frozenset[int]] = []
 """For each protocol that runs, the ids of the names of its modules."""
+_address: Callable[[object], int] = object.__hash__
+"""Identifies an object like `id`, which is slow once a `Program` has added its audit hook."""
 
 
-@contextmanager
-def forbidden_calls(replacements: Sequence[Replacement]) -> Iterator[None]:
-    """Replace the forbidden functions for a time."""
-    for names, guards in replacements[len(_FORBIDDEN) :]:
-        for name, guard in tuple(guards.items()):
-            if _original(names.get(name)) is not guard.__wrapped__:  # the user has changed it since
-                guards.pop(name, None)
-    # A `Program` counts the references to a function, so they must not change.
-    replaced = [
-        (names, name, guard.__wrapped__)
-        for names, guards in replacements
-        for name, guard in guards.items()
-    ]
-    for names, guards in replacements:
-        names.update(guards)
-    _CALLERS.append(callers := {id(names) for names, _ in replacements[len(_FORBIDDEN) :]})
-    try:
-        yield
-    finally:
-        _CALLERS.remove(callers)
-        for names, name, function in replaced:
-            names[name] = function
+class _ModuleGuards(NamedTuple):
+    """The guards for one module of the standard library."""
+
+    names: Namespace
+    guards: dict[str, Any]
+    originals: tuple[tuple[str, Any], ...]  # a `Program` would replace the functions in a dict
 
 
-def replacements_for(protocol: str) -> tuple[Replacement, ...]:
-    """Return what to replace while a protocol runs; nothing if it is part of this package."""
-    modules = list(map(vars, user_modules(protocol).values()))
-    if not modules:
-        return ()
-    found: list[Replacement] = []
-    guards: dict[int, Any] = {}
-    for module, functions, instead in _FORBIDDEN:
-        replaced = {}
-        for name in functions:
+class _StandardGuards(NamedTuple):
+    modules: tuple[_ModuleGuards, ...]
+    by_address: dict[int, Any]  # of the original function
+
+
+class ForbiddenCalls:
+    """What to replace while a protocol runs; nothing if it is part of this package."""
+
+    def __init__(self, protocol: str) -> None:
+        self._modules = list(map(vars, user_modules(protocol).values()))
+        self._callers = frozenset(map(id, self._modules))
+        self._standard, guards = _standard_guards() if self._modules else ((), {})
+        self._imported: list[tuple[Namespace, str, Any]] = []
+        for names in self._modules:
+            if not guards.keys().isdisjoint(map(_address, filter(callable, names.values()))):
+                for name, value in names.items():
+                    if guard := guards.get(_address(value)):
+                        self._imported.append((names, name, guard))
+
+    def __enter__(self) -> None:
+        for names, name, guard in self._imported:
+            if _original(names.get(name)) is guard.__wrapped__:  # the user may have changed it
+                names[name] = guard
+        for names, guards, _ in self._standard:
+            names.update(guards)
+        _CALLERS.append(self._callers)
+
+    def __exit__(self, *_: object) -> None:
+        _CALLERS.remove(self._callers)
+        for module in self._standard:
+            module.names.update(module.originals)
+        for names, name, guard in self._imported:
+            if _original(names.get(name)) is guard.__wrapped__:
+                names[name] = guard.__wrapped__
+
+
+def _standard_guards() -> _StandardGuards:
+    """Return the guards for the present functions, which a test may have mocked."""
+    functions: list[object] = []
+    for module, names, _ in _FORBIDDEN:
+        functions += map(_original, map(vars(module).get, names))
+    return _guards_for(tuple(map(_address, functions)))
+
+
+@lru_cache(maxsize=16)  # a `Program` counts the references to a function, so they must not change
+def _guards_for(_addresses: tuple[int, ...]) -> _StandardGuards:
+    """Make the guards. They keep their functions alive, so no address is reused."""
+    modules, by_address = [], {}
+    for module, names, instead in _FORBIDDEN:
+        guards = {}
+        for name in names:
             function = _original(getattr(module, name, None))
             if callable(function) and not isinstance(function, type):
-                make = _guarded if isinstance(function, Hashable) else _guarded.__wrapped__
-                guard = make(function, module, name, instead)
-                replaced[name] = guards[id(function)] = guard
-        found.append((vars(module), replaced))
-    return (*found, *_imported_by_name(modules, guards))
-
-
-def _imported_by_name(
-    modules: list[dict[str, Any]], guards: dict[int, Any]
-) -> Iterator[Replacement]:
-    """Yield what to replace in each module. `guards` are by the id of their function.
-
-    Most values are ruled out without `id`, which is slow once a `Program` has added its audit hook.
-    """
-    guarded = (guard.__wrapped__ for guard in guards.values())
-    plain_functions = {function for function in guarded if type(function) is FunctionType}
-    for names in modules:
-        stored = {}
-        for name, value in names.items():
-            if type(value) is FunctionType and value not in plain_functions:
-                continue
-            if callable(value) and type(value) is not type and id(value) in guards:
-                stored[name] = guards[id(value)]
-        yield names, stored
+                guards[name] = _guarded(function, module, name, instead)
+                by_address[_address(function)] = guards[name]
+        originals = tuple((name, guard.__wrapped__) for name, guard in guards.items())
+        modules.append(_ModuleGuards(vars(module), guards, originals))
+    return _StandardGuards(tuple(modules), by_address)
 
 
 def _original(function: Any) -> Any:  # noqa: ANN401
@@ -116,7 +122,6 @@ def _original(function: Any) -> Any:  # noqa: ANN401
     return function
 
 
-@lru_cache(maxsize=256)  # for the same count
 def _guarded(function: Any, module: ModuleType, name: str, instead: str) -> Callable[..., Any]:  # noqa: ANN401
     """Return a function that does the same, but raises an error if one of `_CALLERS` calls it."""
     real = (function,)  # a `Program` replaces no function in a tuple

@@ -120,7 +120,7 @@ def simulate(
     if seed is None and schedule is None:
         seed = 0
     checks = current_checks(scenario, checks)
-    overrides = read_schedule(schedule or ())
+    overrides = read_schedule(schedule) if schedule else ()
     stop_at = None if stop_at is None else names_of_checks(stop_at)
     if seed is not None and not overrides:
         warn_of_unused_classes(scenario)

@@ -5,8 +5,7 @@ from collections.abc import Iterable, Iterator
 
 from paxos_des.checks.suite import LAWS
 from paxos_des.cluster.check_selection import deadline_checks
-from paxos_des.cluster.cluster import once_per_scenario, prepare
-from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.cluster.cluster import forbidden_calls, once_per_scenario
 from paxos_des.errors import InputError, raise_if_from_outside
 from paxos_des.names import did_you_mean, invariant_name
 from paxos_des.node.runtime.own_methods import listed_in_eventually, place_of_use
@@ -26,7 +25,7 @@ def unused_classes(scenario: Scenario) -> tuple[str, ...]:
     It is a ScenarioError if the protocol refuses the scenario.
     """
     try:
-        with forbidden_calls(prepare(scenario).replacements):
+        with forbidden_calls(scenario):
             return scenario.definition.unused_classes(scenario)
     except InputError:
         raise

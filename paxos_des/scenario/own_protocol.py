@@ -122,9 +122,13 @@ def protocol_in(folder: Path, protocol: object) -> object:
 
 def kinds_of(protocol: str) -> Kinds:
     """Return the class of each group of nodes. What is not known yet is imported."""
-    names = class_names(protocol)
-    is_shared = len({*map(_place_of, names.values())}) > 1
-    return {group: _class_named(name, is_shared=is_shared) for group, name in names.items()}
+    names, kinds = class_names(protocol), {}
+    for group, name in names.items():
+        if (kind := _KINDS.get(name)) is None:
+            is_shared = len(names) > 1 and len({*map(_place_of, names.values())}) > 1
+            kind = _class_named(name, is_shared=is_shared)
+        kinds[group] = kind
+    return kinds
 
 
 _GROUP = re.compile("[a-z][a-z0-9_]{0,30}=")
@@ -191,8 +195,6 @@ _IMPORTED: dict[tuple[str, str, bool], tuple[ModuleType, type[Node]]] = {}
 
 
 def _class_named(name: str, *, is_shared: bool) -> type[Node]:
-    if name in _KINDS:
-        return _KINDS[name]
     place, _, path = name.rpartition(":")
     is_file = place.lower().endswith(".py")
     here = (os.getcwd(), name, is_shared) if is_file else ("", name, False)  # noqa: PTH109 - it is asked for several times in each run

@@ -121,7 +121,8 @@ def definition_without_code(name: str, keys: Collection[str]) -> ProtocolDefinit
 def _load(name: str) -> ProtocolDefinition | None:
     """Import what defines a protocol that is not registered."""
     if kinds := kinds_of(name):
-        return definition_of_classes(name, tuple[Any, ...](kinds.items()))
+        groups: tuple[Any, ...] = tuple(kinds.items())
+        return definition_of_classes(name, groups)
     for module in _SHIPPED:
         if name not in _PROTOCOLS:
             import_module(module)

@@ -210,6 +210,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
         return scenario
 
     @classmethod
+    @cache
     def names(cls) -> tuple[str, ...]:
         """Return the names of the presets."""
         return tuple(sorted(path.stem for path in SHIPPED.glob("*.toml")))
@@ -606,7 +607,7 @@ class Scenario(CommonKeys, metaclass=_HasDefaultSettings):
     def _follow_code(self) -> None:
         """Drop all that was computed from the keys, unless that was with the present code."""
         definition, values = self.definition, vars(self)
-        versions = [version_of(kind) for kind in definition.classes]
+        versions = list(map(version_of, dict.fromkeys(definition.classes)))
         old_definition, old_versions = values.get("_computed_with", (None, None))
         if definition is not old_definition or versions != old_versions:
             for name in values.keys() - FIELDS.keys() - {"given_keys"}:
@@ -756,6 +757,8 @@ def as_scenario(
     if isinstance(name, Scenario):
         scenario = name
         scenario._follow_code()
+        if protocol is None and not settings:
+            return scenario
     elif isinstance(name, str) and name in Scenario.names():
         scenario = Scenario.named(name)
     elif isinstance(name, str) and names_file(name):
@@ -800,6 +803,8 @@ def with_keywords(
     given: object, keys: dict[str, object], function: Callable[..., Any], *more: str
 ) -> Scenario:
     """Return the scenario of a call. Keywords that the function lacks are keys, as with `--set`."""
+    if not keys:
+        return as_scenario(given)
     protocol = keys.pop("protocol", None)
     # A file may need its protocol to be read, and has the keys that this protocol needs.
     if isinstance(given, Scenario) or given in Scenario.names():

@@ -43,11 +43,28 @@ def user_modules(protocol: str) -> dict[str, ModuleType]:
     Empty if the protocol itself is part of this package.
     """
     homes = homes_of(protocol)
-    return dict(_user_modules(homes, tuple(map(id, sys.modules.copy().values())))) if homes else {}
+    return dict(_user_modules(homes, _IMPORTS.version())) if homes else {}
 
 
-@lru_cache(maxsize=1)  # each variant of a scenario asks, and there are a thousand modules
-def _user_modules(homes: frozenset[str], _imported: tuple[int, ...]) -> dict[str, ModuleType]:
+class _Imports:
+    """Notices when a module is imported, removed or replaced."""
+
+    def __init__(self) -> None:
+        self._latest: tuple[list[ModuleType], object] = [], object()
+
+    def version(self) -> object:
+        """Return an object that stays the same until `sys.modules` changes."""
+        modules, latest = list(sys.modules.values()), self._latest
+        if modules != latest[0]:
+            latest = self._latest = modules, object()
+        return latest[1]
+
+
+_IMPORTS = _Imports()
+
+
+@lru_cache(maxsize=4)  # each variant of a scenario asks, and there are a thousand modules
+def _user_modules(homes: frozenset[str], _imports: object) -> dict[str, ModuleType]:
     found = {}
     for name, module in tuple(sys.modules.items()):
         file = getattr(module, "__file__", None) or ""
@@ -107,7 +124,22 @@ def hash_of_files(files: Iterable[Path]) -> str | None:
 
 
 def package_hash() -> str | None:
-    return hash_of_files(sorted(_PACKAGE.rglob("*.py")))
+    """Return the hash of this package. Its files are read again only if one has been edited."""
+    try:
+        return _package_hash(tuple(file.stat().st_mtime_ns for file in _package_files()))
+    except OSError as error:
+        raise_if_from_outside(error)
+        return None
+
+
+@cache  # a new file matters only after another one has been edited to import it
+def _package_files() -> list[Path]:
+    return sorted(_PACKAGE.rglob("*.py"))
+
+
+@lru_cache(maxsize=1)
+def _package_hash(_modified_ns: tuple[int, ...]) -> str | None:
+    return hash_of_files(_package_files())
 
 
 def versions_of(package: str) -> str:

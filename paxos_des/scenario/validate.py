@@ -9,6 +9,8 @@ from fnmatch import fnmatchcase
 from itertools import chain
 from typing import TYPE_CHECKING, NoReturn
 
+from msgspec.structs import replace
+
 from paxos_des.checks.check import VoterSet
 from paxos_des.errors import ScenarioError
 from paxos_des.names import NodeId, group_of
@@ -160,15 +162,24 @@ def _check_names(it: "Scenario") -> None:
     region_of_nodes(it.regions, it.node_names, it.latency_matrix, "regions")
 
 
-def _check_faults(it: "Scenario") -> None:
+def _check_names_in_faults(it: "Scenario") -> None:
     check_type_names([name for fault in it.faults for name in fault.types], it.definition, "faults")
+    definition, checked = it.definition, set()
     for fault in it.faults:
+        untimed = replace(fault, at_us=0, duration_us=None)
+        if untimed in checked:  # a script repeats many faults at other times
+            continue
+        checked.add(untimed)
         if fault.is_scripted:
-            check_scripted_fault(it, fault)
+            check_scripted_fault(it, definition, fault)
         else:
             check_fault_target(fault, it.roles, "faults")
     for rule in it.random_failures:
         check_fault_target(Fault(0, rule.fault, (rule.node,)), it.roles, "random_failures")
+
+
+def _check_faults(it: "Scenario") -> None:
+    _check_names_in_faults(it)
     if it.nemesis is not None and it.nemesis.until_us >= it.horizon_us:
         allowed = (
             f"a time before the horizon, which is {unparse_duration(it.horizon_us)}: "

@@ -332,6 +332,12 @@ class Network:
             )
         return link
 
+    def has_carried(self, source: NodeId, target: NodeId) -> bool:
+        """Return whether one node has sent anything to another."""
+        outcomes = self._outcomes[source].get(target)
+        is_untouched = (source, target) not in self.links and len(outcomes or ()) == FIRST_BLOCK
+        return outcomes is not None and not is_untouched and self.link(source, target).has_carried
+
     def charge_sending(self, source: NodeId, occupy: Callable[[], int]) -> None:
         """Let each message of a node wait for its processor: see `Link.occupy_sender`."""
         for target in self.plan.links[source]:

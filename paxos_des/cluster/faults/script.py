@@ -87,6 +87,7 @@ class Script:
         self.occurrences: defaultdict[Fault, list[Occurrence]] = defaultdict(list)
         self._scenario, self._machines, self._injector = scenario, machines, injector
         self._env, self._on_request = injector.env, on_request
+        self._definition = scenario.definition
         self._numbers = count()
         waits = [
             _Wait(next(self._numbers), step, partial(self._begin, one), one.at_us, bool(one.after))
@@ -97,6 +98,8 @@ class Script:
         # By step, and by the count of that step at which they end, or "every".
         self._waits: dict[Trigger, dict[int | str, list[_Wait]]] = {}
         self._steps = Counter[Trigger]()
+        triggers = [step for one in scenario.faults for step in (one.trigger, one.until) if step]
+        self._awaited_sends = {trigger.sends for trigger in triggers}  # "" stands for an input
         self._send = {name: machine.transmit for name, machine in machines.items()}
         self._crashing: set[NodeId] = set()
         # For each node that a step has paused or failed: what releases its links, by target.
@@ -111,10 +114,11 @@ class Script:
             machine, self._requests[name] = machines[name], {}
             _follow(self._requests[name], machine.node)
             machine.create = partial(_create_client, self._requests[name], machine.create)
-        if any(one.trigger or one.until for one in scenario.faults):
+        if triggers:
             for name, machine in machines.items():
                 machine.transmit = lambda *_: None  # `_on_send` sends
-                machine.watch_inputs(partial(self._on_input, name))
+                if "" in self._awaited_sends:
+                    machine.watch_inputs(partial(self._on_input, name))
             watch_steps(machines.values(), self._on_send)
 
     def on_time(self, fault: Fault) -> None:
@@ -152,7 +156,8 @@ class Script:
 
     def _on_send(self, step: SendStep) -> None:
         node = step.node
-        waits = [] if node in self._crashing else self._reached(step)
+        is_awaited = type(step.message).__name__ in self._awaited_sends
+        waits = self._reached(step) if is_awaited and node not in self._crashing else []
         for wait in waits:
             if not wait.is_after:
                 wait.on_step(node)
@@ -305,7 +310,7 @@ class Script:
         """Let clients ask, as soon as they run. `now` is the fault for the step that was taken."""
         scenario, is_counted = self._scenario, self._counted[fault] > 0
         asked = scenario.roles.targets(now.asks, scenario.names_asked, self._injector.primary)
-        request = ScriptedRequest(operation_meant(scenario, now), next(iter(asked), None))
+        request = ScriptedRequest(operation_meant(self._definition, now), next(iter(asked), None))
         clients = scripted_clients(scenario, now)
         for name in clients:
             if not is_counted:

@@ -10,8 +10,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from threading import get_ident
 
-from paxos_des.cluster.cluster import Cluster, prepare
-from paxos_des.cluster.forbidden_calls import forbidden_calls
+from paxos_des.cluster.cluster import Cluster, forbidden_calls
 from paxos_des.cluster.guard.dropped_calls import CallWatch
 from paxos_des.cluster.guard.endless_handlers import HandlerTimer, Occasion, present_recognition
 from paxos_des.cluster.guard.frames import (
@@ -67,7 +66,7 @@ class Guard:
 
     def __enter__(self) -> None:
         self.signals.__enter__()
-        self._forbidden = forbidden_calls(prepare(self._cluster.scenario).replacements)
+        self._forbidden = forbidden_calls(self._cluster.scenario)
         self._forbidden.__enter__()
         self._thread = get_ident()
         self._outer = _active.get(self._thread)

@@ -2,7 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, Container, Hashable
-from types import CoroutineType, GeneratorType
+from types import CoroutineType, FunctionType, GeneratorType
 from typing import NoReturn
 
 from paxos_des.errors import mismatch, refuse, refuse_failed, short_repr
@@ -11,6 +11,7 @@ from paxos_des.node.runtime.own_methods import listed_in_eventually, must_reach_
 
 SHORT_US = 10_000_000
 """A timer that is shorter may be longer than the run; a longer one is a mistake then."""
+_IMMUTABLE = frozenset((FunctionType, str, int, tuple, type(None)))
 _CONTAINERS = (list, dict, set, bytearray, deque)
 
 
@@ -46,6 +47,8 @@ def refuse_shared_state(kind: type[Node]) -> None:
     """Explain attributes of a class that all of its nodes would share."""
     for one in kind.__mro__[: kind.__mro__.index(Node)]:
         for name, value in vars(one).items():
+            if type(value) in _IMMUTABLE:  # most members, and quicker than `isinstance`
+                continue
             if isinstance(value, _CONTAINERS) and not _is_setting(kind, name, value):
                 message = (
                     f"{kind.__name__}.{name}: expected attributes that belong to one node, got a "

@@ -153,7 +153,8 @@ def replaced_by_run(kind: type, handlers: tuple[str, ...]) -> tuple[str, ...]:
 def listed_in_eventually(kind: type) -> tuple[Callable[..., object], ...]:
     """Return the functions that a class lists in `eventually`; none if that is something else."""
     found = getattr(kind, "eventually", ())
-    return tuple(found) if isinstance(found, list | tuple) and all(map(isfunction, found)) else ()
+    is_listed = isinstance(found, (list, tuple)) and found and all(map(isfunction, found))
+    return tuple(found) if is_listed else ()
 
 
 def eventually_of(kind: type) -> tuple[Callable[..., object], ...]:

@@ -12,8 +12,9 @@ from paxos_des.names import is_of_package
 def message_types_beside(classes: Iterable[type]) -> tuple[type, ...]:
     """Return the possible types of message that the modules of some classes define or import."""
     names = dict.fromkeys(base.__module__ for kind in classes for base in kind.__mro__)
+    users = (name for name in names if name != "builtins" and not is_of_package(name))
     found = (
-        one for name in names for one in getattr(sys.modules.get(name), "__dict__", {}).values()
+        one for name in users for one in getattr(sys.modules.get(name), "__dict__", {}).values()
     )
     kinds = (one for one in found if isinstance(one, type) and not is_of_package(one))
     return tuple(filter(_can_be_sent, kinds))

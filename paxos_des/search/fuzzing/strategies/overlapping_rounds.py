@@ -12,7 +12,7 @@ It draws the round that continues. A few of the nodes that the phase queries get
 and reply at once. The other messages of the phase arrive late.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Hashable
 from itertools import accumulate
 
@@ -49,7 +49,7 @@ class OverlappingRounds:
         # By event number. Whoever chooses events in place of this scheduler adds to the first.
         self.happened: dict[int, EnabledEvent] = {}
         self._group: dict[int, Hashable] = {}
-        # The phases of which a message has arrived, and the messages that arrive now.
+        # The phases of which a message has arrived, and the messages and replies that are next.
         self._begun: set[Hashable] = set()
         self._current: set[int] = set()
 
@@ -87,26 +87,34 @@ class OverlappingRounds:
 
     def _choose(self, events: list[EnabledEvent]) -> int:
         """Return the place of the next event."""
-        groups: dict[Hashable, list[int]] = {}
-        for place, event in enumerate(events):
-            group = self._group.get(event.number)
-            if group is None:
-                group = self._group[event.number] = self._group_of(event)
-            if group == "reply" or event.number in self._current:
-                self._current.discard(event.number)
+        self._add_new(events)
+        while self._current:
+            self._current.remove(number := min(self._current))
+            place = bisect_left(events, (number,))
+            if place < len(events) and events[place].number == number:  # else it was withdrawn
                 return place
-            groups.setdefault(group, []).append(place)
+        group_at = [self._group[event.number] for event in events]
+        groups = list(dict.fromkeys(group_at))
         ends = list(accumulate(map(self._weight, groups)))
         if not ends[-1]:
             likely = [place for place, event in enumerate(events) if event.kind != "crash"]
             return self._random.choice(likely or range(len(events)))
-        group = list(groups)[bisect_right(ends, self._random.randrange(ends[-1]))]
-        places = self._random.shuffled(groups[group])
+        group = groups[bisect_right(ends, self._random.randrange(ends[-1]))]
+        places = self._random.shuffled([at for at, one in enumerate(group_at) if one == group])
         if isinstance(group, tuple) and group not in self._begun:
             self._begun.add(group)
             now = places[1 : self._count(len(places))]
             self._current = {events[place].number for place in now}
         return places[0]
+
+    def _add_new(self, events: list[EnabledEvent]) -> None:
+        """Group the events that were enabled since the last step. They are at the end."""
+        for event in reversed(events):
+            if event.number in self._group:
+                break
+            group = self._group[event.number] = self._group_of(event)
+            if group == "reply":
+                self._current.add(event.number)
 
     def _weight(self, group: Hashable) -> int:
         if isinstance(group, tuple):
