@@ -41,7 +41,7 @@ class StopCondition:
         self._awaits_answers = scenario.stop_when != "horizon"
         self._may_end = scenario.nemesis is None
         has_work = self._unanswered or self._settle_us or scenario.nemesis is not None
-        self._is_idle = bool(scenario.definition.kinds) and not has_work
+        self._is_idle = not has_work and bool(scenario.definition.kinds)
         self._lacks: LearningProgress | None = None
         self._excused: set[NodeId] = set()
         self._awaits_recovery = scenario.liveness_deadline_us is not None

@@ -90,7 +90,7 @@ def node_attributes(node: Node) -> dict[str, Any]:
     if shown := program_hooks().files_and_threads(node):
         public = {name: one for name, one in known.items() if not name.startswith("_")}
         return public | {name: Description(text) for name, text in shown[0].items()}
-    containers = {id(one) for one in known.values() if issubclass(type(one), list | dict)}
+    containers = {id(one) for one in known.values() if issubclass(type(one), (list, dict))}
     for key, value in node.storage.items():
         known[stored_name(key)] = ELSEWHERE if id(value) in containers else value
     return known
@@ -108,6 +108,8 @@ def readable_name(name: str, others: Collection[str]) -> str:
 
 
 def readable(attributes: dict[str, Any]) -> dict[str, Any]:
+    if "__" not in " ".join(attributes):
+        return attributes
     return {readable_name(name, attributes): one for name, one in attributes.items()}
 
 
@@ -287,9 +289,14 @@ class Copier:
         size = base.__len__(value)
         if size > self._items_max:
             return TOO_LARGE
+        if not size and type(earlier) is base and not earlier:  # most collections of a node
+            return earlier
         self.items += size
         if base in (dict, OrderedDict, MappingProxyType):
-            items = {self.key(key): one for key, one in base.items(value)}
+            if SCALARS.issuperset(map(type, base.keys(value))):
+                items = dict(base.items(value))
+            else:
+                items = {self.key(key): one for key, one in base.items(value)}
             return self._copy_items(items, earlier, path)
         if base in (set, frozenset):
             members = frozenset(map(self.key, base.__iter__(value)))
@@ -313,6 +320,8 @@ class Copier:
         self, items: dict[Any, Any], earlier: Any, path: ValuePath, *, are_fields: bool = False
     ) -> dict[Any, Any]:
         before = earlier if type(earlier) is dict else {}
+        if _are_identical(items.values(), before.values()) and _are_identical(items, before):
+            return before
         copies = {}
         for key, one in items.items():
             old = before.get(key)
@@ -353,7 +362,7 @@ class Copier:
             return f"<{name}>" if has_address else Description(text)
         has_private = self._has_private and not is_of_python
         every = readable(plain_attributes(value))
-        fields = {key: one for key, one in every.items() if has_private or key[0] != "_"}
+        fields = every if has_private else {key: every[key] for key in every if key[0] != "_"}
         return self._copy_fields(name, fields, earlier, path)
 
 

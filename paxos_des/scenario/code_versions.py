@@ -6,7 +6,7 @@ run, and reading the code again takes longer than a run.
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from operator import is_
+from operator import getitem, is_
 from typing import Any
 
 from paxos_des.names import is_of_package
@@ -31,6 +31,9 @@ class CodeVersion:
         for members, names in self._classes:
             places += [(members, name) for name in names if self._counts(name, members[name])]
         self._ids = [(space, name, id(space[name])) for space, name in places]
+        self._spaces = [space for space, _, _ in self._ids]
+        self._names = [name for _, name, _ in self._ids]
+        self._numbers = [number for _, _, number in self._ids]
         # No other object may get one of these ids. `objects` lacks the functions of Python.
         self._kept = [code.objects.get(number) for _, _, number in self._ids]
         values = (space[name] for space, name in places)
@@ -42,8 +45,14 @@ class CodeVersion:
         is_code = callable(member) or isinstance(member, property | classmethod)
         return is_code or name in self._declarations
 
+    def _has_same_objects(self) -> bool:
+        try:
+            return list(map(id, map(getitem, self._spaces, self._names))) == self._numbers
+        except KeyError:
+            return False
+
     def is_current(self) -> bool:
-        for space, name, number in self._ids:
+        for space, name, number in () if self._has_same_objects() else self._ids:
             if id(space.get(name)) != number and not _is_replaced_by_run(space.get(name)):
                 return False
         for members, names in self._classes:

@@ -95,7 +95,7 @@ _PLAIN = frozenset((bool, int, str, type(None)))
 
 def to_builtins(found: object) -> object:  # noqa: PLR0911 - one for each kind
     """Return numbers, texts, lists and tables as Python's own types, also those of NumPy."""
-    if type(found) in _PLAIN:
+    if type(found) in _PLAIN or isinstance(found, msgspec.Struct):
         return found
     match found:
         case str():

@@ -753,12 +753,13 @@ def as_scenario(
     """Return the scenario that an argument of any command or function names: a preset, else a
     built-in bug, else a file. For the other arguments, see `Scenario.load`.
     """
+    if isinstance(given, Scenario) and protocol is None and not settings:  # as in each run
+        given._follow_code()
+        return given
     name = os.fspath(given) if isinstance(given, os.PathLike) else given
     if isinstance(name, Scenario):
         scenario = name
         scenario._follow_code()
-        if protocol is None and not settings:
-            return scenario
     elif isinstance(name, str) and name in Scenario.names():
         scenario = Scenario.named(name)
     elif isinstance(name, str) and names_file(name):

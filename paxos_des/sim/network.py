@@ -42,6 +42,7 @@ DUPLICATED = -3
 
 FIRST_BLOCK = 8
 SECOND_BLOCK = 104  # a call of NumPy costs more than a hundred numbers
+LINKS_DRAWN_TOGETHER = 100  # in a larger cluster, most links are idle
 LARGEST_BLOCK = 1024
 SEEDS_AHEAD = 16
 """For how many seeds the first outcomes are drawn in one pass."""
@@ -92,6 +93,7 @@ class LinkClass:
         # By seed, outcomes that were drawn for runs to come; and the seed that was asked for last.
         self._ahead: dict[int, list[list[int]]] = {}
         self._last_seed: int | None = None
+        self._second: tuple[SeededRandom, NDArray[np.int64]] | None = None  # of the latest run
 
     def first_outcomes(
         self, random: SeededRandom | None, defaults: SeededRandom | None = None
@@ -124,17 +126,27 @@ class LinkClass:
             return self._default_outcomes(choices.defaults.block(self.streams[link], start, size))
         if random is None or self.is_constant:
             return [self.default_us] * size
-        return self._outcomes(random.block(self.streams[link], start, size))
+        if start != FIRST_BLOCK or len(self.places) > LINKS_DRAWN_TOGETHER:
+            return self._outcomes(random.block(self.streams[link], start, size))
+        second = self._second  # once one link needs its second block, most others soon do
+        if second is None or second[0] is not random:
+            bits = random.block(self.streams, start, size)
+            second = self._second = random, self._outcome_array(bits)
+        listed: list[int] = second[1][link].tolist()
+        return listed
 
     def _outcomes(self, bits: NDArray[np.uint64]) -> list[Any]:
         """Return lists of outcomes, the first one last, for bits of shape (…, kinds, size)."""
+        listed: list[Any] = self._outcome_array(bits).tolist()
+        return listed
+
+    def _outcome_array(self, bits: NDArray[np.uint64]) -> NDArray[np.int64]:
         outcomes = self.delays.sample_many(bits[..., 0, :])
         if self.duplicate_below:
             np.putmask(outcomes, bits[..., -1, :] < self.duplicate_below, DUPLICATED - outcomes)
         if self.drop_below:
             np.putmask(outcomes, bits[..., 1, :] < self.drop_below, LOST)
-        listed: list[Any] = outcomes[..., ::-1].tolist()
-        return listed
+        return outcomes[..., ::-1]
 
     def _default_outcomes(self, bits: NDArray[np.uint64]) -> list[Any]:
         """Do the same without losses and duplicates."""
@@ -467,7 +479,8 @@ class Network:
         delays_us.append(self._schedule(link, second, delay_us))
 
     def _choose_delay(self, link: Link, kind: Kind, number: int, name: Name) -> int:
-        return int(self.choices.answer(kind, link.place, name, *self._draw(link, kind, number)))
+        drawn_us, default_us = self._draw(link, kind, number)
+        return int(self.choices.answer(kind, link.place, name, drawn_us, default_us))
 
     def _draw(self, link: Link, kind: Kind, number: int) -> tuple[int, int]:
         """Return the delay of a message if it has no override, and its default."""

@@ -178,8 +178,7 @@ class Trace:
         if self.conversion == "needed":
             self.block[:] = map(_needed_to_json, self.block)
         elif self.conversion != "none":
-            convert = _ALL if self.conversion == "all" else _ADDED
-            self.block[:] = [convert[type(event)](event) for event in self.block]
+            self.block[:] = _converted(self.block, _ALL if self.conversion == "all" else _ADDED)
         try:
             lines = self._encoder.encode_lines(self.block)
         except UnicodeEncodeError as error:
@@ -221,6 +220,20 @@ _ALL, _ADDED = (
     )
     for convert in (to_json, encodable)
 )
+
+
+def _converted(events: list[TraceEvent], convert: FunctionsByClass) -> list[TraceEvent]:
+    """Convert a block. A message that is sent several times in a row is converted once."""
+    converted: list[TraceEvent] = []
+    message = table = None
+    for event in events:
+        if type(event) is SendEvent:
+            if event.message is not message:
+                message, table = event.message, to_table(event.message)
+            converted.append(msgspec.structs.replace(event, message=table))
+        else:
+            converted.append(convert[type(event)](event))
+    return converted
 
 
 def _needed_to_json(event: TraceEvent) -> Any:  # noqa: ANN401 - of the same type

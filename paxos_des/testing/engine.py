@@ -220,10 +220,17 @@ def _lift_time_limits() -> None:
             )
 
 
-def choices_made() -> int | None:
-    """Return how many choices the running example has made; None if that is not known."""
-    nodes = getattr(getattr(_context(), "data", None), "nodes", None)
-    return None if nodes is None else len(nodes)
+def choice_counter() -> Callable[[], int | None]:
+    """Return a function that counts the choices of the running example, even after it has ended.
+    That function returns None if the number is not known.
+    """
+    data = getattr(_context(), "data", None)
+
+    def count() -> int | None:
+        nodes = getattr(data, "nodes", None)
+        return None if nodes is None else len(nodes)
+
+    return count
 
 
 def skip_shrinking() -> None:

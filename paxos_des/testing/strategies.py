@@ -48,7 +48,7 @@ from paxos_des.testing.drawn_scenarios import independent, scenarios
 from paxos_des.testing.engine import (
     FailingExample,
     after_example,
-    choices_made,
+    choice_counter,
     example_key,
     is_trial,
     skip_own_constants,
@@ -119,7 +119,8 @@ def _watched_run(
     stop_tracing()
     tally = current_tally()
     tally.shrinkers.clear()
-    is_first_draw = choices_made() == 0
+    count_choices = choice_counter()
+    choices_before = count_choices()
     try:
         with untimed():
             _, scenario, seed = draw(parts)
@@ -140,22 +141,21 @@ def _watched_run(
     if run._shrinking_error is not None:
         note(f"{SHRINKING_ENDED}: {run._shrinking_error}")
     run._used.clear()
-    on_failure = partial(_explain, run)
-    if is_trial():
-        own_choices = choices_made() if is_first_draw else None
-        on_failure = partial(_on_failure, run, draws, tally, own_choices)
+    choices_after = count_choices()
+
+    def on_failed_trial(error: BaseException) -> None:
+        _on_failure(run, draws, tally, error)
+        if tally.is_settled and choices_before == 0 and count_choices() == choices_after:
+            skip_shrinking()  # the test draws nothing else, so every attempt would be rejected
+
+    on_failure = on_failed_trial if is_trial() else partial(_explain, run)
     if not after_example(partial(_on_pass, run, tally), on_failure):
         _on_pass(run, Tally())  # nothing tells what the test reads, so an exception fails it now
     return run
 
 
-def _on_failure(
-    run: "DrawnRun", draws: _Draws, tally: Tally, own_choices: int | None, error: BaseException
-) -> None:
-    """Stop the search for simpler scenarios if the shrinker of `fuzz` is likely to find one.
-
-    If the run is the first thing that the test draws, `own_choices` is its number of choices.
-    """
+def _on_failure(run: "DrawnRun", draws: _Draws, tally: Tally, error: BaseException) -> None:
+    """Stop the search for simpler scenarios if the shrinker of `fuzz` is likely to find one."""
     if isinstance(error, AttributeError) and isinstance(error.obj, Run | Stats):
         tally.is_settled = True  # a typo fails with any run
         return
@@ -164,8 +164,6 @@ def _on_failure(
     # Each further run would take seconds.
     tally.is_settled |= any(one.runaway for one in run._violations)
     tally.failed_at_s = tally.failed_at_s or process_time()
-    if tally.is_settled and own_choices is not None and own_choices == choices_made():
-        skip_shrinking()  # the test draws nothing else, so every attempt would be rejected
 
 
 @quiet_nodes()

@@ -99,7 +99,8 @@ class Script:
         self._waits: dict[Trigger, dict[int | str, list[_Wait]]] = {}
         self._steps = Counter[Trigger]()
         triggers = [step for one in scenario.faults for step in (one.trigger, one.until) if step]
-        self._awaited_sends = {trigger.sends for trigger in triggers}  # "" stands for an input
+        self._awaited_sends = {trigger.sends for trigger in triggers}
+        self._awaited_inputs = {one.handles for one in triggers if not one.sends}  # "" is any type
         self._send = {name: machine.transmit for name, machine in machines.items()}
         self._crashing: set[NodeId] = set()
         # For each node that a step has paused or failed: what releases its links, by target.
@@ -117,7 +118,7 @@ class Script:
         if triggers:
             for name, machine in machines.items():
                 machine.transmit = lambda *_: None  # `_on_send` sends
-                if "" in self._awaited_sends:
+                if self._awaited_inputs:
                     machine.watch_inputs(partial(self._on_input, name))
             watch_steps(machines.values(), self._on_send)
 
@@ -146,7 +147,9 @@ class Script:
     # Steps.
 
     def _on_input(self, node: NodeId, item: object) -> None:
-        cause = item.message if isinstance(item, SendEvent | DuplicateEvent) else item
+        cause = item.message if isinstance(item, (SendEvent, DuplicateEvent)) else item
+        if "" not in self._awaited_inputs and type(cause).__name__ not in self._awaited_inputs:
+            return
         for wait in self._reached(SendStep(node, cause, (), None)):
             if wait.is_after:
                 order = _BEFORE_ARRIVALS + self._env.next_order()

@@ -66,15 +66,15 @@ def freeze(operation: object) -> Operation:
     """Return `operation` with tuples for lists, so that a command can be a key. A float, an object,
     or an integer that JSON readers may round is a ValueError.
     """
-    if operation is None or isinstance(operation, str | bool):
+    if operation is None or isinstance(operation, (str, bool)):
         return operation
     if isinstance(operation, int):
         if abs(operation) > INTEGER_MAX:
             message = f"operation: expected integers within ±2**53, got {operation}"
             refuse(ValueError(message))
         return operation
-    if isinstance(operation, list | tuple):
-        parts = tuple(freeze(part) for part in operation)
+    if isinstance(operation, (list, tuple)):
+        parts = tuple(map(freeze, operation))
         return operation if parts == operation and isinstance(operation, tuple) else parts
     message = (
         "operation: expected strings, integers, booleans, null and lists of these, "

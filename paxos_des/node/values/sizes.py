@@ -31,6 +31,10 @@ def wire_size_of(value: Any) -> int:  # noqa: PLR0911 - one for each kind of dat
     kind: Any = type(value)
     if kind is int:
         return max(NUMBER_BYTES, (int.bit_length(value) + 7) // 8)
+    if kind is str and value.isascii():
+        return len(value)
+    if kind is tuple:
+        return FRAME_BYTES + sum(map(wire_size_of, value))
     if _declares_size(kind):
         return _declared_size(value)
     if value is None or kind is bool or isinstance(value, Enum):

@@ -62,4 +62,4 @@ def _is_record(value: object, kind: type[Promised | Voted]) -> bool:
 
 def is_value(value: object) -> bool:
     """Return whether something is a value of a slot, and does not only stand for one."""
-    return isinstance(value, Command | Batch) or (type(value) is str and value == NOOP)
+    return isinstance(value, (Command, Batch)) or (type(value) is str and value == NOOP)

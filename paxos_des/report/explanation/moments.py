@@ -48,9 +48,11 @@ def step_heading(time_us: int, number: int | None) -> str:
 
 def moments_of(story: Story, found: Findings | None) -> tuple[list[Moment], list[Moment]]:
     """Return the steps and faults of a summary in the order of time, and the other faults."""
-    writer, calls = StepWriter(story, found), found.calls if found else []
-    steps = [_step(call, writer, found) for call in calls] if found else []
-    calls_us = sorted(call.at_us for call in calls)
+    steps = []
+    if found is not None:
+        writer = StepWriter(story, found)
+        steps = [_step(call, writer, found) for call in found.calls]
+    calls_us = sorted(step.time_us for step in steps)
 
     def distance(fault: Moment) -> tuple[bool, float]:
         """Rank faults of nodes and links first, and those shortly before a step."""

@@ -262,7 +262,9 @@ class CodeTracer:
         """Add a value. It replaces the one that it is a part of: `log[3]` replaces `log`."""
         reads = running.call.lines[-1].reads
         whole = _whole_of(expression.node)
-        index = next((at for at in reversed(range(len(reads))) if _is(reads[at], whole)), None)
+        index = None
+        if whole is not None:
+            index = next((at for at in reversed(range(len(reads))) if _is(reads[at], whole)), None)
         if index is not None:
             if _keeps_whole(running.lookup, expression, found):
                 return
@@ -293,7 +295,8 @@ class CodeTracer:
             if name in variables and _is_data(variables[name]):
                 after[name] = self._observer.snapshot(variables[name])
         before = {name: before[name] for name in after if name not in running.assigned}
-        line.variables += updates_between(before, after)
+        if after:
+            line.variables += updates_between(before, after)
         running.assigned.clear()
         running.passed.clear()
         running.mutable.clear()

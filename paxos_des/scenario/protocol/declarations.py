@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any
 
 from paxos_des.names import invariant_name
@@ -34,7 +35,7 @@ class Declarations:
     @property
     def eventually(self) -> tuple[Callable[..., object], ...]:
         """The functions that the classes list in `eventually`, as far as they are checked."""
-        return tuple(dict.fromkeys(one for kind in self.classes for one in eventually_of(kind)))
+        return tuple(dict.fromkeys(chain.from_iterable(map(eventually_of, self.classes))))
 
     @property
     def eventually_names(self) -> tuple[str, ...]:
@@ -46,7 +47,9 @@ class Declarations:
         listed = [
             invariant_name(one) for kind in self.classes for one in listed_in_eventually(kind)
         ]
-        taken = (*self.eventually_names, *self.invariant_names) if listed else ()
+        if not listed:
+            return ()
+        taken = *self.eventually_names, *self.invariant_names
         return tuple(name for name in dict.fromkeys(listed) if name not in taken)
 
     @property

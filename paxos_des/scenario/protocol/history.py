@@ -46,7 +46,7 @@ class LeaderHistory(tuple[Content, ...]):  # noqa: SLOT001 - it has attributes
         cls, learned: Mapping[Slot, Value], forgotten: tuple[int, str] = (0, EMPTY_HISTORY_HASH)
     ) -> Self:
         start = forgotten[0]
-        end = max(learned, default=start - 1) + 1
+        end = max(learned) + 1 if learned else start
         truncated: tuple[Content, ...] = (FORGOTTEN,) * start
         history = super().__new__(cls, (*truncated, *map(learned.get, range(start, end))))
         history.forgotten = forgotten

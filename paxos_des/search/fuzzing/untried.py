@@ -22,6 +22,7 @@ from paxos_des.scenario.parse import unparse_duration
 from paxos_des.scenario.protocols import DEFAULT_PROTOCOL
 from paxos_des.scenario.scenario import Scenario
 from paxos_des.scenario.validate import endless_faults
+from paxos_des.search.drawing.scenario_space import CONTENTION
 from paxos_des.search.failures.shell_commands import quote_setting
 from paxos_des.search.fuzzing.default_search import Unnamed
 from paxos_des.search.fuzzing.strategies import DEFAULT, strategy_class
@@ -36,8 +37,8 @@ from paxos_des.sim.fault_kinds import RULES
 
 ENOUGH_SCHEDULES = 200
 """More seeds are unlikely to bring a situation that so many have not had."""
-_DRAWS = 12
-"""Without settings, this many generated scenarios allow every situation that a protocol does."""
+_DRAWS = 24
+"""Enough scenarios without contention to allow each of their situations."""
 _PROTOCOL_KEYS = ("protocol", "nodes", "params")
 """A protocol may not run without these keys."""
 _LEAVES = 'nemesis.leaves=["crash","isolated","mute"]'
@@ -186,11 +187,13 @@ def _allows_all(situations: list[str], keys: Mapping[str, object]) -> bool:
 
 def _scenarios_of_search(scenario: Scenario, *, is_default: bool) -> Iterator[Scenario]:
     if is_default and scenario.definition.draws_scenarios:
-        fitter, scripts = fitter_around(scenario), scripts_around(scenario)
-        for seed in range(_DRAWS):
-            yield draw_scenario(fitter, seed)
-            if scripts is not None:
-                yield scripts.draw(seed)
+        fitter = fitter_around(scenario)
+        # Some situations need one kind of contention, and the rare kinds come last.
+        options = [*filter(None, reversed(fitter.space[CONTENTION].options)), *[{}] * _DRAWS]
+        for seed, contention in enumerate(options):
+            yield draw_scenario(fitter, seed, contention)
+        if scripts := scripts_around(scenario):
+            yield from map(scripts.draw, range(_DRAWS))
         return
     yield scenario
     if is_default and (lasting := with_lasting_faults(scenario)) is not None:

@@ -87,9 +87,11 @@ def has_own_timed_faults(scenario: Scenario) -> bool:
     return any(getattr(scenario, name) for name in given)
 
 
-def draw_scenario(fitter: Fitter, seed: int) -> Scenario:
-    """Return the scenario of the turn that begins with a seed."""
+def draw_scenario(fitter: Fitter, seed: int, contention: Keys | None = None) -> Scenario:
+    """Return the scenario of the turn that begins with a seed. `contention` fixes that option."""
     picks = fitter.picks_at(fitter.draw_indexes(Random(seed, "scenario").randrange))
+    if contention is not None:
+        picks[CONTENTION] = contention
     # If options contradict each other, the first ones stay.
     return fitter.nearest({CONTENTION: picks.get(CONTENTION, {})} | picks)
 
