@@ -67,7 +67,7 @@ class ForbiddenCalls:
     def __init__(self, protocol: str) -> None:
         self._modules = list(map(vars, user_modules(protocol).values()))
         self._callers = frozenset(map(id, self._modules))
-        self._standard, guards = _standard_guards() if self._modules else ((), {})
+        self._standard, guards = _standard_guards() if self._modules else _StandardGuards((), {})
         self._imported: list[tuple[Namespace, str, Any]] = []
         for names in self._modules:
             if not guards.keys().isdisjoint(map(_address, filter(callable, names.values()))):
@@ -105,7 +105,7 @@ def _guards_for(_addresses: tuple[int, ...]) -> _StandardGuards:
     """Make the guards. They keep their functions alive, so no address is reused."""
     modules, by_address = [], {}
     for module, names, instead in _FORBIDDEN:
-        guards = {}
+        guards: Namespace = {}
         for name in names:
             function = _original(getattr(module, name, None))
             if callable(function) and not isinstance(function, type):

@@ -293,10 +293,7 @@ class Copier:
             return earlier
         self.items += size
         if base in (dict, OrderedDict, MappingProxyType):
-            if SCALARS.issuperset(map(type, base.keys(value))):
-                items = dict(base.items(value))
-            else:
-                items = {self.key(key): one for key, one in base.items(value)}
+            items = {self.key(key): one for key, one in base.items(value)}
             return self._copy_items(items, earlier, path)
         if base in (set, frozenset):
             members = frozenset(map(self.key, base.__iter__(value)))
